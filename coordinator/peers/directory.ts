@@ -10,6 +10,7 @@ import {
   OWNERS_MAX,
 } from '../../protocol/calls/directory.js';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { ownersListedFor } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -122,6 +123,10 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       await directory.prefer(account, node);
       return { preferred: node };
     }),
+    answer(directoryCalls.recall, async ({ account }, { peer }) => {
+      await recall(deps, account, peer);
+      return {};
+    }),
     answer(directoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
       assertHash(claim.passwordHash);
       return { account: message(await deps.reminders.held(peer, claim, lease), peer) };
@@ -191,6 +196,21 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     }),
   ];
   await serveCalls(deps, 'directory', calls);
+}
+
+async function recall({ directory, members, registry, homes }: DirectoryDoorDeps, id: string, peer: string) {
+  const account = await directory.byId(id);
+  if (account === undefined) throw directoryErrors('not-found');
+  const institution = members && institutionOfAccount(account, members);
+  if (institution === undefined || institution !== members?.institutionOf(peer)) {
+    throw placementErrors('not-own-user', { login: account.username });
+  }
+  if (account.home === peer) return;
+  const node = registry.get(peer);
+  if (node?.record.state !== 'serving' || node.awayUntil !== undefined) {
+    throw placementErrors('forbidden', { reason: 'this node is leaving, so it takes no accounts' });
+  }
+  await homes.move(account, peer, 'its institution recalled it');
 }
 
 /** Who shows something of these kinds to `whom`, as far as one answer looks. */

@@ -101,6 +101,8 @@ export function createAdministration(
     },
     call: (home, account, action) =>
       home === host.peerId ? administer(home, account, action) : call(host, home, administerCall, { account, action }),
+    recall: (account) => directory.recall(account),
+    isServedHere: (account) => accounts.isHome(account) && domain.homes.status(account).at === 'here',
     nameOf: (peer) => peers.nameOf(peer),
     clock: core.runtime.clock,
   });

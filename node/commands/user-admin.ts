@@ -140,7 +140,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
 }
 
 /** The logs that are held here come first, so that the commands work while the coordinator is down. */
-async function administeredAccount(accounts: Accounts, name: string): Promise<string> {
+export async function administeredAccount(accounts: Accounts, name: string): Promise<string> {
   let held = await accounts.heldByLogin(name);
   if (held !== undefined && (await accounts.remote.has(held))) {
     // The name in an outdated copy may belong to somebody else by now.

@@ -7,9 +7,11 @@ import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { isUpgradedVersion } from '../../protocol/wire/versions.js';
 import type { Accounts } from '../accounts/accounts.js';
+import { actOnUser } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
 import type { Current, Neighbours } from '../network/neighbours.js';
 import type { OutsideHolder } from '../network/placement/outside-copies.js';
+import { administeredAccount } from './user-admin.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface PlacementReport {
@@ -29,7 +31,7 @@ export interface PlacementReport {
 export interface UserPlacementDeps {
   policy: PlacementPolicy;
   signer: Signer;
-  accounts: Pick<Accounts, 'heldByLogin' | 'byLogin' | 'isHome'>;
+  accounts: Accounts;
   isOwnUser(account: string): boolean;
   notifications: Pick<Notifications, 'send'>;
   neighbours: Current<Pick<Neighbours, 'outsideCopies' | 'facts'>>;
@@ -46,8 +48,9 @@ export class UserPlacement {
   readonly command = async (args: Record<string, unknown>): Promise<PlacementReport> => {
     const { accounts } = this.deps;
     const { login, localOnly } = parseArguments(commandArgs, args);
-    const account = (await accounts.heldByLogin(login)) ?? (await accounts.byLogin(login))?.account;
-    if (account === undefined) throw commandErrors('no-user', { login });
+    // The rules are stored here, so they can be shown while the user's home is out of reach.
+    const held = localOnly === undefined ? await accounts.heldByLogin(login) : undefined;
+    const account = held ?? (await administeredAccount(accounts, login));
     return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
   };
 
@@ -67,18 +70,21 @@ export class UserPlacement {
   }
 
   /**
+   * An account moves here before it becomes local-only, so the rule binds its home as soon as it is signed.
    * Setting local-only again repeats the erasure from this node.
-   * Errors: `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`.
+   * Errors: `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`, and those of the move.
    */
   set(account: string, isLocalOnly: boolean, login = account): Promise<PlacementReport> {
     const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
     return this.turns.take(account, async () => {
-      if (!accounts.isHome(account)) throw commandErrors('user-elsewhere', { login });
-      if (!this.deps.isOwnUser(account)) throw placementErrors('not-own-user', { login });
+      const isRemote = await accounts.remote.has(account);
+      if (!isRemote && !accounts.isHome(account)) throw commandErrors('user-elsewhere', { login });
+      if (!isRemote && !this.deps.isOwnUser(account)) throw placementErrors('not-own-user', { login });
       const wasLocalOnly = policy.isLocalOnly(account);
       if (isLocalOnly) {
         const network = neighbours.now.facts();
         if (network && !isUpgradedVersion(network.coordinatorVersion)) throw placementErrors('older-coordinator');
+        if (isRemote) await accounts.remote.recall(account);
         await neighbours.now.outsideCopies?.begin(account);
       }
       if (isLocalOnly || wasLocalOnly) await policy.rules.issue(signer, { account, isLocalOnly }, clock.now());
@@ -88,7 +94,10 @@ export class UserPlacement {
           subject: `Your account is ${isLocalOnly ? 'now' : 'no longer'} local-only`,
           message: report.explanation,
         };
-        await notifications.send(account, { source: 'admin', variant: 'urgent', category: 'message', content });
+        await actOnUser({ accounts, notifications }, account, {
+          type: 'notify',
+          notification: { source: 'admin', variant: 'urgent', category: 'message', content },
+        });
       }
       return report;
     });
@@ -110,7 +119,7 @@ function explain({
         : `Only the other nodes of ${own} keep copies.`,
       `While no node of ${own} runs, you have to wait.`,
       "Use your node's own address, because the network's address does not pass your requests on.",
-      'Only administrators and other local-only users of your institution can open what you share.',
+      'Only other local-only users of your institution can open what you share. Its administrators can still reach your data.',
       "The network's coordinator still knows your name and address, and checks your password.",
     ].join(' ');
   }

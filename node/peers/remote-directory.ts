@@ -82,6 +82,10 @@ export class RemoteDirectory implements Directory {
     return (await this.ask(directoryCalls.prefer, { account, node })).preferred;
   }
 
+  async recall(account: string): Promise<void> {
+    await this.ask(directoryCalls.recall, { account });
+  }
+
   locate(account: string): Promise<Located> {
     return this.ask(directoryCalls.locate, { account });
   }

@@ -105,6 +105,16 @@ export const directoryCalls = {
     request: z.object({ account: entityId, node: peerId.optional() }),
     response: z.object({ preferred: peerId }),
   }),
+  /**
+   * Moves a user of the caller's institution to the caller, and keeps her preferred node.
+   * Errors: `directory/not-found`, `placement/not-own-user`, `placement/forbidden`.
+   */
+  recall: defineCall({
+    protocol,
+    name: 'recall',
+    request: z.object({ account: entityId }),
+    response: z.object({}),
+  }),
   /** What was taken back that the log of an account at home on the caller may not say: it died with the former home. */
   revocations: defineCall({
     protocol,

@@ -26,6 +26,11 @@ export const placementErrors = defineErrors('placement', {
     say: 'The coordinator is not known to run a version that respects local-only accounts; nothing was changed.',
     mend: 'Upgrade it to 0.3.0 or later, and wait until this node has registered with it.',
   },
+  'not-arrived': {
+    kind: 'unavailable',
+    say: 'The account must move to this node first, and has not arrived yet; its rule was not changed.',
+    mend: 'Try again in a minute.',
+  },
   'not-yet': {
     kind: 'unavailable',
     say: 'The copies cannot be erased yet: {reason}.',

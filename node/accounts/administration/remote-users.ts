@@ -20,6 +20,8 @@ export interface UserHomes {
   fetchAll(): Promise<(account: string) => boolean>;
   /** Resolves with the home's result, after the local copy has been updated. */
   send(account: string, action: UserAction): Promise<unknown>;
+  /** Moves the account to this node, and resolves when it is served here. */
+  recall(account: string): Promise<void>;
 }
 
 export interface RemoteUsersDeps {
@@ -50,6 +52,10 @@ export class RemoteUsers {
 
   send(account: string, action: UserAction): Promise<unknown> {
     return this.homes().send(account, action);
+  }
+
+  recall(account: string): Promise<void> {
+    return this.homes().recall(account);
   }
 
   /** The directory learns of a revocation first, so it knows even if the home has failed before replicating it. */

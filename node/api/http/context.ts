@@ -111,6 +111,8 @@ export interface Caller {
   admin: boolean;
   /** The caller is an administrator whose home is another node, so `view` is a read-only copy. */
   isAway?: true;
+  /** The request came through a server outside this institution. */
+  isProxied?: boolean;
   /** An administrator acts as this account's owner. */
   isActing?: true;
   /** The administrator behind an impersonation or `run_as`. The master key has no account. */

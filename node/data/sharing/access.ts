@@ -28,6 +28,8 @@ export interface Reader {
   /** The reader's own account. Undefined for an anonymous caller and for the master key. */
   view: AccountView | undefined;
   admin: boolean;
+  /** The request came through a server outside this institution, which can read the response. */
+  isProxied?: boolean;
   /** The `linkKey` of each sharing link that the reader's session has presented. */
   links?: ReadonlySet<string> | undefined;
   /** Set if this object serves a single request. Costly intermediate results are then computed only once. */
@@ -57,9 +59,17 @@ export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
   return record && isVisitor(record) ? undefined : view?.account;
 }
 
-/** A reader can copy what she reads, and the copy would follow her own account out of the institution. */
-function isKeptLocal({ view }: Reader, owner: string, community: Pick<Community, 'isLocalOnly'>): boolean {
-  return Boolean(community.isLocalOnly?.(owner) && !(view && community.isLocalOnly(view.account)));
+/**
+ * Whether local-only data is closed to this reader. She could copy it, and the copy would follow her own account out of the
+ * institution. That includes administrators, but not the master key, which has no account.
+ */
+export function isKeptLocal(reader: Reader, owner: string, community: Pick<Community, 'isLocalOnly'>): boolean {
+  if (!community.isLocalOnly?.(owner)) return false;
+  return reader.view ? !community.isLocalOnly(reader.view.account) : !isAdminInside(reader);
+}
+
+function isAdminInside({ admin, isProxied }: Reader): boolean {
+  return admin && !isProxied;
 }
 
 /** Whether the record is published or accessible by link. */
@@ -79,8 +89,8 @@ export function mayRead(
   record: Shown & { id?: string },
   community: Pick<Community, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
 ): boolean {
-  if (reader.admin || reader.view?.account === owner) return true;
   if (isKeptLocal(reader, owner, community)) return false;
+  if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
   const account = userOf(reader);
   if (account === undefined && !community.admitsVisitors) return false;
@@ -121,8 +131,11 @@ export function mayReadItem(
 ): boolean {
   const record = view.get(kind, id);
   if (record === undefined || !isServed(view, id)) return false;
+  if (isKeptLocal(reader, view.account, community)) {
+    // An administrator must still be able to inspect and cancel the work that runs on her node.
+    return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
+  }
   if (reader.admin || reader.view?.account === view.account) return true;
-  if (isKeptLocal(reader, view.account, community)) return false;
   const isReadable = (historyId: string, embedded?: string) => {
     const history = view.get('history', historyId);
     return history !== undefined && mayReadShown(reader, view, history, community, embedded);
@@ -252,9 +265,10 @@ export function mayEnterLibrary(
   { access, deleted }: Pick<LibraryRecord, 'access' | 'deleted'>,
   community: Community,
 ): boolean {
+  if (isKeptLocal(reader, view.account, community)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
   const account = userOf(reader);
-  if (deleted || isKeptLocal(reader, view.account, community)) return false;
+  if (deleted) return false;
   if (!access?.length) return account !== undefined || community.admitsVisitors;
   return account !== undefined && access.some((role) => hasRole(account, view, role, community));
 }

@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, linkKey, mayRead, mayReadShown, type Reader, userOf } from './access.js';
+import { type Community, isKeptLocal, linkKey, mayRead, mayReadShown, type Reader, userOf } from './access.js';
 import { type ListOptions, noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './slugs.js';
 
@@ -97,7 +97,8 @@ export class ShownThings<K extends ShownKind> {
   async published(reader?: Reader, options?: ListOptions): Promise<Owned<K>[]> {
     if (reader && !userOf(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
-    return reader?.admin ? found : this.withoutKeptLocal(found, reader?.view?.account);
+    if (reader === undefined) return this.withoutKeptLocal(found, undefined);
+    return found.filter(({ account }) => !isKeptLocal(reader, account, this.deps.community));
   }
 
   /** Those of others that were shared with the account by name. */

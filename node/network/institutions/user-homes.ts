@@ -1,5 +1,6 @@
 /** Reaches the institution's users at their homes, for its administrators. */
 import type { UserAction } from '../../../protocol/calls/administration.js';
+import { placementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { UserHomes } from '../../accounts/administration/remote-users.js';
@@ -19,6 +20,9 @@ export interface NetworkUserHomesDeps {
   /** The node that serves the account. Asking makes the coordinator replace a home that has failed. */
   locate(account: string): Promise<string | undefined>;
   call(home: string, account: string, action: UserAction): Promise<unknown>;
+  /** Asks the coordinator to move the account to this node. */
+  recall(account: string): Promise<void>;
+  isServedHere(account: string): boolean;
   nameOf(peer: string): string;
   clock: Clock;
 }
@@ -54,6 +58,17 @@ export class NetworkUserHomes implements UserHomes {
     }
     await this.deps.otherHomes.currentAmong([...users]);
     return (account) => users.has(account);
+  }
+
+  /** Errors: `directory/away`, `placement/forbidden`, `placement/not-arrived`. */
+  async recall(account: string): Promise<void> {
+    const { clock, locate, recall, isServedHere } = this.deps;
+    for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
+      if (isServedHere(account)) return;
+      // An account is taken from a silent home only by the coordinator's usual rules.
+      if ((await locate(account)) !== undefined) await recall(account);
+    }
+    throw placementErrors('not-arrived');
   }
 
   /** Errors: the action's own, `accounts/older-home`, `accounts/home-silent`. */

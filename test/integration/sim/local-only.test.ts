@@ -86,6 +86,70 @@ describe('a local-only account', () => {
       await scene.rehome(anna, host);
     }));
 
+  it('can be switched on and off while its home is elsewhere, but only by its institution', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const [own, sibling, host] = [scene.node('Uppsala'), scene.node('Delft'), scene.node('Freiburg')];
+        const [anna, admin] = [await scene.user('anna', own), await scene.user('bob', sibling)];
+        await world.until(sibling.parts.accounts.grantAdmin(admin.account ?? ''));
+        const [hers, admins] = [await requestsOf(scene, anna), await requestsOf(scene, admin)];
+        await scene.rehome(anna, host);
+        const file = await storeFile(scene, anna, 'stored at the host\n');
+        const stranger = scene.node('Lyon').parts.accounts.remote;
+        await expect(world.until(stranger.recall(anna.account ?? ''))).rejects.toMatchObject({
+          code: 'placement/not-own-user',
+        });
+        world.coordinator.kill();
+        await world.pass(5000);
+        await expect(localOnly(scene, own, anna, true)).rejects.toMatchObject({ code: 'directory/away' });
+        await scene.restart(world.coordinator);
+        await world.pass(30_000);
+        const path = `/api/users/${anna.account}/placement`;
+        expect((await admins('GET', path, sibling)).body).toMatchObject({ localOnly: false });
+
+        expect(await localOnly(scene, own, anna, true)).toMatchObject({ localOnly: true });
+        expect(scene.homeOf(anna)?.name).toBe('Uppsala');
+        await world.pass(60_000);
+        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+
+        expect((await admins('PUT', path, sibling, { localOnly: false })).body).toMatchObject({ localOnly: false });
+        expect(JSON.stringify((await hers('GET', '/api/notifications', own)).body)).toContain('no longer local-only');
+        await world.pass(10_000);
+        expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+      },
+      { hasWeb: true },
+    ));
+
+  it("does not leave through an administrator's ordinary account", () =>
+    play(
+      async (scene) => {
+        const { home, anna, file } = await localUser(scene);
+        const admin = await scene.user('bob', home);
+        await scene.world.until(home.parts.accounts.grantAdmin(admin.account ?? ''));
+        const request = await requestsOf(scene, admin);
+        const history = historyOf(anna);
+        const copy = { source: 'hda', content: file.dataset };
+        const attempts = async () =>
+          [
+            await request('POST', '/api/histories', home, { history_id: history }),
+            await request('POST', `/api/histories/${historyOf(admin)}/contents`, home, copy),
+            await request('GET', `/api/histories/${history}/contents`, home),
+            await request('GET', `/api/datasets/${file.dataset}`, home),
+          ].map(({ status }) => status);
+        expect(await attempts()).toEqual([403, 403, 403, 403]);
+        const [job] = (await scene.world.until(home.parts.log.view(anna.account ?? ''))).list('job');
+        expect((await request('GET', `/api/jobs/${job?.id}`, home)).status).toBe(200);
+        expect((await request('GET', `/api/jobs/${job?.id}`)).status).toBe(403);
+        await localOnly(scene, home, admin, true);
+        expect(await attempts()).toEqual([200, 200, 200, 200]);
+        await scene.world.pass(10_000);
+        expect(holdersOfFile(scene, file)).toEqual(['Uppsala']);
+        for (const user of [anna, admin]) await localOnly(scene, home, user, false);
+      },
+      { nodes: 3, setups: {}, hasWeb: true },
+    ));
+
   it('has copies erased again that a holder without its log passed on in a drain', () =>
     play(
       async (scene) => {
