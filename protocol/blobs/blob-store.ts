@@ -121,6 +121,8 @@ class FileBlobStore implements BlobStore {
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
   readonly verify?: Integrity['verify'];
+  readonly wasDamaged?: Integrity['wasDamaged'];
+  private readonly integrity?: Integrity;
   readonly siblings?: Siblings;
   readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
   /** New bytes wait for these, since a quarantine that is under way would move their file aside. */
@@ -149,6 +151,8 @@ class FileBlobStore implements BlobStore {
       this.comparison = () => offsite.comparison;
     } else {
       const integrity = new Integrity(this, deps.clock);
+      this.integrity = integrity;
+      this.wasDamaged = (...given) => integrity.wasDamaged(...given);
       this.verify = (...given) => integrity.verify(...given);
       deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
       deps.shelf.checkExisting = (id) =>
@@ -258,6 +262,7 @@ class FileBlobStore implements BlobStore {
   }
 
   quarantine(id: BlobId, reason: string): Promise<void> {
+    this.integrity?.noteDamage(id);
     const work =
       this.quarantining.get(id) ?? this.quarantineNow(id, reason).finally(() => this.quarantining.delete(id));
     this.quarantining.set(id, work);

@@ -115,6 +115,11 @@ export interface BlobStore extends Part {
    * Callers share one check, so `signal` should abort only when the program stops. Absent with a bucket.
    */
   verify?(id: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Whether one of the files that a run has read in the last `ranMs` is damaged, or was in that time and has been replaced.
+   * Absent with a bucket.
+   */
+  wasDamaged?(ids: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean>;
   /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Reads the file of a damaged blob once more, and serves it again if it is whole. */

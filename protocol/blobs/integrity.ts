@@ -1,5 +1,5 @@
 /**
- * Checks a blob's file just before it is used. The scrub finds damage only within weeks, and a tool that opens a damaged
+ * Checks a blob's file before it is used, and after a run. The scrub finds damage only within weeks, and a tool that opens a damaged
  * file by its path would end with a wrong result.
  */
 
@@ -18,6 +18,8 @@ const MIB = 2 ** 20;
 const ALWAYS_HASHED_BYTES: Record<BlobUser, number> = { job: 16 * MIB, reader: MIB };
 /** A reader does not wait for the hash of a larger file, unless the file is known to have changed. */
 const READER_HASHED_BYTES_MAX = 64 * MIB;
+/** After a run, large inputs are hashed again up to this amount for its duration, so that the check takes a fraction of it. */
+const REHASHED_BYTES_PER_MS = (200 * MIB) / 1000;
 const TRUSTED_MS = 24 * 3_600_000;
 const REMEMBERED_MAX = 10_000;
 
@@ -45,6 +47,8 @@ export async function hasIntact(blobs: Pick<BlobStore, 'has' | 'verify'>, blob: 
 export class Integrity {
   /** The state of each large file when it was last hashed, oldest first. */
   private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
+  /** When each file was last found damaged, oldest first. */
+  private readonly damagedAt = new Map<BlobId, number>();
   /** Jobs that start together on one file share its check. */
   private readonly checks = new Map<BlobId, Promise<boolean>>();
 
@@ -59,6 +63,28 @@ export class Integrity {
     this.hashed.delete(blob);
     this.hashed.set(blob, { stamp: stamp ?? this.stampOf(blob), at: this.clock.monotonic() });
     if (this.hashed.size > REMEMBERED_MAX) this.hashed.delete(this.hashed.keys().next().value as BlobId);
+  }
+
+  noteDamage(blob: BlobId): void {
+    this.damagedAt.delete(blob);
+    this.damagedAt.set(blob, this.clock.monotonic());
+    if (this.damagedAt.size > REMEMBERED_MAX) this.damagedAt.delete(this.damagedAt.keys().next().value as BlobId);
+  }
+
+  /** See `BlobStore.wasDamaged`. */
+  async wasDamaged(blobs: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean> {
+    const startedAt = this.clock.monotonic() - ranMs;
+    let budget = ranMs * REHASHED_BYTES_PER_MS;
+    for (const blob of blobs) {
+      const size = this.blobs.size(blob);
+      if (size !== undefined && size > ALWAYS_HASHED_BYTES.job && size <= budget) {
+        budget -= size;
+        this.hashed.delete(blob);
+      }
+      if (size !== undefined && !(await this.verify(blob, 'job', signal))) return true;
+      if ((this.damagedAt.get(blob) ?? startedAt) > startedAt) return true;
+    }
+    return false;
   }
 
   /** See `BlobStore.verify`. */

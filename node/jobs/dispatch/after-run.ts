@@ -4,7 +4,7 @@
  * decided in next.ts.
  */
 import type { JobOutcome } from '../../../protocol/account/entries.js';
-import type { AccountView } from '../../../protocol/account/records.js';
+import { type AccountView, contentOf } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -14,6 +14,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { logsIn } from '../handler/run-log.js';
+import { viewOfLoan } from '../lending/loan.js';
 import type { EndWithout } from '../outputs/outcome.js';
 import type { Ran, ReadyRun, RunEnd } from '../outputs/run-end.js';
 import { takingOnce } from '../outputs/taking.js';
@@ -35,7 +36,7 @@ export interface AfterRunDeps {
   queue: Pick<JobQueue<TrackedJob>, 'has' | 'record' | 'forget'>;
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
-  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;
+  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
   store: Pick<Store, 'commit'>;
   freeBytes?: (folder: string) => Promise<number>;
   clock: Clock;
@@ -181,6 +182,8 @@ export class AfterRun {
   }
 
   private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
+    const doubt = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
+    if (doubt !== undefined) return this.lost(item, ready, doubt);
     const blobs = takingOnce(this.deps.blobs, ready.spec);
     const again = await this.resubmission(item, result);
     if (result.state === 'ok' && item.lane !== 'batch')
@@ -210,6 +213,26 @@ export class AfterRun {
     }
     await this.deps.runEnd.record(item, outcome);
     this.letGo(item);
+  }
+
+  /** Why the run's result cannot be trusted. Its inputs were intact at its start, but a disk can damage them at any time. */
+  private async inputProblem(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<string | undefined> {
+    const { log, blobs, clock, background } = this.deps;
+    const read = new Set(Object.values(ready.inputBlobs));
+    if (read.size === 0) return undefined;
+    try {
+      const view = viewOfLoan(item.note) ?? (await log.view(item.account));
+      for (const id of Object.keys(ready.inputBlobs)) {
+        const dataset = view.get('dataset', id);
+        for (const { blob } of (dataset && contentOf(view, dataset)?.files) ?? []) read.add(blob);
+      }
+      const ranMs = Math.max(clock.now() - (item.takenAt ?? result.startedAt), 0);
+      const wasDamaged = await blobs.wasDamaged?.(read, ranMs, background.signal);
+      return wasDamaged ? 'an input file was damaged while the job ran' : undefined;
+    } catch (error) {
+      background.signal.throwIfAborted();
+      return `its input files could not be checked: ${describeError(error)}`;
+    }
   }
 
   /** Only its account's home can start it again. */

@@ -56,7 +56,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
-  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;
+  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
   links: Pick<LinkedFiles, 'path'>;
   /** The room on the disk that a folder is on; a test may fill it. */
   freeBytes?: (folder: string) => Promise<number>;

@@ -137,3 +137,26 @@ it('a missing file counts as being elsewhere when a submission looks at its line
   const { world, id } = await damaged(8, rmSync);
   expect((await contextOf(world)).lines?.(id)).toBeUndefined();
 });
+
+it.each(['is still damaged', 'was replaced meanwhile'])(
+  'a job runs again if its input was damaged during the run and %s',
+  async (state) => {
+    const { world, id, blob, bytes, bringBlob } = await damaged(40_000, () => {});
+    const { job } = await world.submit('cat $in', { input: id });
+    await world.fake.until(1);
+    flipByte(world.blobs.path(blob));
+    if (state === 'was replaced meanwhile') await bringBlob();
+    world.fake.finish(job);
+    expect(await Promise.race([world.fake.until(2), world.ended(job)])).toBeUndefined();
+    expect(readFileSync(world.blobs.path(blob)).equals(bytes)).toBe(true);
+    world.fake.finish(job);
+    expect(await world.ended(job)).toMatchObject({ attempt: 2 });
+  },
+);
+
+it('a large input that changed without a new modification time is hashed after a long run', async () => {
+  const { world, blob } = await damaged(17 * 2 ** 20, (path) => utimesSync(path, 1, 1));
+  expect(await world.blobs.verify?.(blob, 'job')).toBe(true);
+  flipByte(world.blobs.path(blob));
+  expect(await world.blobs.wasDamaged?.([blob], 1000)).toBe(true);
+});
