@@ -29,7 +29,6 @@ import { jobErrors } from './errors.js';
 import { partOfLog } from './handler/run-log.js';
 import { AcrossHomes } from './handover/across-homes.js';
 import { GiveUps } from './handover/give-ups.js';
-import { outcomeEpoch } from './handover/guest-jobs.js';
 import { type HomeLine, Outbox } from './handover/outbox.js';
 import { ResultConflicts } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
@@ -412,7 +411,8 @@ export class JobManager implements JobService, Part {
   }
 
   private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
-    const epoch = outcomeEpoch(this.deps.leases.current(view.account)) ?? 0;
+    // A good result of a former home must outrank this outcome: see ranked-outcome.ts.
+    const epoch = 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
     const when = item?.lender === undefined ? 'before it started' : `while it ran at ${item.lender}`;

@@ -95,7 +95,7 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
   const view = await home.ask(({ log }) => log.view(account));
   for (const [job, state] of memory.ends) {
     const outcome = view.get('job', job)?.outcome;
-    if (outcome !== undefined && (state === 'unable' || state === endOf(outcome))) continue;
+    if (outcome !== undefined && mayFollow(state, endOf(outcome))) continue;
     throw new Broken('a job ends once', `${name} saw job ${job} end as ${state}, and it is ${outcome?.state}`, [
       home.name,
     ]);
@@ -105,6 +105,11 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
 /** `unable`: the bytes were not to be had. */
 export function endOf(outcome: Parameters<typeof isUnable>[0] & { state: string }): string {
   return isUnable(outcome) ? 'unable' : outcome.state;
+}
+
+/** A job that was cancelled at one node may have ended well at another, and the good result then stays. */
+export function mayFollow(before: string, end: string): boolean {
+  return before === 'unable' || before === end || (before === 'deleted' && end === 'ok');
 }
 
 export async function numbersAreUnique(world: World, user: User): Promise<void> {

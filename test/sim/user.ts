@@ -12,7 +12,7 @@ import { entryKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
-import { Broken, endOf } from './checks.js';
+import { Broken, endOf, mayFollow } from './checks.js';
 import { blobOf } from './executor.js';
 import { Gone } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
@@ -278,9 +278,9 @@ export class User {
     });
     for (const [job, end] of ends) {
       const before = memory.ends.get(job) ?? 'unable';
-      if (before === 'unable') memory.ends.set(job, end);
-      // A page that is open at a node which is cut off may still say that the bytes are not there.
-      else if (end !== before && end !== 'unable') {
+      if (mayFollow(before, end)) memory.ends.set(job, end);
+      // A page that is open at a node which is cut off may still show an end that yields. The final check sees the merged log.
+      else if (!mayFollow(end, before)) {
         throw new Broken('a job ends once', `${name} saw job ${job} end as ${before}, and then as ${end}`);
       }
     }

@@ -9,8 +9,9 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
 
+/** Whether the run gave no result. A cancelled one counts, since the job may have ended well at another node before. */
 export function isFailure({ state }: Outcome): boolean {
-  return state === 'error' || state === 'failed';
+  return state === 'error' || state === 'failed' || state === 'deleted';
 }
 
 /** Whether the outcome that is shown stays when this one comes. */
@@ -23,6 +24,8 @@ export function isOutranked(outcome: JobOutcome, known: Outcome | undefined): bo
 /** The outcome as it is to be written, or undefined if it adds nothing to the job. */
 export function rankedOutcome(outcome: JobOutcome, job: JobRecord | undefined): JobOutcome | undefined {
   const known = job?.outcome;
+  // A run that ends after its job was cancelled changes nothing, unless another home has recorded and shown its result.
+  if (known?.state === 'deleted' && !job?.outcomeRivals?.some((one) => isSameRun(one, outcome))) return undefined;
   if (outcome.state !== 'ok') {
     if (isFailure(outcome) && known?.state === 'ok') return undefined;
     // A good result may exist at a node that is cut off. No lease in a network has epoch 0, so that result will win.

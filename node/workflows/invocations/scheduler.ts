@@ -359,6 +359,7 @@ export class Scheduler implements Part {
     const { log, clock } = this.deps;
     const payload: JsonObject = { id: one.id, state, endedAt: clock.now() };
     if (messages.length > 0) payload.messages = messages;
+    if (state === 'failed') payload.yields = true;
     await log.append(one.account, (before) =>
       before.get('invocation', one.id)?.ended ? [] : [{ type: 'invocation.ended', payload }],
     );

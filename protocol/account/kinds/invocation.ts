@@ -72,6 +72,8 @@ const ended = z.object({
   endedAt: time,
   /** Why, in Galaxy's terms: `reason`, `workflow_step_id` (the step's index), … */
   messages: z.array(jsonObject).max(100).optional(),
+  /** The failure ranks below `scheduled`, which another home may have reached. Since 0.3.0. */
+  yields: z.literal(true).optional(),
 });
 
 /** What was cancelled stays so, whatever a home that had not heard of it says. */
@@ -138,11 +140,11 @@ export const invocation = defineKind<InvocationRecord, Created>()({
     'invocation.ended': entry({
       said: 'no more steps are scheduled: all have been, it was cancelled, or one cannot be',
       schema: ended,
-      patches: ({ id, ...rest }) => [
+      patches: ({ id, yields, ...rest }) => [
         {
           kind: 'invocation',
           id,
-          best: { ended: { rank: [WEIGHT[rest.state], 0], value: rest as JsonObject } },
+          best: { ended: { rank: [yields ? -1 : WEIGHT[rest.state], 0], value: rest as JsonObject } },
         },
       ],
       thing: 'settings',

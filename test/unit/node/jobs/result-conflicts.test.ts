@@ -102,15 +102,35 @@ describe('a good result and a failure', () => {
     expect([(await jobOf(job)).outcome?.state, await textOf(output)]).toEqual(['ok', 'good']);
   });
 
-  it('the result is restored after a failure that 0.2.0 wrote with its full rank', async () => {
+  it.each(['queued', 'running'])('cancelling a second run that is %s never replaces a good result', async (phase) => {
     const { job, output } = await former.submit('map');
     await merge();
     await end(former, job, 'good');
-    await write(home, draftOf('job.outcome', await outcomeOf(home, job, 'broken', { state: 'error' })));
+    await (phase === 'queued' ? home.jobs.cancel(ANNA, job) : end(home, job, '', { state: 'deleted' }));
+    home.leases.set(ANNA, undefined);
     await merge();
-    await home.until(async () => (await jobOf(job)).outcome?.state === 'ok' || undefined);
-    expect([await textOf(output), (await datasets()).length]).toEqual(['good', 1]);
+    expect([(await jobOf(job)).outcome?.state, await textOf(output)]).toEqual(['ok', 'good']);
   });
+
+  it('a run that is reported after its job was cancelled changes nothing', async () => {
+    const { job } = await home.submit('map');
+    await home.jobs.cancel(ANNA, job);
+    await end(home, job, 'late');
+    expect((await jobOf(job)).outcome?.state).toBe('deleted');
+  });
+
+  it.each(['error', 'deleted'] as const)(
+    'the result is restored after 0.2.0 wrote %s with its full rank',
+    async (state) => {
+      const { job, output } = await former.submit('map');
+      await merge();
+      await end(former, job, 'good');
+      await write(home, draftOf('job.outcome', await outcomeOf(home, job, 'broken', { state })));
+      await merge();
+      await home.until(async () => (await jobOf(job)).outcome?.state === 'ok' || undefined);
+      expect([await textOf(output), (await datasets()).length]).toEqual(['good', 1]);
+    },
+  );
 
   it('outcomes that 0.2.0 stored fold as they did', async () => {
     const { job } = await former.submit('map');

@@ -262,6 +262,7 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     state: fc.constantFrom('scheduled' as const, 'failed' as const, 'cancelled' as const),
     endedAt: time,
     messages: optional(fc.constant([{ reason: 'user_request' }])),
+    yields: optional(fc.constant(true as const)),
   }),
   'notification.received': fc.record({
     id: id(21),
