@@ -122,6 +122,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     definition: definitionOf,
   });
   const steps = new StepRun({
+    isUpgraded: () => core.neighbours.now.isUpgraded(),
     needs,
     capabilities,
     log,

@@ -1,5 +1,6 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
 
+import { FORKED } from '../../protocol/account/kinds/invocation.js';
 import type { StoredRecord } from '../../protocol/account/patch.js';
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
@@ -7,7 +8,7 @@ import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
 import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
 import { asFarAsKnown } from '../../protocol/log/merge.js';
-import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { below, LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
@@ -63,9 +64,19 @@ async function jobsWithReferences(store: Store): Promise<string[]> {
   ];
 }
 
+async function forkedInvocations(store: Store): Promise<string[]> {
+  for await (const _ of store.iterate(LOG_NAMESPACE.listed, below(`${FORKED}/invocation`))) {
+    return [
+      'a workflow run went on at another home with steps that depend on data, and 0.2.0 would not find their jobs',
+    ];
+  }
+  return [];
+}
+
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
 const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
   jobsWithReferences,
+  forkedInvocations,
   placementObstacles,
   libraryObstacles,
 ];

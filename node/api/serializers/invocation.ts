@@ -22,6 +22,7 @@ import {
   jobsWithin,
   outputOf,
   outputsOf,
+  progressOf,
   stepId,
   withInner,
 } from '../../workflows/invocations/progress.js';
@@ -159,7 +160,7 @@ export function invocationStep(
     return undefined;
   }
   if (step.type === 'pause' && !isReached(invocation, index)) return undefined;
-  const implicit = record.steps[index]?.implicit;
+  const implicit = progressOf(record, index)?.implicit;
   const ids = jobsIn(invocation, index);
   const first = view.get('job', ids[0] ?? '');
   const found = [...(made ?? [])];
@@ -211,7 +212,7 @@ function isReached(invocation: Invocation, index: number): boolean {
 }
 
 function implicitJobs(invocation: Invocation, index: number): string | undefined {
-  const [name] = invocation.record.steps[index]?.implicit ?? [];
+  const [name] = progressOf(invocation.record, index)?.implicit ?? [];
   const around = name === undefined ? undefined : outputsOf(invocation, index)?.get(name);
   return around && around.kind !== 'value' ? around.id : undefined;
 }

@@ -11,7 +11,7 @@ import { resultDigest } from '../handover/ranked-outcome.js';
 import { foundId } from '../outputs/found.js';
 import { checkIdentifiers, type Element, impossible, type Leaf, type Made } from './elements.js';
 
-export type Ending = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt'>;
+export type Ending = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
 
 /** Copies that one operation may make in all. */
 const COPIES_MAX = 20_000;
@@ -32,10 +32,17 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
     const id = foundId(job.id, key);
     copies += 1;
     if (copies > COPIES_MAX) throw impossible(`it would make more than ${COPIES_MAX} datasets`);
-    if (now.get('dataset', id) !== undefined) return id;
-    const draft = copyDraft(now, dataset, { id, history: job.history, hid, at: by.endedAt, sharesJob: true });
+    // A copy that a former home began may hold other bytes, so it is written again under its number.
+    const begun = now.get('dataset', id);
+    const draft = copyDraft(now, dataset, {
+      id,
+      history: job.history,
+      hid: begun?.hid ?? hid,
+      at: by.endedAt,
+      sharesJob: true,
+    });
     if (draft === undefined) throw impossible(`dataset ${hidOf(dataset)} (${dataset.name}) has no content`);
-    hid += 1;
+    if (begun === undefined) hid += 1;
     const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
     drafts.push({ ...draft, payload });
     return id;
@@ -73,7 +80,8 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
     }
     drafts.push({ type: 'dataset.updated', payload: said });
   }
-  return [outcomeDraft(job, outputs, by), ...drafts];
+  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its elements.
+  return [...drafts, outcomeDraft(job, outputs, by)];
 }
 
 function outcomeDraft({ id, skipped }: JobRecord, outputs: Record<string, Content>, by: Ending): Draft {
@@ -81,7 +89,7 @@ function outcomeDraft({ id, skipped }: JobRecord, outputs: Record<string, Conten
     ...by,
     id,
     state: skipped ? 'skipped' : 'ok',
-    ...(skipped ? {} : { result: resultDigest({ outputs }) }),
+    ...(skipped ? {} : { result: resultDigest({ outputs, found: by.found }) }),
     exitCode: 0,
     commandLine: '',
     stdout: '',

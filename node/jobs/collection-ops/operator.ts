@@ -3,6 +3,7 @@
  * jobs and no slot: an operation is one write, as soon as its inputs are known.
  */
 
+import { Readable } from 'node:stream';
 import { type Inspected, mainFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -21,6 +22,7 @@ import { checkMade, operationDrafts } from './drafts.js';
 import { type Asking, Inputs, impossible, type Made } from './elements.js';
 import { filesRead, type Operation, operationOf } from './operations.js';
 import { operationReadiness } from './readiness.js';
+import { selectionOf } from './selection.js';
 import { skippedResult, withNulls, withOutputChanges } from './step-effects.js';
 
 export interface OperatorDeps {
@@ -64,12 +66,17 @@ export class Operator {
 
   /** `also` is committed with the outcome. Errors: `operations/impossible`, those of the log. */
   async perform(account: string, id: string, attempt: number, also: readonly StoreOp[]): Promise<void> {
-    const { log, leases, clock } = this.deps;
+    const { log, leases, blobs, clock } = this.deps;
     const before = await log.view(account);
     const asked = before.get('job', id);
     const operation = asked && (operationOf(asked.tool) ?? (await this.evaluated(before, asked)));
     const texts = asked && operation ? await this.texts(before, asked, operation) : new Map<string, string>();
     const finish = asked && operation && (await this.stepEffects(asked, operation, new Inputs(before, asked, texts)));
+    // A node that stands alone has epoch 0, and no other home can do its operations.
+    const isRecorded = asked && finish && !asked.skipped && (leases.current(account)?.epoch ?? 0) > 0;
+    const selection = isRecorded ? selectionOf(before, finish(new Inputs(before, asked, texts))) : undefined;
+    const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
+    let isStale = false;
     await log.append(account, (now) => {
       const job: JobRecord | undefined = now.get('job', id);
       if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
@@ -78,8 +85,13 @@ export class Operator {
       const epoch = outcomeEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const made = (finish ?? operation.make)(new Inputs(now, job, texts));
-      return { drafts: operationDrafts(now, job, made, by), also: [...also] };
+      isStale = selection !== undefined && selection !== selectionOf(now, made);
+      if (isStale) return [];
+      const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
+      return { drafts: operationDrafts(now, job, made, ending), also: [...also] };
     });
+    // An input changed while the list was being stored.
+    if (isStale) await this.perform(account, id, attempt, also);
   }
 
   private async evaluated(view: AccountView, job: JobRecord): Promise<Operation | undefined> {

@@ -85,6 +85,7 @@ export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, 
     inputs,
     outputs: renamed.outputs,
     outputCollections,
+    references: job.references,
     createdAt,
   };
   // The outcome precedes the job, so that a node with only a part of these entries never runs it.
@@ -118,9 +119,17 @@ function differs(view: AccountView, job: JobRecord, outputs: readonly Output[], 
   if (outputs.some(({ id, content }) => bytesOf(content) !== bytesOf(contentById(view, id)))) return true;
   return Object.entries(found?.collections ?? {}).some(([output, elements]) => {
     const shown = view.get('collection', job.outputCollections?.[output] ?? '');
-    const ids = new Set(Array.from(shown ? datasetsIn(view, shown) : [], ({ id }) => id));
-    return ids.size !== elements.length || elements.some(({ key }) => !ids.has(foundId(job.id, key)));
+    const members = elements.map(({ identifiers, key }) => ({
+      identifiers,
+      kind: 'dataset' as const,
+      id: foundId(job.id, key),
+    }));
+    return idsIn(levelFrom(members)).join() !== idsIn(shown ? levelOf(view, shown, (id) => id) : []).join();
   });
+}
+
+function idsIn(level: Level): string[] {
+  return level.flatMap((one) => ('inner' in one ? idsIn(one.inner) : [one.id]));
 }
 
 /** The entries that make a finished job name the inputs that it read. Empty if it does so already. */
@@ -174,7 +183,18 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
     if (source.content !== undefined && hasBlob(source.id)) break;
     source = view.get('dataset', source.copiedFrom ?? '');
   }
-  return id;
+  return (blob !== undefined && blob !== mainFile(content)?.id && twinWithBlob(view, id, blob)) || id;
+}
+
+/** An operation's copy does not name the operation, and two homes may have copied different datasets to its place. */
+function twinWithBlob(view: AccountView, id: string, blob: string): string | undefined {
+  for (const job of view.jobsWithRivals?.() ?? []) {
+    const twin = versionsOf(view, 'dataset', { id, job }).find(
+      (one) => mainFile(contentById(view, one.id))?.id === blob,
+    );
+    if (twin) return twin.id;
+  }
+  return undefined;
 }
 
 /** Two runs of one job may also have discovered different elements. */

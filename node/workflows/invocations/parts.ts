@@ -7,7 +7,7 @@ import { asList, fittingTypes } from '../../toolbox/parameters/collection-type.j
 import { SINGLE } from '../../toolbox/parameters/map-over.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
-import type { Invocation } from './progress.js';
+import { type Invocation, progressOf } from './progress.js';
 
 /** The kind of collection; undefined: what the parameter takes anyway. */
 export type PartOf = (path: string, parameter: ToolParameter, collection: string) => string | undefined;
@@ -37,7 +37,9 @@ export function levelsAround({ view, record, definition }: Invocation): number[]
     const given = record.inputs[index];
     const type = given?.kind === 'collection' ? view.get('collection', given.id)?.collectionType : undefined;
     const before = step.connections.map(({ from }) => levels[from.step] ?? 0);
-    levels.push(type === undefined ? (record.steps[index]?.runLevels ?? Math.max(0, ...before)) : beyond(step, type));
+    levels.push(
+      type === undefined ? (progressOf(record, index)?.runLevels ?? Math.max(0, ...before)) : beyond(step, type),
+    );
   }
   return levels;
 }

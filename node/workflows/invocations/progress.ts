@@ -4,6 +4,7 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { innerOutputs } from '../check.js';
@@ -43,6 +44,15 @@ export function stepId(invocation: string, step: number): string {
   return derivedId(invocation, `step/${step}`);
 }
 
+export function progressOf(record: InvocationRecord, step: number): StepProgress | undefined {
+  return record.forks?.[step] ?? record.steps[step];
+}
+
+/** The id from which the step's jobs derive theirs. See forks.ts. */
+function baseOf({ id, forks }: Pick<InvocationRecord, 'id' | 'forks'>, step: number): string {
+  return forks?.[step]?.base ?? id;
+}
+
 export function jobId(invocation: string, step: number, number: number): string {
   return derivedId(invocation, `step/${step}/job/${number}`);
 }
@@ -59,12 +69,12 @@ export function jobsOf({ view, record }: Pick<Invocation, 'view' | 'record'>, st
 }
 
 function jobIds(record: InvocationRecord, step: number): string[] {
-  const said = record.steps[step];
-  return Array.from({ length: said?.jobs ?? 1 }, (_, number) => jobId(record.id, step, number));
+  const said = progressOf(record, step);
+  return Array.from({ length: said?.jobs ?? 1 }, (_, number) => jobId(baseOf(record, step), step, number));
 }
 
 export function innerOf({ view, record, definition }: Invocation, step: number): Invocation | undefined {
-  const inner = view.get('invocation', innerId(record.id, step));
+  const inner = view.get('invocation', innerId(baseOf(record, step), step));
   const workflow = definition.steps[step]?.subworkflow;
   return inner && workflow && { view, record: inner, definition: workflow };
 }
@@ -79,7 +89,8 @@ export function invocationOf(
   if (parent === undefined) return { view, record, definition: definition(view, record.version) };
   const outer = view.get('invocation', parent.invocation);
   const around = outer && invocationOf(view, outer, definition);
-  return around && innerOf(around, parent.step);
+  const inner = around?.definition.steps[parent.step]?.subworkflow;
+  return inner && { view, record, definition: inner };
 }
 
 export function outputOf(invocation: Invocation, step: number, output: string): StepOutput {
@@ -125,20 +136,20 @@ export function outputsOf(
   { view, record }: Pick<Invocation, 'view' | 'record'>,
   step: number,
 ): Map<string, InvocationInput> | undefined {
-  const job = view.get('job', jobId(record.id, step, 0));
-  const isWithout = record.steps[step]?.jobs === 0;
+  const job = view.get('job', jobId(baseOf(record, step), step, 0));
+  const isWithout = progressOf(record, step)?.jobs === 0;
   if (job === undefined && !isWithout) return undefined;
   const made = new Map<string, InvocationInput>();
   for (const [name, id] of Object.entries(job?.outputs ?? {})) made.set(name, { kind: 'dataset', id });
   for (const [name, id] of Object.entries(job?.outputCollections ?? {})) made.set(name, { kind: 'collection', id });
-  for (const name of record.steps[step]?.implicit ?? [])
+  for (const name of progressOf(record, step)?.implicit ?? [])
     made.set(name, { kind: 'collection', id: implicitId(record, step, name) });
   return made;
 }
 
 /** The collection around the outputs of one name of all jobs. */
-export function implicitId(record: Pick<InvocationRecord, 'id'>, step: number, output: string): string {
-  return derivedId(jobId(record.id, step, 0), `implicit/${output}`);
+export function implicitId(record: Pick<InvocationRecord, 'id' | 'forks'>, step: number, output: string): string {
+  return derivedId(jobId(baseOf(record, step), step, 0), `implicit/${output}`);
 }
 
 /** What a step takes, by the path of its parameter, several in their order. */
@@ -193,9 +204,13 @@ export function jobsWithin(invocation: Invocation): string[] {
   return withInner(invocation).flatMap((one) => one.definition.steps.flatMap((_, step) => jobsIn(one, step)));
 }
 
-/** Those that have not ended, and that nobody has cancelled. */
+/** Those that have not ended, and that nobody has cancelled. The first home's jobs of a forked step are included. */
 export function openJobs(invocation: Invocation): string[] {
-  const jobs = invocation.definition.steps.flatMap((_, step) => jobsIn(invocation, step));
+  const { forks, ...unforked } = invocation.record;
+  const jobs = invocation.definition.steps.flatMap((_, step) => [
+    ...jobsIn(invocation, step),
+    ...(forks?.[step] ? jobsIn({ ...invocation, record: unforked }, step) : []),
+  ]);
   return jobs.filter((id) => {
     const job = invocation.view.get('job', id);
     return job !== undefined && job.outcome === undefined && !job.cancelled;

@@ -1,7 +1,7 @@
 /** How an archive tells of an invocation, in Galaxy's words: its steps with their jobs, what it read and made. Pure. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isInput } from '../check.js';
-import { type Invocation, innerOf, jobsIn, outputsOf, stepId, withInner } from './progress.js';
+import { type Invocation, innerOf, jobsIn, outputsOf, progressOf, stepId, withInner } from './progress.js';
 
 /** `workflow`: the name of its file, but for the ending. `has`: whether the archive has a dataset or collection. */
 export function runLine(invocation: Invocation, workflow: string, has: (id: string) => boolean): JsonObject {
@@ -54,7 +54,7 @@ function stepLine(
     value.kind !== 'value' && has(value.id) ? [{ name, ...value }] : [],
   );
   const [job] = jobsIn(invocation, index);
-  const isImplicit = record.steps[index]?.implicit !== undefined;
+  const isImplicit = progressOf(record, index)?.implicit !== undefined;
   return {
     model_class: 'WorkflowInvocationStep',
     encoded_id: stepId(record.id, index),
@@ -77,7 +77,7 @@ function stepLine(
 /** The jobs of each step that was run over a collection, those of subworkflows included. */
 export function implicitLines(invocation: Invocation): JsonObject[] {
   return withInner(invocation).flatMap((one) =>
-    Object.entries(one.record.steps).flatMap(([index, { implicit }]) =>
+    Object.entries({ ...one.record.steps, ...one.record.forks }).flatMap(([index, { implicit }]) =>
       implicit === undefined
         ? []
         : [

@@ -28,6 +28,7 @@ import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import { actionsOf, withActions } from './actions.js';
 import { emptyOutputs } from './empty-run.js';
 import { invocationErrors } from './errors.js';
+import { chooseBase, type PlannedStep, progressDraft, refuseMixedLists } from './forks.js';
 import { inputRules } from './input-rules.js';
 import { checkedValue } from './input-value.js';
 import { leftOut } from './known-ends.js';
@@ -49,6 +50,8 @@ export interface StepRunDeps {
   /** Without these two, a step takes the installed version of its tool, and fails if there is none. */
   needs?: PinnedNeeds;
   capabilities?: Capabilities;
+  /** Whether every member knows forked steps. Without it, no step is forked. */
+  isUpgraded?: () => boolean;
   /** For `when`. */
   isolate: Isolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
@@ -92,10 +95,20 @@ export class StepRun {
     });
     const isSkipped = plan.jobs.length > 0 && plan.jobs.every((job) => job.isSkipped);
     const implicit = isSkipped ? named.implicit.map((one) => ({ ...one, hidden: true })) : named.implicit;
+    if (implicit.length > 0) refuseMixedLists(invocation, step, connected);
+    const base = this.baseFor(invocation, {
+      step,
+      connected,
+      outputs: named.submissions[0]?.outputs.map(({ name }) => name) ?? [],
+      plan: [
+        named.submissions.map(({ state, inputs }, number) => [state, inputs, plan.jobs[number]?.isSkipped]),
+        implicit.map(({ identifiers, emptyLists }) => [identifiers, emptyLists]),
+      ],
+    });
     if (named.submissions.length === 0) {
       const place = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
       await this.deps.log.append(view.account, (now) =>
-        notMadeYet(now, emptyOutputs(implicit, { ...place, hid: now.nextHid(record.history) })),
+        notMadeYet(now, emptyOutputs(implicit, { ...place, hid: now.nextHid(record.history) }, base)),
       );
       return;
     }
@@ -110,16 +123,17 @@ export class StepRun {
     });
     const wanted = await withReferences(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
     const submissions = record.useCached && tool.action !== 'operation' ? await doneBefore(view, wanted, tool) : wanted;
-    const jobs = submissions.map((_, number) => jobId(record.id, step, number));
+    const jobs = submissions.map((_, number) => jobId(base, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
     const progress = {
       jobs: jobs.length,
       implicit: implicit.map(({ output }) => output),
       ...(runLevels > 0 ? { runLevels } : {}),
     };
-    const drafts: Draft[] = isPlain
-      ? []
-      : [{ type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: progress } } }];
+    const drafts: Draft[] =
+      isPlain && base === record.id ? [] : [progressDraft(record.id, step, base, isPlain ? {} : progress)];
+    // The drafts are written with the first job. If another home has submitted that, the step may show a different fork.
+    if (base !== record.id && view.get('job', jobs[0] ?? '')) await this.deps.log.append(view.account, () => drafts);
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
@@ -127,6 +141,15 @@ export class StepRun {
       jobs,
       drafts,
       waitsForPrograms: pinned?.hasMoved,
+    });
+  }
+
+  private baseFor(invocation: Invocation, planned: PlannedStep): string {
+    const { needs, isUpgraded } = this.deps;
+    if (!isUpgraded?.() && !invocation.record.forks) return invocation.record.id;
+    return chooseBase(invocation, planned, {
+      hasMoved: needs?.ofStep(invocation, planned.step).hasMoved ?? false,
+      takesValue: this.takesValue(invocation, planned.step),
     });
   }
 
@@ -213,7 +236,8 @@ export class StepRun {
         checkedValue(value, { ...rules, restrictions: undefined }, `"${inner.label ?? index + 1}" of the subworkflow`);
       }
     }
-    const id = innerId(record.id, step);
+    const base = this.baseFor(invocation, { step, connected, outputs: [], plan: [inputs, skipped] });
+    const id = innerId(base, step);
     const { workflow, version, history, replacements, useCached, corrected } = record;
     const payload: JsonObject = {
       ...{ id, createdAt: this.deps.clock.now(), workflow, version, history, inputs, parameters },
@@ -224,11 +248,11 @@ export class StepRun {
       ...(source ? { runs: { ...source, ...(skipped.includes(true) ? { skipped } : {}) } } : {}),
       parent: { invocation: record.id, step },
     };
-    const progress = { type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: { runLevels } } } };
+    const progress = progressDraft(record.id, step, base, runLevels > 0 ? { runLevels } : {});
     await this.deps.log.append(view.account, (before) =>
       before.get('invocation', id)
         ? []
-        : [...(runLevels > 0 ? [progress] : []), { type: 'invocation.created', payload }],
+        : [...(runLevels > 0 || base !== record.id ? [progress] : []), { type: 'invocation.created', payload }],
     );
     return id;
   }

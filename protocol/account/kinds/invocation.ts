@@ -65,6 +65,11 @@ const stepProgress = z.object({
 });
 export type StepProgress = z.output<typeof stepProgress>;
 
+/** The ids of a forked step's jobs derive from `base` instead of the invocation's id. */
+const stepFork = stepProgress.extend({ base: entityId });
+/** The index of listed records has the invocations with forks under this name, for `upgrade --undo`. */
+export const FORKED = 'forked';
+
 const ended = z.object({
   id: entityId,
   /** `scheduled`: every step has its jobs, or was left out. */
@@ -82,6 +87,8 @@ const WEIGHT = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 export interface InvocationRecord extends Folded, Created {
   /** By index: steps of which more is to be said than that their one job is there. */
   steps: { [index: string]: StepProgress };
+  /** By index: steps that a later home planned from data. These take precedence over `steps`. */
+  forks?: { [index: string]: z.output<typeof stepFork> };
   /** Pause steps, by index: whether it goes on. */
   reviews: { [index: string]: boolean };
   ended?: Omit<z.output<typeof ended>, 'id'>;
@@ -101,6 +108,7 @@ export function isUnderWay(record: InvocationRecord): boolean {
 export const invocation = defineKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
+  listedFor: ({ forks }) => (forks ? [FORKED] : []),
   entries: {
     'invocation.created': entry({
       said: 'a workflow is run: which version, in which history, on what',
@@ -120,6 +128,13 @@ export const invocation = defineKind<InvocationRecord, Created>()({
       said: 'steps that have several jobs, or none',
       schema: z.object({ id: entityId, steps: z.record(index, stepProgress) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { steps: steps as JsonObject } }],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'invocation.forked': entry({
+      said: 'steps whose jobs have ids of their own, because a former home may have planned them from other data',
+      schema: z.object({ id: entityId, steps: z.record(index, stepFork) }),
+      patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { forks: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),

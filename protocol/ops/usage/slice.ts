@@ -134,10 +134,10 @@ class Slice {
     else if (type === 'invocation.created') {
       this.add('run', id);
       this.add('steps', id);
-    } else if (type === 'invocation.advanced') {
+    } else if (type === 'invocation.advanced' || type === 'invocation.forked') {
       const { data } = entrySchemas[type].safeParse(payload);
       for (const [step, { jobs = 1 }] of Object.entries(data?.steps ?? {})) {
-        if (jobs < 2 || this.marks >= 2 * MARKS_MAX) continue;
+        if ((jobs < 2 && type === 'invocation.advanced') || this.marks >= 2 * MARKS_MAX) continue;
         this.add('step', `${id}/${step}`);
         this.marks += Math.min(jobs, MARKS_MAX);
       }
@@ -185,6 +185,9 @@ class Slice {
     if (place === undefined) return;
     const jobs = Math.min(place.run.steps[step]?.jobs ?? 1, MARKS_MAX);
     for (let number = 1; number < jobs; number++) this.mark(jobOfStep(id, step, number), place.root.id);
+    const fork = place.run.forks?.[step];
+    for (let number = 0; fork && number < Math.min(fork.jobs ?? 1, MARKS_MAX); number++)
+      this.mark(jobOfStep(fork.base, step, number), place.root.id);
   }
 
   private mark(job: string, run: string): void {

@@ -251,6 +251,10 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     id: id(16),
     steps: fc.dictionary(fc.constantFrom('1', '2'), fc.record({ jobs: fc.nat(9), implicit: fc.constant(['out']) })),
   }),
+  'invocation.forked': fc.record({
+    id: id(16),
+    steps: fc.dictionary(fc.constantFrom('1', '2'), fc.record({ jobs: fc.nat(9), base: id(16) })),
+  }),
   'invocation.reviewed': fc.record({ id: id(16), reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()) }),
   'invocation.pinned': fc.record({
     id: id(16),

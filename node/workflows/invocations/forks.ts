@@ -1,0 +1,102 @@
+/**
+ * Keeps apart the jobs that two homes plan for one step. Job ids follow from positions, so if the homes saw different lists or
+ * values, one id would name two jobs, and one sample's result would appear under another's name. A later home therefore forks
+ * such a step: its ids follow from its plan. See decision 073. Pure.
+ */
+import { hash } from 'node:crypto';
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
+import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { madeParts } from '../../data/collections/places.js';
+import { isUpload } from '../../data/datasets/job-state.js';
+import { VALUE_TYPE } from '../../data/datasets/value-content.js';
+import { operationOf } from '../../jobs/collection-ops/operations.js';
+import type { Connected } from './next.js';
+import { type Invocation, jobId, jobsWithin, withInner } from './progress.js';
+import { StepFailure } from './when.js';
+
+export interface PlannedStep {
+  step: number;
+  connected: Connected;
+  /** The names of the output datasets of its first job. */
+  outputs: readonly string[];
+  /** Everything that tells this plan from another one for the same step. */
+  plan: unknown;
+}
+
+/** The id from which the step's jobs derive theirs: the invocation's, unless the step is forked. */
+export function chooseBase(
+  invocation: Invocation,
+  { step, connected, outputs, plan }: PlannedStep,
+  { hasMoved, takesValue }: { hasMoved: boolean; takesValue: (path: string) => boolean },
+): string {
+  const { view, record, definition } = invocation;
+  const fork = () => derivedId(record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
+  if (followsFork(invocation)) return fork();
+  const first = jobId(record.id, step, 0);
+  const isBegun = record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', derivedId(first, one)));
+  // A step that is half submitted is completed, unless the data that it was planned with may have changed.
+  if (isBegun ? contestedJobs(invocation).length === 0 : !hasMoved) return record.id;
+  const hasCondition = definition.steps[step]?.when !== undefined;
+  const mayDiffer = [...connected].some(([path, inputs]) =>
+    inputs.some((input) => isDecidedByJob(view, input, hasCondition || takesValue(path))),
+  );
+  return mayDiffer ? fork() : record.id;
+}
+
+/** The inputs of a step after a fork have other ids than at the first home. */
+function followsFork(invocation: Invocation): boolean {
+  const { view, record } = invocation;
+  for (let { parent } = record; parent !== undefined; ) {
+    const outer = view.get('invocation', parent.invocation);
+    if (outer?.forks) return true;
+    parent = outer?.parent;
+  }
+  return withInner(invocation).some((one) => one.record.forks);
+}
+
+/** Whether a job's result decides what the planner sees of the input: its value, its datatype or its elements. */
+function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boolean): boolean {
+  if (input.kind === 'value') return false;
+  const item = view.get(input.kind, input.id);
+  if (item === undefined) return false;
+  return [...('elements' in item ? madeParts(view, item) : [item])].some((part) => {
+    const job = view.get('job', part.job ?? '');
+    if (job === undefined || isUpload(job)) return false;
+    if (isRead || operationOf(job.tool)) return true;
+    return 'elements' in part ? part.discovered === true : part.extension === VALUE_TYPE;
+  });
+}
+
+function contestedJobs(invocation: Invocation): string[] {
+  const contested = invocation.view.jobsWithRivals?.();
+  return contested?.size ? jobsWithin(invocation).filter((job) => contested.has(job)) : [];
+}
+
+/** Lists are paired by position. After two homes made different ones, that could pair one sample with another. */
+export function refuseMixedLists(invocation: Invocation, step: number, connected: Connected): void {
+  const { view } = invocation;
+  if (!contestedJobs(invocation).some((job) => view.get('job', job)?.outputCollections)) return;
+  const seen = new Map<string, string>();
+  for (const input of [...connected.values()].flat()) {
+    const list = input.kind === 'collection' ? view.get('collection', input.id) : undefined;
+    if (list === undefined) continue;
+    const shape = `${list.collectionType.split(':')[0]} ${list.elements.length}`;
+    const names = JSON.stringify(list.elements.map(({ identifier }) => identifier));
+    if ((seen.get(shape) ?? names) !== names) {
+      const details =
+        'An earlier step ran on two nodes with different results, and the lists that this step would pair have different ' +
+        'elements. Run the workflow again.';
+      throw new StepFailure({ reason: 'unexpected_failure', workflow_step_id: step, details });
+    }
+    seen.set(shape, names);
+  }
+}
+
+export function progressDraft(id: string, step: number, base: string, progress: StepProgress): Draft {
+  return base === id
+    ? draftOf('invocation.advanced', { id, steps: { [step]: progress } })
+    : draftOf('invocation.forked', { id, steps: { [step]: { ...progress, base } } });
+}

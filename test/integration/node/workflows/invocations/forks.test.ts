@@ -1,0 +1,215 @@
+/** Two homes go on with one workflow run during a partition, and its first jobs give them different data. */
+import { Readable } from 'node:stream';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
+import { appendOutcome } from '../../../../../node/jobs/handover/outbox.js';
+import type { Toolbox } from '../../../../../node/toolbox/tool.js';
+import type { WorkflowStep } from '../../../../../node/workflows/definition.js';
+import { jobId, jobsWithin } from '../../../../../node/workflows/invocations/progress.js';
+import { draftOf } from '../../../../../protocol/account/entries.js';
+import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
+import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
+import {
+  connections,
+  dataset,
+  type Engine,
+  engineOf,
+  step,
+  toolStep,
+  workflow,
+} from '../../../../fixtures/node/workflows/invocations/workflows.js';
+
+type Home = { world: World; engine: Engine; epoch: number };
+let toolbox: Toolbox;
+let former: Home;
+let home: Home;
+
+beforeAll(async () => {
+  toolbox = await collectionTools({ bundled: true });
+});
+afterAll(removeCollectionTools);
+
+async function start(epoch: number): Promise<Home> {
+  const world = await World.create(`node-${epoch}`);
+  world.leases.set(ANNA, epoch);
+  world.fake.slotCount = 0;
+  const bringBlob = async (_: string, blob: string) => void (await world.blobs.put(former.world.blobs.read(blob)));
+  world.deps = { toolbox, bringBlob };
+  await world.open();
+  return { world, epoch, engine: await engineOf(world, toolbox, { hasMoved: epoch > 1 }) };
+}
+
+beforeEach(async () => {
+  [former, home] = [await start(1), await start(2)];
+});
+afterEach(async () => {
+  for (const { engine } of [former, home]) await engine.scheduler.stop();
+  await removeWorlds();
+});
+
+async function merge(): Promise<void> {
+  const { log } = former.world;
+  const run = await log.read({ account: ANNA, epoch: 1, writer: log.writer }, 1, 2 ** 20);
+  if (run) await home.world.log.receive(run);
+  await home.world.jobs.across.adopt(ANNA);
+}
+
+/** An unfinished dataset, whose job the test ends. */
+async function pending(name: string, extension = 'txt') {
+  const [job, id] = [nextId(), nextId()];
+  const place = { history: HISTORY, createdAt: 1 };
+  await former.world.log.append(ANNA, (view) => [
+    draftOf('dataset.created', {
+      ...place,
+      id,
+      job,
+      output: 'out',
+      hid: view.nextHid(HISTORY),
+      uuid: '',
+      name,
+      extension,
+    }),
+    draftOf('job.submitted', {
+      ...place,
+      id: job,
+      tool: 'double',
+      toolVersion: '1',
+      params: {},
+      inputs: {},
+      outputs: { out: id },
+    }),
+  ]);
+  async function end({ world, epoch }: Home, text: string, state: 'ok' | 'error' = 'ok') {
+    const files = [
+      { role: 'primary' as const, path: '', ...(await world.blobs.put(Readable.from([Buffer.from(text)]))) },
+    ];
+    const out = { state, extension, files, size: text.length, peek: '', blurb: '', info: '', metadata: {} };
+    const run = { id: job, epoch, attempt: 1, executor: world.node, startedAt: 1, endedAt: 2, exitCode: 0 };
+    await appendOutcome(
+      world.log,
+      ANNA,
+      { ...run, state, commandLine: '', stdout: '', stderr: '', outputs: { out } },
+      undefined,
+      [],
+    );
+  }
+  return { id, name, end };
+}
+
+/** Filter Failed keeps the samples a and b at the former home, and a and c at the new one. */
+async function filtered(...steps: WorkflowStep[]): Promise<string> {
+  const [list, samples] = [nextId(), [await pending('a'), await pending('b'), await pending('c')]];
+  const elements = samples.map(({ id, name }) => ({ identifier: name, kind: 'dataset' as const, id }));
+  await former.world.log.append(ANNA, () => [
+    draftOf('collection.created', {
+      id: list,
+      history: HISTORY,
+      hid: 4,
+      name: 'samples',
+      collectionType: 'list',
+      createdAt: 1,
+      elements,
+    }),
+  ]);
+  const filter = toolStep('__FILTER_FAILED_DATASETS__', { input: [0, 'output'] });
+  const id = await former.engine.run(workflow(step('data_collection_input'), filter, ...steps), {
+    inputs: { 0: { kind: 'collection', id: list } },
+  });
+  await former.world.until(async () => (await former.world.view()).get('job', jobId(id, 1, 0)));
+  await merge();
+  for (const { name, end } of samples) {
+    await end(former, name, name === 'c' ? 'error' : 'ok');
+    await end(home, name, name === 'b' ? 'error' : 'ok');
+  }
+  for (const { world } of [former, home]) await world.ended(jobId(id, 1, 0));
+  return id;
+}
+
+async function endAndMerge(id: string): Promise<string[]> {
+  const states = [(await former.engine.ended(id)).state, (await home.engine.ended(id)).state];
+  await merge();
+  return states;
+}
+
+it('keeps the selection of each home', async () => {
+  const id = await filtered();
+  await endAndMerge(id);
+  await home.world.until(async () => (await home.world.view()).get('job', jobId(id, 1, 0))?.keptResults);
+  const view = await home.world.view();
+  const lists = [...view.list('collection')].filter(({ job }) => job);
+  expect(lists.map(({ elements }) => elements.map(({ identifier }) => identifier).join()).sort()).toEqual([
+    'a,b',
+    'a,c',
+  ]);
+  expect([...view.list('notification')]).toHaveLength(1);
+});
+
+it('never shows the result of one sample under the name of another', async () => {
+  await endAndMerge(
+    await filtered(toolStep('double', { one: [1, 'output'] }), toolStep('double', { one: [2, 'out'] })),
+  );
+  const view = await home.world.view();
+  const sampleOf = (id = ''): string | undefined => {
+    const { job, name } = view.get('dataset', id) ?? {};
+    return job ? sampleOf(view.get('job', job)?.inputs.one?.[0]?.id) : name;
+  };
+  const lists = [...view.list('collection')].filter(({ implicit }) => implicit);
+  const shown = lists.map(({ elements }) =>
+    elements.map(({ identifier, id }) => `${identifier}=${sampleOf(id)}`).join(),
+  );
+  expect(shown.sort()).toEqual(['a=a,b=b', 'a=a,b=b', 'a=a,c=c', 'a=a,c=c']);
+  const obstacles = ({ world }: Home) => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(world.store);
+  expect([await obstacles(former), await obstacles(home)]).toEqual([[], [expect.stringContaining('another home')]]);
+});
+
+it('refuses to pair the list of one home with that of the other', async () => {
+  const pause = step('pause', { connections: connections({ input: [1, 'output'] }) });
+  const pair = toolStep('both', { left: [3, 'out'], right: [4, 'output'] });
+  const id = await filtered(pause, toolStep('double', { one: [2, 'output'] }), pause, pair);
+  await former.engine.invocations.review(ANNA, id, 2, true);
+  await former.world.until(async () => (await former.world.view()).get('job', jobId(id, 3, 1)));
+  await merge();
+  await home.engine.invocations.review(ANNA, id, 4, true);
+  expect((await home.engine.ended(id)).messages).toMatchObject([{ details: expect.stringContaining('two nodes') }]);
+});
+
+/** A run whose third step gets a file from the first step and a computed value from the second. */
+async function computed(third: WorkflowStep) {
+  const [file, value] = [await pending('file'), await pending('value', 'expression.json')];
+  await file.end(former, 'text');
+  const inputs = { 0: dataset(file.id), 1: dataset(value.id) };
+  const id = await former.engine.run(workflow(step('data_input'), step('data_input'), third), { inputs });
+  await merge();
+  return { id, value };
+}
+
+const labelled = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
+const conditional = toolStep('double', { one: [0, 'output'], when: [1, 'output'] }, { when: '$(inputs.when)' });
+const nested = step('subworkflow', {
+  subworkflow: workflow(step('data_input'), step('parameter_input', { state: { parameter_type: 'text' } }), labelled),
+  connections: labelled.connections.map((one, inner) => ({ ...one, inner })),
+});
+
+it.each([
+  ['a computed parameter', labelled, ['"x"', '"y"'], ['x', 'y']],
+  ['a computed parameter of a subworkflow', nested, ['"x"', '"y"'], ['x', 'y']],
+  ['a condition', conditional, ['true', 'false'], ['end', 'skipped']],
+] as const)('keeps the job of each home when they differ in %s', async (_, third, [first, second], expected) => {
+  const { id, value } = await computed(third);
+  await value.end(home, second);
+  await value.end(former, first);
+  expect(await endAndMerge(id)).toEqual(['scheduled', 'scheduled']);
+  const view = await home.world.view();
+  const summary = (job: string) => view.get('job', job)?.outcome?.state ?? view.get('job', job)?.params.label;
+  const jobs = [...view.list('job')].filter(({ inputs }) => inputs.one);
+  expect(jobs.map((job) => summary(job.id)).sort()).toEqual(expected);
+  expect(jobsWithin(home.engine.invocations.get(view, id)).map(summary)).toEqual([expected[1]]);
+});
+
+it.each(['former', 'new'])('is scheduled although it failed at the %s home', async (failing) => {
+  const { id, value } = await computed(labelled);
+  await value.end(former, '"x"', failing === 'former' ? 'error' : 'ok');
+  await value.end(home, '"x"', failing === 'new' ? 'error' : 'ok');
+  expect((await endAndMerge(id)).sort()).toEqual(['failed', 'scheduled']);
+  expect((await home.engine.ended(id)).state).toBe('scheduled');
+});
