@@ -103,7 +103,10 @@ export function createHomeServices(
       directory,
       registry,
       witnesses,
-      gaps: async (account) => gapsFor(await demands.of(account), catalogs),
+      async fit(account) {
+        const demand = await demands.of(account);
+        return { demand, gapOf: gapsFor(demand, catalogs) };
+      },
       placement: base.placement,
       // The repository cannot tell what a local-only account would miss.
       missing: async (account) =>

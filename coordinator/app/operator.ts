@@ -52,7 +52,7 @@ export async function rehome(
   for await (const login of accounts) {
     const account = 'from' in who ? await directory.byId(login) : await directory.find(login);
     if (account === undefined) throw coordinatorErrors('no-such-user', { login });
-    homes.requireAllowed(account, peerId);
+    await homes.requireSafe(account, peerId);
     allowed.push(account.account);
   }
   let moved = 0;

@@ -3,7 +3,7 @@
  * choosing its home reads no log, and works when the former home has crashed.
  */
 import { z } from 'zod';
-import type { Fingerprint } from '../../protocol/account/catalog.js';
+import { type Fingerprint, withoutCode } from '../../protocol/account/catalog.js';
 import { ACCOUNT_NEEDS_MAX, type DemandReport } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
@@ -19,6 +19,7 @@ export interface Demand {
   /** The needs of the user's recent work and requests, apart from `open`. */
   recent: Fingerprint[];
   isPinned: boolean;
+  readsReferences: boolean;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -30,6 +31,7 @@ const storedDemand = z.object({
   /** Each need with the day of its last use, the oldest first. */
   used: z.array(z.tuple([z.string(), z.number()])),
   isPinned: z.boolean(),
+  readsReferences: z.boolean().default(false),
 });
 type Row = z.output<typeof storedDemand>;
 
@@ -45,8 +47,10 @@ export class Demands {
   ) {}
 
   async of(account: string): Promise<Demand> {
-    const { open, next, used, isPinned } = await this.row(account);
-    return { open, next, recent: used.map(([need]) => need).filter((need) => !open.includes(need)), isPinned };
+    const { used, ...row } = await this.row(account);
+    // Each list is cut off at its bound, so `next` may have needs that `open` lacks.
+    const open = [...new Set([...row.open, ...row.next])];
+    return { ...row, open, recent: used.map(([need]) => need).filter((need) => !open.includes(need)) };
   }
 
   /** Adds `used` to the recent needs, and replaces the other fields that are given. */
@@ -58,7 +62,7 @@ export class Demands {
     return this.turns.take(account, async () => {
       const before = await this.row(account);
       const days = new Map(before.used);
-      for (const need of [...used, ...(replaced.open ?? [])]) days.set(need, this.today());
+      for (const need of [...used, ...(replaced.open ?? [])]) days.set(withoutCode(need), this.today());
       const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_NEEDS_MAX);
       const value = JSON.stringify({ ...before, ...replaced, used: latest });
       if (value === JSON.stringify(before) || this.deps.isErased(account)) return;
@@ -74,7 +78,7 @@ export class Demands {
 
   private async row(account: string): Promise<Row> {
     const bytes = await this.deps.store.get(NAMESPACES.demands, account);
-    if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false };
+    if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false, readsReferences: false };
     const row = storedDemand.parse(readJson(bytes));
     return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
   }

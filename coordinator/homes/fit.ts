@@ -16,11 +16,19 @@ export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: Known
   };
 }
 
+/**
+ * Whether a node before 0.3.0 could give the account's open work another genome without anybody noticing. Work that an earlier
+ * release accepted may return to the preferred node, which is where it most likely comes from.
+ */
+export function needsChecks({ readsReferences, isPinned }: Demand, isPreferred: boolean): boolean {
+  return readsReferences && (isPinned || !isPreferred);
+}
+
 export type ReturnTime = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
 export function whenToReturn(
-  { open, next, recent, isPinned }: Demand,
+  { open, next, recent, isPinned }: Omit<Demand, 'readsReferences'>,
   { home, preferred }: { home: string; preferred: string },
   catalogs: KnownCatalogs,
 ): ReturnTime {

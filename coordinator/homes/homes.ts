@@ -14,7 +14,9 @@ import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import { type Gap, nearest, type Route, type RoutingNode, ruleInTheWay, weightOfUser } from '../members/routing.js';
 import type { Witnesses } from '../members/witnesses.js';
+import type { Demand } from './demands.js';
 import { decideHomecoming, type Homecoming } from './failback.js';
+import { needsChecks } from './fit.js';
 import { RecentVisitors } from './recent-visitors.js';
 import { decideRehome, type RehomeQuestion } from './rehome.js';
 
@@ -33,7 +35,14 @@ export interface Resolved {
 /** Somebody who may not have it moved now asks again after this. */
 const MOVE_AGAIN_MS = 2000;
 
-type GapOf = (peer: string) => Gap;
+const UNCHECKED =
+  'the account has unfinished work that reads reference data, and a node before version 0.3.0 could use other data for it (upgrade a node, or let that work end or cancel it)';
+
+/** How the nodes fit one account. */
+interface Fit {
+  gapOf(peer: string): Gap;
+  demand: Demand;
+}
 
 export interface HomesOptions {
   /** So long a node must have served before accounts go back to it. */
@@ -55,7 +64,7 @@ export class Homes {
       /** The length of its log, as far as the repository has it. */
       logEntries: (account: string) => Promise<number>;
       /** Counts what nodes lack of the account's needs. Without it, all nodes fit alike. */
-      gaps?: (account: string) => Promise<GapOf>;
+      fit?: (account: string) => Promise<Fit>;
       clock: Clock;
       log: Logger;
     },
@@ -78,7 +87,7 @@ export class Homes {
     }
     const missing = await this.deps.missing(account);
     const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodesFor(account, await this.deps.gaps?.(account.account));
+    const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
     const decision = decideRehome({
       nowMs: this.deps.clock.monotonic(),
       ...(client ? { client } : {}),
@@ -134,8 +143,19 @@ export class Homes {
     if (reason !== undefined) throw placementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
   }
 
+  /** As `requireAllowed`, and also refuses a node that would not check the reference data of open work. */
+  async requireSafe(account: Account, peer: string): Promise<void> {
+    this.requireAllowed(account, peer);
+    const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
+    if (fit?.gapOf(peer).isOld && needsChecks(fit.demand, peer === preferredHome(account))) {
+      throw placementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED}` });
+    }
+  }
+
   private async leaveForbiddenHome(account: Account, rule: string): Promise<Resolved> {
-    const { node } = nearest({ home: preferredHome(account), exclude: [account.home] }, await this.candidates(account));
+    const nodes = await this.candidates(account);
+    const home = nodes.find(({ peerId, gap }) => peerId === preferredHome(account) && !gap?.open)?.peerId;
+    const { node } = nearest({ home, exclude: [account.home] }, nodes);
     if (node === undefined) return waitingFor(account, rule);
     const moved = await this.move(account, node, rule);
     return { account: moved, home: this.deps.registry.get(moved.home), reasons: [rule], retryAfterMs: 0 };
@@ -174,7 +194,7 @@ export class Homes {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodesFor(account, await this.deps.gaps?.(account.account));
+    const nodes = this.nodesFor(account, await this.deps.fit?.(account.account));
     const route = nearest(
       {
         ...(location ? { client: location } : {}),
@@ -192,7 +212,7 @@ export class Homes {
 
   /** All nodes, as the choice of a home for this account sees them. */
   async candidates(account: Account): Promise<RoutingNode[]> {
-    return this.nodesFor(account, await this.deps.gaps?.(account.account));
+    return this.nodesFor(account, await this.deps.fit?.(account.account));
   }
 
   /** For somebody without an account. */
@@ -218,10 +238,15 @@ export class Homes {
     return moved;
   }
 
-  private nodesFor(account: Account, gapOf: GapOf | undefined): RoutingNode[] {
+  private nodesFor(account: Account, fit: Fit | undefined): RoutingNode[] {
     const nodes = this.nodes(account.home);
-    for (const node of nodes) node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
-    if (gapOf) for (const node of nodes) node.gap = gapOf(node.peerId);
+    for (const node of nodes) {
+      node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
+      if (fit === undefined) continue;
+      node.gap = fit.gapOf(node.peerId);
+      if (node.gap.isOld && needsChecks(fit.demand, node.peerId === preferredHome(account)))
+        node.forbidden ??= UNCHECKED;
+    }
     return nodes;
   }
 

@@ -1,10 +1,11 @@
 /**
- * Decides whether an account leaves a healthy home that is not its user's preferred node.
+ * Decides whether an account leaves a healthy home.
  *
- * An account cannot go back and forth: it never leaves the preferred node for a tool. It goes to a third node only if
- * that node can run its next job and the home cannot, or if they are equal in that and the node lacks strictly less.
+ * An account cannot go back and forth without progress. It goes to a node other than the preferred one only if that node can
+ * run its next job and the home cannot, or if the preferred node is gone, they are equal in that, and the node lacks strictly less.
  */
 import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
+import { NEEDS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Recent } from '../../protocol/runtime/recent.js';
@@ -33,6 +34,8 @@ export interface MovesDeps {
 const URGENT_WELL_MS = 3000;
 /** A second move within this time waits the full `wellMs`, so that nobody follows a node that keeps crashing. */
 const REPEAT_MS = 10 * 60_000;
+/** Blocked work waits this long for a preferred node that is down, so that a restart causes no extra move. */
+const RESTART_MS = 30_000;
 const REMEMBERED_MAX = 100_000;
 const NO_BETTER_NODE: Move = { go: false, reason: 'no node has more of what its open work needs', isUrgent: true };
 
@@ -45,15 +48,26 @@ export class Moves {
   ) {}
 
   async decide(account: Account): Promise<Move> {
-    const { homes, registry, demands, catalogs } = this.deps;
+    const { registry, demands, catalogs, clock } = this.deps;
+    const demand = await demands.of(account.account);
+    const back = this.toPreferredNode(account, demand);
+    const here = catalogs.of(account.home);
+    if (here === undefined || (back.go && back.isUrgent)) return back;
+    const own = registry.get(preferredHome(account) ?? account.home);
+    const lacks = (needs: Fingerprint[]) => Catalog.lacking(needs)(here).length > 0;
+    if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
+    const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
+    const mayReturnSoon = back.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
+    if (!lacks(demand.next) || mayReturnSoon) return back;
+    const onward = await this.toThirdNode(account, demand, false);
+    return onward.go ? onward : back;
+  }
+
+  private toPreferredNode(account: Account, demand: Demand): Move {
+    const { homes, catalogs } = this.deps;
     const { home } = account;
     const preferred = preferredHome(account) ?? home;
-    if (preferred === home) return { ...homes.homecoming(account), isUrgent: false };
-    const demand = await demands.of(account.account);
-    const gap = gapsFor(demand, catalogs)(home);
-    const own = registry.get(preferred);
-    if (gap.open > 0 && catalogs.of(home) !== undefined && this.isGone(own)) return this.toThirdNode(account, demand);
-    const time = whenToReturn(demand, { home, preferred }, catalogs);
+    const time = preferred === home ? 'when idle' : whenToReturn(demand, { home, preferred }, catalogs);
     if (time === 'at once') return { ...homes.homecoming(account, this.urgentWellMs(account)), isUrgent: true };
     if (time === 'when idle') return { ...homes.homecoming(account), isUrgent: false };
     return { go: false, reason: 'the node that its user prefers cannot run her open work', isUrgent: false };
@@ -89,13 +103,16 @@ export class Moves {
     const { homes, demands, catalogs } = this.deps;
     const { node } = nearest({ exclude: [account.home] }, await homes.candidates(account));
     const { open, recent } = await demands.of(account.account);
-    const met = [...open, ...recent].filter((need) => catalogs.of(account.home)?.has(need));
+    const met = [...open, ...recent]
+      .filter((need) => catalogs.of(account.home)?.has(need))
+      .slice(0, NEEDS_PER_CALL_MAX);
     if (node === undefined) return [];
     const lost = Catalog.lacking(met)(catalogs.of(node));
     return lost.length > 0 ? lost : undefined;
   }
 
-  private async toThirdNode(account: Account, { open, next }: Demand): Promise<Move> {
+  /** With `takesPartial`, a node that lacks less is better even if it cannot run the next job either. */
+  private async toThirdNode(account: Account, { open, next }: Demand, takesPartial: boolean): Promise<Move> {
     const { homes, registry, catalogs, clock } = this.deps;
     const lacked = Catalog.lacking(open)(catalogs.of(account.home));
     // Work can wait for weeks while its home keeps asking, so this case ranks no nodes.
@@ -106,7 +123,7 @@ export class Moves {
     const wellBefore = clock.monotonic() - this.urgentWellMs(account);
     const better = (await homes.candidates(account)).filter(({ peerId, gap, isFull }) => {
       if (gap === undefined || isFull) return false;
-      const isBetter = runsNext(peerId) === runsAtHome ? gap.open < lacked.length : !runsAtHome;
+      const isBetter = runsNext(peerId) === runsAtHome ? takesPartial && gap.open < lacked.length : !runsAtHome;
       if (!isBetter) return false;
       return (registry.get(peerId)?.wellSinceMs ?? Number.POSITIVE_INFINITY) <= wellBefore;
     });

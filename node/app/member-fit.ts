@@ -1,6 +1,7 @@
 /** Builds what matches accounts with nodes that have their tools (network/fit/). Part of the composition root. */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { findUnserved, type Unserved } from '../network/drain/unserved.js';
+import { DigestUpdates } from '../network/fit/digest-updates.js';
 import { Reporter } from '../network/fit/reporter.js';
 import { UrgentMoves, type UrgentMovesDeps } from '../network/fit/urgent-moves.js';
 import type { Homes } from '../network/homes/homes.js';
@@ -30,12 +31,23 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
     clock,
     coordinator: record.coordinator,
     catalog: () => reporter.catalog,
+    newerDigest: (need) => capabilities.newerDigest(need),
     log: logger,
   });
   const mayMove = (account: string) =>
     !isLeaving() && homes.status(account).at === 'here' && !interactive?.runsFor(account);
-  const reportAgain = (account: string) => reporter.repeat(account);
-  const moves = new UrgentMoves({ coordinator: calls, homecoming, isAsking, mayMove, reportAgain, clock, logger });
+  const reportAgain = (account: string) => reporter.reportOtherWork(account);
+  const isBlocked = (account: string) => reporter.needs.get(account)?.isBlocked === true;
+  const moves = new UrgentMoves({
+    coordinator: calls,
+    homecoming,
+    isAsking,
+    mayMove,
+    isBlocked,
+    reportAgain,
+    clock,
+    logger,
+  });
   const reporter: Reporter = new Reporter({
     log,
     leases,
@@ -48,8 +60,18 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
       const job = view.get('job', id);
       return job ? domain.jobs.jobSide.keeper.needs.unrecordedLines(view, job) : domain.scheduler.awaitedBy(id);
     },
+    runsElsewhere: (job) => domain.jobs.jobSide.keeper.get(job)?.phase === 'elsewhere',
+    onRead: () => digests.wake(),
     onStepWaits: (listener) => domain.scheduler.waits.add(listener),
     onReported: (accounts) => moves.consider(accounts),
+  });
+  const digests = new DigestUpdates({
+    log,
+    capabilities,
+    clock,
+    logger,
+    open: reporter.needs,
+    ask: (node, needs, signal) => calls.newerDigests(node, needs, signal),
   });
   const unserved = async (signal = new AbortController().signal): Promise<Unserved | null> => {
     if (!calls.isAvailable() || !(await reporter.flush(signal))) return null;
@@ -60,5 +82,5 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
       throw error;
     }
   };
-  return { calls, reporter, moves, unserved };
+  return { calls, reporter, moves, digests, unserved };
 }

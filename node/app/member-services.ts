@@ -306,6 +306,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('homecoming', this.homecoming);
       this.lifecycle.add('catalog calls', this.fit.calls);
       this.lifecycle.add('report of tools and needs', this.fit.reporter);
+      this.lifecycle.add('digests of open work', this.fit.digests);
       this.lifecycle.add('urgent moves', this.fit.moves);
       this.lifecycle.add('sharing calls', this.sharedReads.calls);
       this.lifecycle.add('checks of copies', this.sharedReads.copies);

@@ -150,6 +150,10 @@ export class Joined implements NetworkNeighbours, Part {
     return this.parts.fit.calls.nodesWith(needs, signal);
   }
 
+  async namesOfNodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
+    return [...new Set((await this.nodesWith(needs, signal)).map((peer) => this.network.peers.nameOf(peer)))].sort();
+  }
+
   seekTools(account: string, needs: readonly Need[]): Promise<void> {
     return this.parts.fit.moves.seek(account, needs);
   }

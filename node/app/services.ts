@@ -93,6 +93,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     audit: core.audit,
     homes: neighbours.homes,
     seekTools: (account: string, needs: readonly Need[]) => neighbours.now.seekTools(account, needs),
+    namesOfNodesWith: (needs: readonly Need[], signal: AbortSignal) => neighbours.now.namesOfNodesWith(needs, signal),
     toolRequests: new ToolRequests({ log, ids, clock }),
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),

@@ -66,7 +66,7 @@ export interface SubmitOptions {
   request?: string | undefined;
 }
 
-export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references'> {
+export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references' | 'toolCode'> {
   tool: string;
   toolVersion: string;
   history: string;

@@ -111,6 +111,8 @@ export interface NetworkJobs {
 export interface NetworkTools {
   /** The other serving nodes that advertise all of `needs`. Placement rules are not applied. */
   nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]>;
+  /** The distinct names of those nodes, for users. */
+  namesOfNodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]>;
   /**
    * A user asks for tools that this node lacks. If her preferred node has one of them, she returns to it now or as soon as
    * it is healthy. Error: `homes/moved`, so that the request is repeated there.
@@ -211,6 +213,7 @@ export const alone: Neighbours = {
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
   asks: () => () => {},
   nodesWith: async () => [],
+  namesOfNodesWith: async () => [],
   seekTools: async () => {},
   prefer: async (_account, node) => {
     if (node !== undefined) throw directoryErrors('no-such-node');

@@ -1,7 +1,7 @@
 /** A node's side of `/galaxy/catalog/1`. */
 import type { z } from 'zod';
 import { Catalog, type Fingerprint, fingerprintOf } from '../../protocol/account/catalog.js';
-import type { Need } from '../../protocol/account/needs.js';
+import { type Need, nodeTag } from '../../protocol/account/needs.js';
 import {
   ACCOUNT_NEEDS_MAX,
   catalogCalls,
@@ -16,7 +16,7 @@ import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { answer, type CallDef, call, serveCalls } from '../../protocol/wire/rpc.js';
 import { isUpgradedVersion } from '../../protocol/wire/versions.js';
 import type { UnservedQuestions } from '../network/drain/unserved.js';
-import { contactsAmong, type Holders } from '../network/replication/holders.js';
+import { canReach, contactsAmong, type Holders } from '../network/replication/holders.js';
 import type { Registration } from './registration.js';
 
 export interface CatalogCallsDeps {
@@ -25,6 +25,7 @@ export interface CatalogCallsDeps {
   registration: Pick<Registration, 'registered' | 'coordinatorVersion'>;
   peers: Pick<Holders, 'list'>;
   catalog(): Catalog;
+  newerDigest(need: Need): string | undefined;
   isLeaving(): boolean;
   clock: Clock;
   log: Logger;
@@ -40,6 +41,9 @@ export class CatalogCalls implements UnservedQuestions, Part {
     await serveCalls(this.deps, 'catalog', [
       answer(catalogCalls.nodesWith, async ({ needs }) => ({
         nodes: isLeaving() || Catalog.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
+      })),
+      answer(catalogCalls.newerDigests, async ({ needs }) => ({
+        digests: needs.map((need) => this.deps.newerDigest(need) ?? null),
       })),
     ]);
   }
@@ -59,6 +63,19 @@ export class CatalogCalls implements UnservedQuestions, Part {
       nodes = nodes.filter((node) => also.has(node));
     }
     return nodes;
+  }
+
+  /** See `DigestUpdatesDeps.ask`. */
+  async newerDigests(node: string, needs: Need[], signal: AbortSignal): Promise<(string | null)[]> {
+    const { host, peers, log } = this.deps;
+    const peer = peers.list().find((one) => canReach(one) && nodeTag(one.peer) === node)?.peer;
+    try {
+      return peer ? (await call(host, peer, catalogCalls.newerDigests, { needs }, signal)).digests : [];
+    } catch (err) {
+      signal.throwIfAborted();
+      log.debug({ peer, err }, 'a peer did not give the digests of work that it accepted');
+      return [];
+    }
   }
 
   async advertise({ bytes }: Catalog, signal: AbortSignal): Promise<void> {

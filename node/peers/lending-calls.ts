@@ -17,7 +17,7 @@ import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Lender } from '../jobs/lending/lender.js';
-import type { LenderLine } from '../jobs/lending/offloader.js';
+import type { LenderLine } from '../jobs/lending/lent-jobs.js';
 
 export class LendingCalls implements LenderLine {
   constructor(

@@ -1,8 +1,17 @@
 /** The tools and reference data that this node has, in the terms in which jobs and workflows state their needs. */
-import { describeNeed, LOCAL_DIGEST, type Need, needKey } from '../../protocol/account/needs.js';
+import {
+  acceptorOf,
+  BUNDLED_CODE,
+  bareDigest,
+  describeNeed,
+  LOCAL_DIGEST,
+  type Need,
+  needKey,
+} from '../../protocol/account/needs.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { DataTable, DataTables } from './data-tables/data-tables.js';
@@ -10,6 +19,7 @@ import { linesByKey } from './data-tables/line-files.js';
 import type { ReferenceData, ReferenceState } from './data-tables/reference-data.js';
 import { formerVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
+import { codeDigest } from './tool-digest.js';
 
 export interface CapabilitiesDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
@@ -53,6 +63,8 @@ export class Capabilities implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly surveyed = new WeakSet<DataTable>();
+  /** The last result of `codeOf`, so that `list` reads no files. */
+  private readonly codes = new WeakMap<Tool, string>();
   private surveyBytesLeft = SURVEY_BYTES_MAX;
   private isSurveying = false;
   /** The tools and tables of the last look. Both are replaced, not changed, when their files change. */
@@ -102,6 +114,9 @@ export class Capabilities implements Part {
       const { toolbox } = this.deps;
       const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
       if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
+      if (!this.hasCode(tool, need.digest)) {
+        return `${describeNeed(need)}, whose wrapper or scripts at this node differ from what the work was accepted with`;
+      }
       const programs = toolbox.lacks?.(tool);
       return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;
     }
@@ -110,6 +125,41 @@ export class Capabilities implements Part {
       return `${describeNeed(need)}, whose content at this node is not known to be what the work was accepted with`;
     }
     return state === 'present' ? undefined : `${describeNeed(need)}, ${LACKS[state]}`;
+  }
+
+  /** The `toolCode` for work that this node accepts. Undefined for a tool that is part of the node or of a user's log. */
+  codeOf(tool: Tool): string | undefined {
+    if (tool.confine !== undefined || tool.action === 'operation' || tool.action === 'internal') return undefined;
+    const code = `${tool.bundled ? BUNDLED_CODE : codeDigest(tool)}@${this.references.node}`;
+    const before = this.codes.get(tool);
+    this.codes.set(tool, code);
+    if (before !== undefined && before !== code) this.listeners.tell();
+    return code;
+  }
+
+  /** The accepting node always has the right code, so that its administrator can repair a tool for which jobs are queued. */
+  hasCode(tool: Tool, digest: string | undefined): boolean {
+    if (digest === undefined || acceptorOf({ digest }) === this.references.node) return true;
+    return bareDigest({ digest }) === bareDigest({ digest: this.codeOf(tool) });
+  }
+
+  /** For work that this node accepted: the digest of the tool after a repair, or of reference data after it was hashed. */
+  newerDigest(need: Need): string | undefined {
+    if (acceptorOf(need) !== this.references.node) return undefined;
+    if (need.kind === 'reference') return this.references.contentFor(need);
+    const tool = this.deps.toolbox.tool(need.id, need.version);
+    const code = tool && this.codeOf(tool);
+    return code === need.digest ? undefined : code;
+  }
+
+  /** Reads the files of the tools that were loaded since the last call, so that `list` has their code. */
+  async identifyTools(signal: AbortSignal): Promise<void> {
+    const slices = new Slices('reading the code of tools');
+    for (const tool of this.deps.toolbox.tools()) {
+      if (slices.isDue()) await slices.pause();
+      signal.throwIfAborted();
+      if (!this.codes.has(tool)) this.codeOf(tool);
+    }
   }
 
   firstLack(needs: readonly Need[], findTool?: Lack['findTool']): Lack | undefined {
@@ -136,7 +186,9 @@ export class Capabilities implements Part {
   /** Every need that this node is known to meet. A line is listed without a digest, and once more with each known digest. */
   list(): Need[] {
     const tools = this.runnableTools().flatMap((tool) =>
-      [tool.version, ...formerVersions(tool)].map((version): Need => ({ kind: 'tool', id: tool.id, version })),
+      [tool.version, ...formerVersions(tool)].map(
+        (version): Need => ({ kind: 'tool', id: tool.id, version, digest: this.codes.get(tool) }),
+      ),
     );
     const keys = this.tables().flatMap((table) =>
       [...linesByKey(table).keys()].map((key) => ({ table: table.name, key })),

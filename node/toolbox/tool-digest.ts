@@ -19,13 +19,29 @@ const HASHED_BYTES_MAX = 32 * 1024 ** 2;
 const SCRIPT_BYTES_MAX = 1024 ** 2;
 const IGNORED = /(?:^|\/)(?:\.\w[^/]*|test-data|static|__pycache__)(?:\/|$)/;
 
-const digests = new WeakMap<DigestedTool, { digest: string; stamps: [path: string, stamp: string][] }>();
+interface Digests {
+  code: string;
+  run: string;
+  stamps: [path: string, stamp: string][];
+}
+
+const digests = new WeakMap<DigestedTool, Digests>();
+
+export function toolDigest(tool: DigestedTool): string {
+  return digestsOf(tool).run;
+}
+
+/** As `toolDigest` without the release and modification times, so that it is equal at all nodes that have the same files. */
+export function codeDigest(tool: DigestedTool): string {
+  return digestsOf(tool).code;
+}
 
 /** Scripts are read when a job runs, not when the tool is loaded, so every call checks whether they have changed. */
-export function toolDigest(tool: DigestedTool): string {
+function digestsOf(tool: DigestedTool): Digests {
   const known = digests.get(tool);
-  if (known?.stamps.every(([path, stamp]) => stampOf(statOf(path)) === stamp)) return known.digest;
-  const hash = createHash('sha256').update(`${packageVersion()}\0${tool.source}`);
+  if (known?.stamps.every(([path, stamp]) => stampOf(statOf(path)) === stamp)) return known;
+  const hash = createHash('sha256').update(`${tool.source}\0`);
+  const runHash = createHash('sha256').update(packageVersion());
   const stamps: [string, string][] = [];
   const hasFiles = tool.confine === undefined && Boolean(tool.source) && isAbsolute(tool.file);
   const paths = new Set(hasFiles ? namedPaths(tool.source, dirname(tool.file)) : []);
@@ -37,20 +53,23 @@ export function toolDigest(tool: DigestedTool): string {
     if (stats?.isFile()) {
       const bytes = stats.size <= bytesLeft ? ifReadable(() => readFileSync(path)) : undefined;
       bytesLeft -= bytes?.length ?? 0;
-      hash.update(`\0${relative(dirname(tool.file), path)}\0${stats.size}\0`).update(bytes ?? String(stats.mtimeMs));
+      hash.update(`\0${relative(dirname(tool.file), path)}\0${stats.size}\0`).update(bytes ?? '');
+      if (bytes === undefined) runHash.update(`\0${stats.mtimeMs}`);
       if (bytes && bytes.length <= SCRIPT_BYTES_MAX) named = namedPaths(bytes.toString(), dirname(path));
     }
     for (const next of named) if (paths.size < FILES_MAX) paths.add(next);
   }
-  const digest = hash.digest('base64url').slice(0, 22);
-  digests.set(tool, { digest, stamps });
-  return digest;
+  const code = hash.digest('base64url').slice(0, 22);
+  const found = { code, run: runHash.update(`\0${code}`).digest('base64url').slice(0, 22), stamps };
+  digests.set(tool, found);
+  return found;
 }
 
 /** The files that the digest covers, besides the wrapper. */
 export function digestedFiles(tool: DigestedTool): string[] {
-  toolDigest(tool);
-  return (digests.get(tool)?.stamps ?? []).map(([path]) => path).filter((path) => statOf(path)?.isFile());
+  return digestsOf(tool)
+    .stamps.map(([path]) => path)
+    .filter((path) => statOf(path)?.isFile());
 }
 
 /** The entries of `folder` that a text names, as files or as Python or Perl modules, and the files that it names with `../`. */

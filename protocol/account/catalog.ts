@@ -5,20 +5,37 @@
  * one fingerprint can cause a detour, but never a wrong result.
  */
 import { hash } from 'node:crypto';
-import type { Need } from './needs.js';
+import { acceptorOf, bareDigest, type Need } from './needs.js';
 
-/** 16 hex digits. The first half identifies the tool or the table's key, the second half its version or content. */
+/**
+ * Two or four words of 8 hex digits. The first identifies the tool or the table's key, the second its version or content.
+ * A tool with fixed code has two more, the code and the accepting node, and a catalog must have one of these.
+ */
 export type Fingerprint = string;
 
 export const FINGERPRINT_BYTES = 8;
 const ANY_VARIANT = '00000000';
+const NODE_NAME = '00000000';
 
 /** A tool with an empty version, and reference data without a digest, match every version or content. */
 export function fingerprintOf(need: Need): Fingerprint {
   const name = need.kind === 'tool' ? [need.kind, need.id] : [need.kind, need.table, need.key];
   const variant = need.kind === 'tool' ? need.version : need.digest;
-  const half = (parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
-  return half(name) + (variant ? half([...name, variant]) : ANY_VARIANT);
+  const word = (...parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
+  const plain = word(...name) + (variant ? word(...name, variant) : ANY_VARIANT);
+  const code = need.kind === 'tool' && bareDigest(need);
+  return code ? plain + word(...name, need.version, code) + word('node', acceptorOf(need) ?? '') : plain;
+}
+
+/** The fingerprint that matches any code of the same tool version. */
+export function withoutCode(need: Fingerprint): Fingerprint {
+  return need.slice(0, 2 * FINGERPRINT_BYTES);
+}
+
+/** The catalog entries that a fingerprint consists of: the version or content, and then the code and the node. */
+function entriesOf(need: Fingerprint): string[] {
+  const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
+  return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
 
 export class Catalog {
@@ -31,24 +48,30 @@ export class Catalog {
   }
 
   static of(needs: readonly Need[]): Catalog {
-    return new Catalog(Buffer.from([...new Set(needs.map(fingerprintOf))].sort().join(''), 'hex'));
+    return new Catalog(Buffer.from([...new Set(needs.map(fingerprintOf).flatMap(entriesOf))].sort().join(''), 'hex'));
   }
 
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
   static lacking(needs: readonly Fingerprint[]): (catalog: Catalog | undefined) => Fingerprint[] {
-    const parsed = needs.map((need) => ({
-      need,
-      name: Number.parseInt(need.slice(0, 8), 16),
-      variant: Number.parseInt(need.slice(8), 16),
-    }));
-    return (catalog) => parsed.filter(({ name, variant }) => !catalog?.contains(name, variant)).map(({ need }) => need);
+    const parsed = needs.map((need) => {
+      const [required, ...alternatives] = entriesOf(need).map((entry) => ({
+        name: Number.parseInt(entry.slice(0, 8), 16),
+        variant: Number.parseInt(entry.slice(8), 16),
+      }));
+      const isIn = (catalog: Catalog | undefined) =>
+        required &&
+        catalog?.contains(required) &&
+        (alternatives.length === 0 || alternatives.some((entry) => catalog.contains(entry)));
+      return { need, isIn };
+    });
+    return (catalog) => parsed.filter(({ isIn }) => !isIn(catalog)).map(({ need }) => need);
   }
 
   has(need: Fingerprint): boolean {
     return Catalog.lacking([need])(this).length === 0;
   }
 
-  private contains(name: number, variant: number): boolean {
+  private contains({ name, variant }: { name: number; variant: number }): boolean {
     let low = 0;
     let high = this.size;
     while (low < high) {

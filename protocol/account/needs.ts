@@ -1,4 +1,5 @@
 /** The tools and reference data that a job or a workflow needs from the node that runs it. */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 
 /** A line of a data table. Two institutions can use one key for different files, so `digest` identifies the content. */
@@ -10,17 +11,41 @@ export const referenceSchema = z.object({
 });
 export type Reference = z.output<typeof referenceSchema>;
 
+/** `DIGEST@NODE`: the digest of a tool's wrapper and scripts, and the `nodeTag` of the node that accepted the work. */
+export const toolCodeSchema = z.string().max(64);
+/** The digest of every tool that comes with the product, so that an upgrade strands no work. */
+export const BUNDLED_CODE = 'bundled';
+
 export const needSchema = z.discriminatedUnion('kind', [
-  z.object({ kind: z.literal('tool'), id: z.string().max(255), version: z.string().max(255) }),
+  z.object({
+    kind: z.literal('tool'),
+    id: z.string().max(255),
+    version: z.string().max(255),
+    digest: toolCodeSchema.optional(),
+  }),
   referenceSchema.extend({ kind: z.literal('reference') }),
 ]);
 export type Need = z.output<typeof needSchema>;
 
 /** A text that is equal for equal needs on every node. */
 export function needKey(need: Need): string {
-  return JSON.stringify(
-    need.kind === 'tool' ? [need.kind, need.id, need.version] : [need.kind, need.table, need.key, need.digest ?? ''],
-  );
+  const name = need.kind === 'tool' ? [need.id, need.version] : [need.table, need.key];
+  return JSON.stringify([need.kind, ...name, need.digest ?? '']);
+}
+
+/** The short name of a node within a digest. */
+export function nodeTag(peerId: string): string {
+  return hash('sha256', peerId).slice(0, 8);
+}
+
+/** The tag of the node that accepted the work, and that alone can replace this digest. */
+export function acceptorOf({ digest }: Pick<Need, 'digest'>): string | undefined {
+  return digest?.split('@')[1];
+}
+
+/** The digest without the node. */
+export function bareDigest({ digest }: Pick<Need, 'digest'>): string | undefined {
+  return digest?.split('@')[0];
 }
 
 /** The need as part of a sentence for users. */
@@ -52,11 +77,19 @@ export type StepNeeds = z.output<typeof stepNeedsSchema>;
 /** Every node runs uploads, and a user's own tool, whose id is a UUID, is in her log. */
 const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
 
-export function needsOfJob(job: { tool: string; toolVersion: string; references?: Reference[] | undefined }): Need[] {
+interface JobTool {
+  tool: string;
+  toolVersion: string;
+  toolCode?: string | undefined;
+}
+
+export function toolNeed({ tool, toolVersion, toolCode }: JobTool): Need {
+  return { kind: 'tool', id: tool, version: toolVersion, ...(toolCode && { digest: toolCode }) };
+}
+
+export function needsOfJob(job: JobTool & { references?: Reference[] | undefined }): Need[] {
   const references = (job.references ?? []).map((one): Need => ({ kind: 'reference', ...one }));
-  return NEEDS_NO_TOOL.test(job.tool)
-    ? references
-    : [{ kind: 'tool', id: job.tool, version: job.toolVersion }, ...references];
+  return NEEDS_NO_TOOL.test(job.tool) ? references : [toolNeed(job), ...references];
 }
 
 /** The needs of all steps, including those of subworkflows. Only the outermost invocation has them, since 0.3.0. */

@@ -1,19 +1,20 @@
 /** `/galaxy/catalog/1`: which tools and reference data nodes have, and which accounts need. See docs/protocol/catalog.md. */
 import { z } from 'zod';
 import { FINGERPRINT_BYTES } from '../account/catalog.js';
+import { needSchema } from '../account/needs.js';
 import { PEERS_MAX } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId } from './shapes.js';
 
 const protocol = 'catalog';
 
-export const CATALOG_ENTRIES_MAX = 60_000;
+export const CATALOG_ENTRIES_MAX = 90_000;
 /** The bound for each list of an account's needs. */
 export const ACCOUNT_NEEDS_MAX = 128;
 export const NEEDS_PER_CALL_MAX = 256;
 export const ACCOUNTS_PER_CALL_MAX = 50;
 
-const fingerprints = (max: number) => z.array(z.string().regex(/^[0-9a-f]{16}$/)).max(max);
+const fingerprints = (max: number) => z.array(z.string().regex(/^(?:[0-9a-f]{16}){1,2}$/)).max(max);
 const needs = fingerprints(NEEDS_PER_CALL_MAX);
 const accounts = z.array(entityId).max(ACCOUNTS_PER_CALL_MAX);
 
@@ -27,6 +28,8 @@ const demandReport = z.object({
   used: fingerprints(ACCOUNT_NEEDS_MAX),
   /** Whether open work has fixed versions or digests that a 0.2.0 node would ignore. */
   isPinned: z.boolean(),
+  /** Whether open work reads reference data, for which a 0.2.0 node would take whatever it has under the key. */
+  readsReferences: z.boolean(),
 });
 export type DemandReport = z.output<typeof demandReport>;
 
@@ -44,6 +47,13 @@ export const catalogCalls = {
     name: 'nodes-with',
     request: z.object({ needs }),
     response: z.object({ nodes: z.array(peerId).max(PEERS_MAX) }),
+  }),
+  /** A home to the node that accepted some work: the digest that replaces that of each need, or null. */
+  newerDigests: defineCall({
+    protocol,
+    name: 'newer-digests',
+    request: z.object({ needs: z.array(needSchema).max(NEEDS_PER_CALL_MAX) }),
+    response: z.object({ digests: z.array(z.string().max(64).nullable()).max(NEEDS_PER_CALL_MAX) }),
   }),
   /** Reports for accounts that are not at home on the caller are ignored. */
   report: defineCall({

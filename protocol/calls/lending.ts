@@ -8,7 +8,7 @@ import { content } from '../account/content.js';
 import { entrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
 import { collectionElement } from '../account/kinds/collection.js';
-import { referencesSchema } from '../account/needs.js';
+import { referencesSchema, toolCodeSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, token, words } from './shapes.js';
 
@@ -62,6 +62,7 @@ const question = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
   toolDigest,
+  toolCode: toolCodeSchema.optional(),
   references: referencesSchema.optional(),
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LOAN_ITEMS_MAX),
 });

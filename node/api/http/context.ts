@@ -58,6 +58,8 @@ export interface ApiDeps {
   siteUrl: () => string;
   /** See seek-tools.ts. */
   seekTools?: (account: string, needs: readonly Need[]) => Promise<void>;
+  /** The names of the other serving nodes that have all of `needs`. */
+  namesOfNodesWith?: (needs: readonly Need[], signal: AbortSignal) => Promise<string[]>;
   /** Name and PeerId of this node; every answer carries `X-Galaxy-Node`. */
   identity: { name: string; peerId: string };
   accounts: Accounts;

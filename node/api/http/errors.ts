@@ -71,6 +71,11 @@ export const apiErrors = defineErrors('api', {
     mend: '',
   },
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: '' },
+  'tool-elsewhere': {
+    kind: 'not-found',
+    say: 'This job used {tool}, which {node} does not have. {where}.',
+    mend: 'Ask an administrator to install the tool here, or choose a node that has it as your preferred node.',
+  },
   'no-such': { kind: 'not-found', say: 'There is no {what} "{id}" here.', mend: '' },
   'no-endpoint': { kind: 'not-found', say: 'There is no {method} {path} on this node.', mend: '' },
   'no-impersonation': {

@@ -1,12 +1,14 @@
 /**
- * A hosted user may ask for a tool that only her own node has. These functions run before the request changes anything, and
- * throw `homes/moved` if her account has returned there. The network's address then repeats the request at that node.
+ * A hosted user may ask for a tool that only her own node has. `seekTools` runs before the request changes anything, and
+ * throws `homes/moved` if her account has returned there. The network's address then repeats the request at that node.
  */
 import type { FastifyRequest } from 'fastify';
 import type { Need } from '../../../protocol/account/needs.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import type { ApiDeps } from './context.js';
+
+const NAMED_MAX = 5;
 
 interface NamedTool {
   id: string;
@@ -28,6 +30,18 @@ export async function seekTools(
     return [{ id, version: version ?? '' }, ...(address ? [address] : [])].map((one) => ({ kind: 'tool', ...one }));
   });
   if (lacking.length > 0) await deps.seekTools?.(caller.account, lacking);
+}
+
+/** A sentence, without its full stop, that tells a user which other nodes have a tool. */
+export async function whereToolIs(
+  deps: Pick<ApiDeps, 'namesOfNodesWith'>,
+  need: Need,
+  signal: AbortSignal,
+): Promise<string> {
+  const names = (await deps.namesOfNodesWith?.([need], signal)) ?? [];
+  if (names.length === 0) return 'No other node that is online is known to have it';
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `It is installed at ${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }
 
 export function toolsIn({ steps }: WorkflowDefinition): NamedTool[] {

@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { describeNeed, type Need } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { jobsOfTools } from '../../data/datasets/job-queries.js';
 import { TERMINAL } from '../../data/datasets/job-state.js';
@@ -17,6 +18,7 @@ import { requireHistory, requireSomebody } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { jsonField } from '../http/form-body.js';
+import { seekTools, whereToolIs } from '../http/seek-tools.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
@@ -66,7 +68,10 @@ type Uses =
   | 'mail'
   | 'options'
   | 'siteUrl'
-  | 'clock';
+  | 'clock'
+  | 'identity'
+  | 'seekTools'
+  | 'namesOfNodesWith';
 
 export const jobRoutes: Routes<Uses> = (app, deps) => {
   const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
@@ -220,10 +225,15 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     });
   }
 
-  app.get('/api/jobs/:id/build_for_rerun', async (request) => {
+  app.get('/api/jobs/:id/build_for_rerun', async (request, reply) => {
     const { view: owner, record } = await facts(request);
+    const used = { kind: 'tool', id: record.tool, version: record.toolVersion } satisfies Need;
+    await seekTools(deps, request, [used]);
     const tool = toolOf(toolbox, record);
-    if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id: record.tool });
+    if (tool === undefined) {
+      const where = await whereToolIs(deps, used, closedSignal(reply));
+      throw apiErrors('tool-elsewhere', { tool: describeNeed(used), node: deps.identity.name, where });
+    }
     if (tool.action === 'internal') {
       throw apiErrors('bad-parameter', {
         parameter: 'An upload',
@@ -246,7 +256,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const form = toolbox.form(tool, toolContext(view, id, deps), await rerunState(owner, record, view, id));
     const remap = id === record.history && replacementOffered(view, record);
     if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
-      form.message = `This job used version ${record.toolVersion}, which this node does not have. The form is for version ${tool.version}.`;
+      const where = await whereToolIs(deps, used, closedSignal(reply));
+      form.message = `This job used version ${record.toolVersion}, which this node does not have. ${where}. The form is for version ${tool.version}.`;
     }
     return { ...form, job_id: record.id, job_remap: remap, history_id: id };
   });

@@ -1,6 +1,6 @@
 /** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
 import { draftOf } from '../../../protocol/account/entries.js';
-import { isProvisional, type Need, type Reference } from '../../../protocol/account/needs.js';
+import { isProvisional, type Need, type Reference, toolNeed } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -29,7 +29,7 @@ export class JobNeeds {
     const { capabilities } = this.deps;
     if (capabilities === undefined) return undefined;
     const findTool = () => toolOf(this.deps, view, job);
-    const lack = capabilities.firstLack([{ kind: 'tool', id: job.tool, version: job.toolVersion }], findTool);
+    const lack = capabilities.firstLack([toolNeed(job)], findTool);
     return lack ?? capabilities.firstLack(job.references?.map(asNeed) ?? this.unrecordedLines(view, job));
   }
 

@@ -349,6 +349,8 @@ export class Keeper {
         if (this.dispatcher.holds(job) && !isUnable(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);
         if (this.isHome(account)) this.announce(account, job);
+      } else if (type === 'job.pinned') {
+        woken.add(job);
       } else if (type === 'job.cancelled') {
         const item = this.table.get(job);
         if (item !== undefined && this.dispatcher.holds(job) && item.phase !== 'ending') this.dispatcher.cancel(item);

@@ -71,13 +71,13 @@ export function whyNotTool(
 
 export const OTHER_TOOL = 'its release or its copy of the tool differs, and could give another result';
 
-/** The digest of this node's copy of a job's tool. */
+/** The digest of this node's copy of a job's tool, unless the job was accepted with other code. */
 export function digestHere(
-  { toolbox }: Pick<LendableDeps, 'toolbox'>,
-  job: Pick<JobRecord, 'tool' | 'toolVersion'>,
+  { toolbox, capabilities }: Pick<LendableDeps, 'toolbox' | 'capabilities'>,
+  job: Pick<JobRecord, 'tool' | 'toolVersion' | 'toolCode'>,
 ): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
-  return tool && toolDigest(tool);
+  return tool && capabilities?.hasCode(tool, job.toolCode) !== false ? toolDigest(tool) : undefined;
 }
 
 /** Why the rules of its home keep a job there. */

@@ -84,7 +84,7 @@ export class Lender implements Part {
   ): Promise<Refusal | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
-    const { id: job, tool, toolVersion, references } = records.job;
+    const { id: job, tool, toolVersion, toolCode, references } = records.job;
     const epoch = epochOf(lease, account, peer);
     const known = keeper.get(job);
     if (known?.account === account && known.note.loan?.attempt === attempt) return undefined;
@@ -97,7 +97,7 @@ export class Lender implements Part {
     const coming = newTracked(note, { attempt, crashes: 0 });
     const uncertain = isUnchecked ? whyNotUnchecked(side, records.job) : undefined;
     const refusal =
-      this.whyNotKind(peer, { tool, toolVersion, toolDigest, references, files }) ??
+      this.whyNotKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
       this.whyNotJob(coming, loan) ??
       this.whyNotNow(coming.cost ?? 1);
@@ -173,8 +173,9 @@ export class Lender implements Part {
     if (why !== undefined) return refuse('tool', why);
     const tool = side.toolbox.tool(id, toolVersion);
     // A home without digests runs an earlier release, whose bundled tools differ from these under the same versions.
-    const differs = toolDigest === undefined ? tool?.bundled : toolDigest !== digestHere(side, question);
-    if (differs) return refuse('tool', OTHER_TOOL);
+    const isOtherRelease = toolDigest === undefined && question.toolCode === undefined && tool?.bundled;
+    const own = digestHere(side, question);
+    if (isOtherRelease || own === undefined || own !== (toolDigest ?? own)) return refuse('tool', OTHER_TOOL);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {

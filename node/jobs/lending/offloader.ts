@@ -1,9 +1,6 @@
 /**
- * The home's side of lending: sends jobs to peers that have a free slot. These are the jobs whose tool or reference data this
- * node lacks, and those at the far end of the queue.
- *
- * The attempt is in the log, with the peer as its executor, before the peer hears of it. From then on the job is one that runs
- * elsewhere: handover/remote-runs.ts asks about it and takes it back, and fence.ts keeps a late outcome out.
+ * The home's side of lending: chooses jobs for peers that have a free slot. These are the jobs whose tool or reference data this
+ * node lacks, and those at the far end of the queue. lent-jobs.ts hands them over.
  *
  * It sleeps while nothing waits. While something does it also looks by the clock, ever more seldom, because the wait here grows
  * without any event when a run takes longer than was thought.
@@ -11,22 +8,13 @@
 
 import { type Need, needsOfJob } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type {
-  LentAttempt,
-  LoanRecords,
-  Offer,
-  Refusal,
-  SlotAnswer,
-  SlotQuestion,
-} from '../../../protocol/calls/lending.js';
-import type { Applied } from '../../../protocol/log/account-log.js';
+import type { LoanRecords, SlotAnswer, SlotQuestion } from '../../../protocol/calls/lending.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { JobNote } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import {
   type ChoiceFacts,
@@ -39,18 +27,11 @@ import {
   whyNotPeer,
 } from './choice.js';
 import { lendersOf } from './failed-runs.js';
-import { lentAttempt } from './fence.js';
 import type { JobSide } from './job-side.js';
 import { digestHere, OTHER_TOOL, pack, packUnchecked, whyNotDestination } from './lendable.js';
+import { type LenderLine, LentJobs, mayLend } from './lent-jobs.js';
 import { bytesOf, filesOfRecords } from './loan.js';
 import { kindOf, Refusals } from './refusals.js';
-
-/** Each call has the deadline of its protocol. */
-export interface LenderLine {
-  slot(peer: string, question: SlotQuestion, signal: AbortSignal): Promise<SlotAnswer>;
-  offer(peer: string, offer: Offer, signal: AbortSignal): Promise<Refusal | undefined>;
-  recall(peer: string, attempt: LentAttempt, signal: AbortSignal): Promise<void>;
-}
 
 export interface OffloaderDeps {
   /** Why placement rules keep the account's jobs from the peer. */
@@ -85,8 +66,7 @@ export class Offloader implements Part {
   /** Jobs that can never go. */
   private readonly bound = new WeakSet<TrackedJob>();
   private readonly packed = new WeakMap<TrackedJob, LoanRecords>();
-  /** They count against the limits of this node's rules wherever they run. */
-  private readonly lent = new Map<string, TrackedJob>();
+  private readonly lent: LentJobs;
   private readonly refusals: Refusals;
   /** When a job that this node cannot run may be offered again; monotonic. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
@@ -98,22 +78,23 @@ export class Offloader implements Part {
   ) {
     this.background = new Background({ log: deps.side.logger });
     this.refusals = new Refusals(deps.side);
+    this.lent = new LentJobs({ ...deps, refusals: this.refusals, background: this.background });
     this.wakeup = new Wakeup(deps.side.clock);
   }
 
   async start(): Promise<void> {
     const { keeper, log } = this.deps.side;
-    for (const { job } of keeper.jobsElsewhere()) await this.countAgain(keeper.get(job));
+    for (const { job } of keeper.jobsElsewhere()) await this.lent.countAgain(keeper.get(job));
     const look = () => {
       if (!this.isIdle) this.wakeup.wake();
     };
     this.releases.push(
       keeper.onChange(({ job, state }) => {
-        if (state !== 'running') this.uncount(job);
+        if (state !== 'running') this.lent.uncount(job);
         look();
       }),
       this.deps.peers.onChange(look),
-      log.onApplied((applied) => this.recallCancelled(applied)),
+      log.onApplied((applied) => this.lent.recallCancelled(applied)),
     );
     this.background.run('finding other nodes for jobs', (signal) => this.watch(signal));
   }
@@ -145,8 +126,7 @@ export class Offloader implements Part {
   /** Whether a job was offered. */
   private async round(signal: AbortSignal): Promise<boolean> {
     const { queue, keeper } = this.deps.side;
-    // Those that went with their account have said nothing.
-    for (const [job, item] of this.lent) if (keeper.get(job) !== item) this.uncount(job);
+    this.lent.uncountMoved();
     const staying = new Set<TrackedJob>();
     const fits = (item: TrackedJob) => !this.bound.has(item) && !staying.has(item);
     let wasOffered = await this.offerLacking(signal);
@@ -168,7 +148,7 @@ export class Offloader implements Part {
     for (const item of [...keeper.needs.waiting.keys()]) {
       if (slices.isDue()) await slices.pause();
       if (!keeper.dispatcher.isTaking || signal.aborted) break;
-      if (!this.isHome(item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
+      if (!mayLend(this.deps.side, item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
       const view = await log.view(item.account);
       const job = view.get('job', item.job);
       if (job === undefined) continue;
@@ -214,18 +194,18 @@ export class Offloader implements Part {
     if (to === undefined) return 'no lender';
     if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
     router.place(item, route.destination);
-    return (await this.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
+    return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
   private questionOn(job: JobRecord, files: SlotQuestion['files']): SlotQuestion {
-    const { tool, toolVersion, references } = job;
-    return { tool, toolVersion, toolDigest: digestHere(this.deps.side, job), references, files };
+    const { tool, toolVersion, toolCode, references } = job;
+    return { tool, toolVersion, toolDigest: digestHere(this.deps.side, job), toolCode, references, files };
   }
 
   private async weigh(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
     const { side, bytesPerSecond } = this.deps;
     const wait = this.waitOf(item);
-    if (!this.isHome(item) || wait === undefined) return false;
+    if (!mayLend(this.deps.side, item) || wait === undefined) return false;
     if (wait.ms <= HAND_OVER_MS) {
       item.lending = ['It stays: it is expected to start here before it could at another node.'];
       return false;
@@ -263,19 +243,13 @@ export class Offloader implements Part {
       side.keeper.dispatcher.router.provision(item),
     );
     this.packed.delete(item);
-    return 'why' in fresh ? this.bind(item, fresh.why) : this.send(item, to, fresh.records, signal);
+    return 'why' in fresh ? this.bind(item, fresh.why) : this.lent.send(item, to, fresh.records, signal);
   }
 
   private bind(item: TrackedJob, why: string): false {
     this.bound.add(item);
     item.lending = [`It stays: ${why.replace(/\.$/, '')}.`];
     return false;
-  }
-
-  /** A stand-in goes on with what was submitted to it, and begins nothing with others. */
-  private isHome({ account }: TrackedJob): boolean {
-    const lease = this.deps.side.leases.current(account);
-    return lease !== undefined && lease.standIn === undefined;
   }
 
   /** Undefined: it waits for no slot. */
@@ -328,127 +302,5 @@ export class Offloader implements Part {
     }
     this.refusals.remember(peer, question, answer.refusal);
     return { peer, name, whyNot: answer.refusal.reason };
-  }
-
-  private async send(
-    item: TrackedJob,
-    to: { peer: string; name: string },
-    records: LoanRecords,
-    signal: AbortSignal,
-    isUnchecked = false,
-  ): Promise<boolean> {
-    const { side, line } = this.deps;
-    const { account, job } = item;
-    item.isOffered = true;
-    try {
-      const lease = await this.recordStart(item, to);
-      if (lease === undefined) return false;
-      const { attempt } = item;
-      const refusal = await line
-        .offer(
-          to.peer,
-          {
-            account,
-            lease,
-            attempt,
-            records,
-            toolDigest: digestHere(side, records.job),
-            ...(isUnchecked && { isUnchecked }),
-          },
-          signal,
-        )
-        .catch((error: unknown) => {
-          // The peer may have it all the same, and is asked after the next start.
-          signal.throwIfAborted();
-          this.recall(to.peer, { account, job, attempt });
-          return { of: 'node', reason: `it did not answer the offer (${describeError(error)})` } as const;
-        });
-      if (refusal === undefined) side.logger.info({ job, peer: to.peer, attempt }, 'a job was sent to another node');
-      else {
-        this.refusals.remember(to.peer, records.job, refusal);
-        await side.across.reclaim(account, [job], `${to.name} did not take it`);
-        item.lending = [`${to.name} did not take it: ${refusal.reason.replace(/\.$/, '')}.`];
-      }
-      return true;
-    } finally {
-      item.isOffered = false;
-      this.deps.onLent();
-    }
-  }
-
-  /** Moves it from the queue to the peer, durably. Gives the lease under which that was done; undefined when it was not. */
-  private async recordStart(item: TrackedJob, to: { peer: string; name: string }): Promise<string | undefined> {
-    const { log, queue, keeper, leases, clock } = this.deps.side;
-    const before = item.note;
-    let lease: string | undefined;
-    try {
-      const { view } = await log.append(item.account, (view) => {
-        const job = view.get('job', item.job);
-        const isOpen = job !== undefined && job.outcome === undefined && !job.cancelled;
-        if (!isOpen || !this.isHome(item) || !keeper.dispatcher.isTaking) return [];
-        if (!queue.remove(item.job) && !keeper.needs.waiting.has(item)) return [];
-        lease = leases.current(item.account)?.token;
-        const startedAt = clock.now();
-        const note: JobNote = { ...item.note, elsewhere: to.peer, elsewhereRun: { startedAt, wasSilent: false } };
-        // Before the write has ended, so that whoever looks at it meanwhile does not put it into the queue again.
-        Object.assign(item, { note, attempt: item.attempt + 1 });
-        this.count(item);
-        const payload = { id: item.job, attempt: item.attempt, executor: to.peer, startedAt, lender: to.name };
-        return { drafts: [{ type: 'job.started', payload }], also: [queue.record(note)] };
-      });
-      if (lease !== undefined) keeper.consider(item, view);
-      return lease;
-    } catch (error) {
-      if (lease === undefined) throw error;
-      // The entry may be there after all, so the number of the attempt is not used again.
-      item.note = before;
-      this.uncount(item.job);
-      keeper.wake([item.job]);
-      throw error;
-    }
-  }
-
-  private count(item: TrackedJob): void {
-    this.lent.set(item.job, item);
-    this.deps.side.queue.occupy(item);
-  }
-
-  private uncount(job: string): void {
-    const { queue, keeper } = this.deps.side;
-    if (!this.lent.delete(job)) return;
-    queue.vacate({ job });
-    keeper.dispatcher.pump();
-  }
-
-  /** What an earlier start has sent. */
-  private async countAgain(item: TrackedJob | undefined): Promise<void> {
-    if (item?.lender === undefined) return;
-    const { log, keeper } = this.deps.side;
-    const view = await log.view(item.account);
-    const job = view.get('job', item.job);
-    const route = job && keeper.dispatcher.router.route(view, job, item.note);
-    if (route?.is !== 'placed' || item.lender === undefined) return;
-    keeper.dispatcher.router.place(item, route.destination);
-    this.count(item);
-  }
-
-  private recallCancelled({ account, entries, own }: Applied): void {
-    for (const { type, payload } of own ? entries : []) {
-      const job = payload.id;
-      if (type !== 'job.cancelled' || typeof job !== 'string') continue;
-      this.background.run('looking where a cancelled job runs', async () => {
-        const lent = lentAttempt((await this.deps.side.log.view(account)).get('job', job));
-        if (lent !== undefined) this.recall(lent.executor, { account, job, attempt: lent.attempt });
-      });
-    }
-  }
-
-  /** Tried once: a lender that does not hear it finds out when it renews. */
-  private recall(peer: string, attempt: LentAttempt): void {
-    this.background.run('recalling a job', (signal) =>
-      this.deps.line.recall(peer, attempt, signal).catch((error: unknown) => {
-        this.deps.side.logger.debug({ peer, job: attempt.job, err: error }, 'a job could not be recalled');
-      }),
-    );
   }
 }

@@ -3,15 +3,20 @@ import type { Refusal, SlotQuestion } from '../../../protocol/calls/lending.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 
-type JobKind = Pick<SlotQuestion, 'tool' | 'toolVersion' | 'references'>;
+type JobKind = Pick<SlotQuestion, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
 
 /** How long a refusal is believed. That of a node grows to this, because a node that has just started may not answer yet. */
 const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
 /** Jobs of one kind need the same from a lender. */
-export function kindOf({ tool, toolVersion, references = [] }: JobKind): string {
-  return JSON.stringify([tool, toolVersion, references.map(({ table, key, digest }) => [table, key, digest])]);
+export function kindOf({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
+  return JSON.stringify([
+    tool,
+    toolVersion,
+    toolCode,
+    references.map(({ table, key, digest }) => [table, key, digest]),
+  ]);
 }
 
 export class Refusals {

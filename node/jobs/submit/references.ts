@@ -1,4 +1,4 @@
-/** Fixes the reference data of jobs when they are accepted. */
+/** Fixes the tool code and the reference data of jobs when they are accepted. */
 import { REFERENCES_MAX, type Reference } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -24,6 +24,20 @@ import { type ToolContextDeps, toolContext } from './tool-context.js';
 export interface ReferencesDeps extends ToolContextDeps {
   toolbox: Pick<Toolbox, 'tool'> & Partial<Pick<Toolbox, 'prepare'>>;
   capabilities?: Capabilities | undefined;
+}
+
+/** Gives each submission that has none the code of its tool at this node. */
+export function withToolCode(
+  { capabilities, toolbox }: ReferencesDeps,
+  submissions: readonly Submission[],
+): Submission[] {
+  const codes = new Map<Tool, string | undefined>();
+  return submissions.map((submission) => {
+    const tool = capabilities && toolbox.tool(submission.tool, submission.toolVersion);
+    if (!capabilities || !tool || submission.toolCode) return submission;
+    if (!codes.has(tool)) codes.set(tool, capabilities.codeOf(tool));
+    return { ...submission, toolCode: codes.get(tool) };
+  });
 }
 
 /**

@@ -83,6 +83,7 @@ export function planSubmission(
     params: submission.state,
     inputs: submission.inputs,
     ...(submission.outputChanges && { outputChanges: submission.outputChanges as JsonObject }),
+    ...(submission.toolCode && { toolCode: submission.toolCode }),
     ...(submission.references && { references: submission.references as JsonObject[] }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),

@@ -21,7 +21,7 @@ import type { TrackedJob } from '../tracked.js';
 import type { ConversionDeps } from './conversions.js';
 import { withNewAccess } from './new-access.js';
 import { inOverlappingBatches } from './overlapping-batches.js';
-import { type ReferencesDeps, withReferences } from './references.js';
+import { type ReferencesDeps, withReferences, withToolCode } from './references.js';
 import { refuseUnrunnable } from './refusals.js';
 import { planReplacement } from './replacement.js';
 import type { FetchFile, Spool } from './spool.js';
@@ -97,7 +97,11 @@ export class Submitter {
     { replaces, jobs, drafts = [], request, waitsForPrograms }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = asked.map((one) => this.admitted(account, one));
-    const submissions = await withReferences(this.deps, await this.deps.log.view(account), admitted);
+    const submissions = await withReferences(
+      this.deps,
+      await this.deps.log.view(account),
+      withToolCode(this.deps, admitted),
+    );
     await inTurns(submissions, (some, first) => checkSizes(some, first));
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });

@@ -1,5 +1,5 @@
 /** For `drain --dry-run`: the tools, reference data and users that no other node can serve. */
-import { type Fingerprint, fingerprintOf } from '../../../protocol/account/catalog.js';
+import { type Fingerprint, fingerprintOf, withoutCode } from '../../../protocol/account/catalog.js';
 import { describeNeed, LOCAL_DIGEST, type Need, type Reference } from '../../../protocol/account/needs.js';
 import { ACCOUNTS_PER_CALL_MAX, NEEDS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
 import { counted } from '../../../protocol/runtime/text/amounts.js';
@@ -31,8 +31,8 @@ export async function findUnserved(
   here: { capabilities: readonly Need[]; accounts: readonly string[] },
   signal?: AbortSignal,
 ): Promise<Unserved> {
-  const known = new Map(here.capabilities.map((need) => [fingerprintOf(need), need]));
-  const named = (needs: Fingerprint[]) => mostExact(needs.flatMap((need) => known.get(need) ?? []));
+  const known = new Map(here.capabilities.map((need) => [withoutCode(fingerprintOf(need)), need]));
+  const named = (needs: Fingerprint[]) => mostExact(needs.flatMap((need) => known.get(withoutCode(need)) ?? []));
   const found: Unserved = { tools: [], references: [], users: [], unknownNodes: 0 };
   for (const left = mostExact(here.capabilities).map(fingerprintOf); left.length > 0; ) {
     const { needs, unknown } = await coordinator.unique(left.splice(0, NEEDS_PER_CALL_MAX), signal);

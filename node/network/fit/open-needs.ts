@@ -1,6 +1,13 @@
 /** The needs of one account's unfinished jobs and invocations. They are updated one piece of work at a time. */
-import { type Fingerprint, fingerprintOf } from '../../../protocol/account/catalog.js';
-import { type Need, needsOfInvocation, needsOfJob } from '../../../protocol/account/needs.js';
+import { type Fingerprint, fingerprintOf, withoutCode } from '../../../protocol/account/catalog.js';
+import {
+  acceptorOf,
+  BUNDLED_CODE,
+  bareDigest,
+  type Need,
+  needsOfInvocation,
+  needsOfJob,
+} from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ACCOUNT_NEEDS_MAX, type DemandReport } from '../../../protocol/calls/catalog.js';
 
@@ -9,10 +16,17 @@ function withBareKey(need: Need): Need[] {
   return need.kind === 'reference' && need.digest !== undefined ? [need, { ...need, digest: undefined }] : [need];
 }
 
+/** Whether the need has a digest that its accepting node may replace. */
+const isChangeable = (need: Need) => acceptorOf(need) !== undefined && bareDigest(need) !== BUNDLED_CODE;
+
 export class OpenNeeds {
+  /** How often the coordinator has found no node for the work that was reported as next. */
+  turn = 0;
+  /** Whether the last report said that this node can run none of the work that is ready. */
+  isBlocked = false;
   private readonly byWork = new Map<string, Fingerprint[]>();
   /** How many open jobs and invocations have each need. */
-  private readonly counts = new Map<Fingerprint, number>();
+  private readonly counts = new Map<Fingerprint, { need: Need; count: number }>();
   private readonly pinned = new Set<string>();
   private readonly used = new Set<Fingerprint>();
 
@@ -24,34 +38,44 @@ export class OpenNeeds {
     return this.byWork.keys();
   }
 
+  changeable(): Need[] {
+    return this.distinct().filter(isChangeable);
+  }
+
   /** Reads the job or invocation with this id again. */
   update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly Need[]): void {
     this.remove(id);
     const job = view.get('job', id);
     const invocation = view.get('invocation', id);
     const needs = job ? needsOfJob(job) : needsOfInvocation(invocation ?? {});
-    const fingerprints = [...needs, ...unrecorded].flatMap(withBareKey).map(fingerprintOf);
-    for (const need of fingerprints) if (this.used.size < ACCOUNT_NEEDS_MAX) this.used.add(need);
+    const all = new Map([...needs, ...unrecorded].flatMap(withBareKey).map((need) => [fingerprintOf(need), need]));
+    const fingerprints = [...all.keys()];
+    for (const need of fingerprints) if (this.used.size < ACCOUNT_NEEDS_MAX) this.used.add(withoutCode(need));
     if (fingerprints.length === 0 || job?.outcome || job?.cancelled || invocation?.ended) return;
     this.byWork.set(id, fingerprints);
-    for (const need of fingerprints) this.counts.set(need, (this.counts.get(need) ?? 0) + 1);
-    if (invocation?.needs || needs.some(({ kind }) => kind === 'reference')) this.pinned.add(id);
+    for (const [key, need] of all) this.counts.set(key, { need, count: (this.counts.get(key)?.count ?? 0) + 1 });
+    if (invocation?.needs || needs.some((need) => need.kind === 'reference' || isChangeable(need))) this.pinned.add(id);
   }
 
   /** The needs are sorted, so that every home reports the same ones when there are too many. */
   report(account: string): Omit<DemandReport, 'next'> {
     const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_NEEDS_MAX);
-    return { account, open, used: [...this.used], isPinned: this.pinned.size > 0 };
+    const readsReferences = this.distinct().some(({ kind }) => kind === 'reference');
+    return { account, open, used: [...this.used], isPinned: this.pinned.size > 0, readsReferences };
   }
 
   markReported(): void {
     this.used.clear();
   }
 
+  private distinct(): Need[] {
+    return Array.from(this.counts.values(), ({ need }) => need);
+  }
+
   private remove(id: string): void {
     for (const need of this.byWork.get(id) ?? []) {
-      const left = (this.counts.get(need) ?? 1) - 1;
-      if (left > 0) this.counts.set(need, left);
+      const entry = this.counts.get(need);
+      if (entry && entry.count > 1) entry.count -= 1;
       else this.counts.delete(need);
     }
     this.byWork.delete(id);

@@ -25,8 +25,11 @@ import { OpenNeeds } from './open-needs.js';
 export interface ReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
-  capabilities: Pick<Capabilities, 'list' | 'onChange'>;
+  capabilities: Pick<Capabilities, 'list' | 'onChange' | 'identifyTools'>;
   unrecorded: Here['unrecorded'];
+  runsElsewhere: Here['runsElsewhere'];
+  /** The open work of an account has been read again. */
+  onRead(): void;
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
@@ -44,9 +47,11 @@ const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
 /** The changes of this time share one report. */
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
+/** A tool takes two entries, and the node itself takes one. */
+const ADVERTISED_MAX = CATALOG_ENTRIES_MAX / 2 - 1;
 
 export class Reporter implements Part {
-  private readonly needs = new Map<string, OpenNeeds>();
+  readonly needs = new Map<string, OpenNeeds>();
   /** For each account, the ids of the work to read again, or `all` of its open work. */
   private readonly unread = new Map<string, Set<string> | 'all'>();
   private readonly unreported = new Set<string>();
@@ -54,7 +59,8 @@ export class Reporter implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly releases: (() => void)[] = [];
-  private current: Catalog | undefined;
+  private current = Catalog.of([]);
+  private isStale = true;
   private advertised: Catalog | undefined;
   private hasSurveyed = false;
 
@@ -69,7 +75,7 @@ export class Reporter implements Part {
       log.onApplied((applied) => this.onApplied(applied)),
       onStepWaits(({ account, id }) => this.readAgain(account, id)),
       capabilities.onChange(() => {
-        this.current = undefined;
+        this.isStale = true;
         this.wakeup.wake();
       }),
       registration.onChange(() => {
@@ -92,14 +98,6 @@ export class Reporter implements Part {
   }
 
   get catalog(): Catalog {
-    if (this.current === undefined) {
-      const all = this.deps.capabilities.list();
-      if (all.length > CATALOG_ENTRIES_MAX) {
-        const counts = { entries: all.length, max: CATALOG_ENTRIES_MAX };
-        this.deps.logger.warn(counts, 'only a part of the tools and reference data is advertised');
-      }
-      this.current = Catalog.of(all.slice(0, CATALOG_ENTRIES_MAX));
-    }
     return this.current;
   }
 
@@ -118,9 +116,16 @@ export class Reporter implements Part {
     this.wakeup.wake();
   }
 
+  /** The coordinator has found no node for the account's next work, so the next report names other work, if there is any. */
+  reportOtherWork(account: string): void {
+    const needs = this.needs.get(account);
+    if (needs) needs.turn += 1;
+    this.repeat(account);
+  }
+
   /** As `flush`, for a caller that has installed something which the capabilities may not have announced yet. */
   flushCatalog(signal: AbortSignal): Promise<boolean> {
-    this.current = undefined;
+    this.isStale = true;
     return this.flush(signal);
   }
 
@@ -128,6 +133,7 @@ export class Reporter implements Part {
   flush(signal: AbortSignal): Promise<boolean> {
     return this.oneAtATime.run(async () => {
       try {
+        while (this.isStale) await this.makeCatalog(signal);
         if (this.deps.coordinator.isAvailable()) await this.advertise(signal);
         await this.read(signal);
         if (this.deps.coordinator.isAvailable()) await this.report(signal);
@@ -143,7 +149,8 @@ export class Reporter implements Part {
   private onApplied({ account, entries }: Applied): void {
     if (!this.isHome(account)) return;
     for (const { type, payload } of entries) {
-      if (WORK_ENTRY.test(type) && typeof payload.id === 'string') this.readAgain(account, payload.id);
+      if ((WORK_ENTRY.test(type) || payload.lender !== undefined) && typeof payload.id === 'string')
+        this.readAgain(account, payload.id);
     }
   }
 
@@ -152,6 +159,23 @@ export class Reporter implements Part {
     if (ids === 'all') return;
     this.unread.set(account, ids.add(id));
     this.wakeup.wake();
+  }
+
+  private async makeCatalog(signal: AbortSignal): Promise<void> {
+    const { capabilities, logger } = this.deps;
+    this.isStale = false;
+    await capabilities.identifyTools(signal).catch((error: unknown) => {
+      this.isStale = true;
+      throw error;
+    });
+    const all = capabilities.list();
+    if (all.length > ADVERTISED_MAX) {
+      logger.warn(
+        { entries: all.length, max: ADVERTISED_MAX },
+        'only a part of the tools and reference data is advertised',
+      );
+    }
+    this.current = Catalog.of(all.slice(0, ADVERTISED_MAX));
   }
 
   private async advertise(signal: AbortSignal): Promise<void> {
@@ -190,6 +214,7 @@ export class Reporter implements Part {
     const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
     if (unread === 'all') await slices.each(view.list('invocation'), ({ id, ended }) => ended ?? ids.add(id));
     await slices.each(ids, (id) => needs.update(view, id, this.deps.unrecorded(view, id)));
+    this.deps.onRead();
     this.unreported.add(account);
   }
 
@@ -211,13 +236,18 @@ export class Reporter implements Part {
   }
 
   private async reportOf(account: string): Promise<DemandReport> {
-    const { log, unrecorded } = this.deps;
+    const { log, unrecorded, runsElsewhere } = this.deps;
     const needs = this.needs.get(account) ?? new OpenNeeds();
     const report = needs.report(account);
-    if (report.open.every((need) => this.catalog.has(need))) return { ...report, next: [] };
-    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded };
+    // A full list may have left out the very need that this node lacks.
+    if (report.open.length < ACCOUNT_NEEDS_MAX && report.open.every((need) => this.catalog.has(need))) {
+      needs.isBlocked = false;
+      return { ...report, next: [] };
+    }
+    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded, runsElsewhere };
     const view = await log.view(account, { inPassing: true });
-    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), here));
+    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), here, needs.turn));
+    needs.isBlocked = !next.every(here.has);
     return { ...report, next: next.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf) };
   }
 

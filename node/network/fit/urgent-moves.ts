@@ -1,5 +1,5 @@
 /**
- * Hands over hosted accounts for which this node lacks a tool or reference data, without waiting until their users are
+ * Hands over accounts for which this node lacks a tool or reference data, without waiting until their users are
  * idle. The coordinator decides whether and where they go (coordinator/homes/moves.ts).
  */
 import type { Need } from '../../../protocol/account/needs.js';
@@ -13,12 +13,14 @@ import type { Homecoming } from '../homes/failback.js';
 import { homeErrors } from '../homes/home-errors.js';
 
 export interface UrgentMovesDeps {
-  homecoming: Pick<Homecoming, 'isHosted' | 'move'>;
+  homecoming: Pick<Homecoming, 'isHosted' | 'move' | 'moveForWork'>;
   coordinator: {
     isAvailable(): boolean;
     moves(accounts: string[], signal: AbortSignal): Promise<{ now: string[]; later: string[] }>;
     requested(account: string, needs: readonly Need[], signal: AbortSignal): Promise<boolean>;
   };
+  /** Whether the account has work that is ready, and this node can run none of it. */
+  isBlocked(account: string): boolean;
   /** Whether a request of the account is under way. */
   isAsking(account: string): boolean;
   /** False while the account arrives, an interactive tool runs for it, or this node leaves. */
@@ -32,6 +34,8 @@ export interface UrgentMovesDeps {
 const ROUND_MS = 2000;
 /** A move waits this many rounds for a moment without a request. A busy script may never leave one. */
 const DEFERRALS_MAX = 3;
+/** An account leaves its preferred node only after this many rounds, in which a lender may take the work. */
+const OWN_NODE_ROUNDS = 5;
 
 export class UrgentMoves implements Part {
   /** The accounts to ask about, the next ones first, each with the number of rounds that its move was deferred. */
@@ -61,7 +65,7 @@ export class UrgentMoves implements Part {
 
   consider(accounts: readonly string[]): void {
     for (const account of accounts) {
-      if (this.queue.has(account) || !this.deps.homecoming.isHosted(account)) continue;
+      if (this.queue.has(account) || !this.isCandidate(account)) continue;
       this.queue.set(account, 0);
       this.wakeup.wake();
     }
@@ -88,10 +92,15 @@ export class UrgentMoves implements Part {
     for (const account of answer?.later ?? []) this.deps.reportAgain(account);
     for (const account of answer?.now ?? []) {
       const deferrals = asked.get(account) ?? 0;
-      if (mayMove(account) && (deferrals >= DEFERRALS_MAX || !isAsking(account)))
-        await homecoming.move(account, signal);
-      if (homecoming.isHosted(account)) this.queue.set(account, deferrals + 1);
+      const waited = homecoming.isHosted(account) ? deferrals : deferrals - OWN_NODE_ROUNDS;
+      const isDue = waited >= (isAsking(account) ? DEFERRALS_MAX : 0);
+      if (isDue && mayMove(account) && this.isCandidate(account)) await homecoming.moveForWork(account, signal);
+      if (this.isCandidate(account)) this.queue.set(account, deferrals + 1);
     }
+  }
+
+  private isCandidate(account: string): boolean {
+    return this.deps.homecoming.isHosted(account) || this.deps.isBlocked(account);
   }
 
   private failed(error: unknown): undefined {

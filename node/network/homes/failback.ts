@@ -88,6 +88,13 @@ export class Homecoming implements Part {
     });
   }
 
+  /** As `move`, also for an account whose user prefers this node, because its work cannot run here. */
+  moveForWork(account: string, signal: AbortSignal): Promise<void> {
+    return this.turns.take(account, async () => {
+      if (this.deps.leases.current(account) !== undefined) await this.handOver(account, signal);
+    });
+  }
+
   /** Somebody has asked for something in her name. `isWork`: it is not what an open page asks by itself. */
   asked(account: string, isWork = false): void {
     const lodger = this.lodgers.get(account);

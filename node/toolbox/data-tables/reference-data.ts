@@ -6,7 +6,13 @@
  * sizes and times. Only this node can match that digest, so work that carries it never runs with another node's data.
  */
 
-import { isProvisional, LOCAL_DIGEST, type Reference, UNLISTED_DIGEST } from '../../../protocol/account/needs.js';
+import {
+  isProvisional,
+  LOCAL_DIGEST,
+  nodeTag,
+  type Reference,
+  UNLISTED_DIGEST,
+} from '../../../protocol/account/needs.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -68,6 +74,8 @@ const stampOf = ({ size, mtimeMs, ctimeMs }: LineFile) => `${size} ${mtimeMs} ${
 const bytesOf = (files: readonly LineFile[]) => files.reduce((sum, { size }) => sum + size, 0);
 
 export class ReferenceData {
+  /** The `nodeTag` of this node. */
+  readonly node: string;
   readonly changes = new Listeners();
   /** How many local digests of accepted work are still being replaced. No other node can run that work yet. */
   digestsLeft = 0;
@@ -85,6 +93,7 @@ export class ReferenceData {
     private readonly options: { peerId: string },
   ) {
     this.background = new Background(deps);
+    this.node = nodeTag(options.peerId);
     this.disk = deps.disk ?? systemDisk;
   }
 
@@ -153,6 +162,13 @@ export class ReferenceData {
     }
     const digest = matching()?.content;
     return digest === undefined ? reference : { ...reference, digest };
+  }
+
+  /** The content digest for a local digest of this node. If it is not known yet, this starts the listing or hashing. */
+  contentFor(reference: Reference): string | undefined {
+    if (this.stateOf(reference) !== 'present') return undefined;
+    void this.hash(reference);
+    return this.current(reference)?.content;
   }
 
   /** Identifies a line that nobody has asked for, if that reads at most `bytesMax`. Returns the bytes that it read. */
@@ -224,10 +240,11 @@ export class ReferenceData {
     const unhashed = files.filter((file) => hashes.get(file) === undefined);
     const fields = lines.map((line) => significantFields(table, line));
     const stamps = files.map(({ path, size, mtimeMs }) => [path, size, mtimeMs]);
+    const local = digestOfJson([this.options.peerId, fields, stamps]);
     return {
       reference: { table: reference.table, key: reference.key },
       text: digestOfJson(lines),
-      local: (isComplete ? LOCAL_DIGEST : UNLISTED_DIGEST) + digestOfJson([this.options.peerId, fields, stamps]),
+      local: isComplete ? `${LOCAL_DIGEST}${local}@${this.node}` : UNLISTED_DIGEST + local,
       content:
         isComplete && unhashed.length === 0 ? contentDigest(table, listed, (file) => hashes.get(file)) : undefined,
       unhashed,

@@ -78,7 +78,8 @@ export class WorkflowNeeds implements PinnedNeeds {
         // A mapper gives its output the build of its genome, and later steps find their lines by that build.
         builds = [...new Set([...builds, ...buildsOfLines(this.deps.tables, references)])];
       }
-      for (const need of needsOfJob({ tool: tool.id, toolVersion: tool.version, references })) {
+      const toolCode = this.deps.capabilities.codeOf(tool);
+      for (const need of needsOfJob({ tool: tool.id, toolVersion: tool.version, toolCode, references })) {
         const entry = found.get(needKey(need)) ?? { need, steps: [] };
         found.set(needKey(need), entry);
         entry.steps.push(position);
@@ -120,7 +121,11 @@ export class WorkflowNeeds implements PinnedNeeds {
     const references = needs.filter((need) => need.kind === 'reference');
     const hasMoved = !this.deps.ids.isOwn(root.id);
     const pinned = needs.find((need) => need.kind === 'tool');
-    if (pinned) return { tool: this.deps.toolbox.tool(pinned.id, pinned.version), need: pinned, references, hasMoved };
+    if (pinned) {
+      const found = this.deps.toolbox.tool(pinned.id, pinned.version);
+      const isSame = found && this.deps.capabilities.hasCode(found, pinned.digest);
+      return { tool: isSame ? found : undefined, need: pinned, references, hasMoved };
+    }
     const named = invocation.definition.steps[step]?.tool ?? { id: '', version: '' };
     const { tool, change } = this.installed(invocation.view, named);
     const need: Need = { kind: 'tool', id: named.id, version: named.version || (toolAddress(named.id)?.version ?? '') };
@@ -140,7 +145,9 @@ export class WorkflowNeeds implements PinnedNeeds {
     return root.needs.every(({ need, steps }) =>
       steps.every((step) => {
         const named = all[step - position]?.tool;
-        return need.kind !== 'tool' || !named || this.installed(invocation.view, named).tool?.version === need.version;
+        if (need.kind !== 'tool' || !named) return true;
+        const { tool } = this.installed(invocation.view, named);
+        return tool?.version === need.version && this.deps.capabilities.hasCode(tool, need.digest);
       }),
     );
   }

@@ -368,7 +368,12 @@ export class Scheduler implements Part {
   }
 }
 
-const LOOKED_AT: ReadonlySet<string> = new Set(['invocation.created', 'invocation.reviewed', 'invocation.ended']);
+const LOOKED_AT: ReadonlySet<string> = new Set([
+  'invocation.created',
+  'invocation.pinned',
+  'invocation.reviewed',
+  'invocation.ended',
+]);
 
 /** Kinds of errors that trying again does not mend. */
 const REFUSALS: ReadonlySet<string> = new Set([

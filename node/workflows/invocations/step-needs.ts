@@ -72,7 +72,7 @@ export function waitNotice({ view, record, definition }: Invocation, need: Need,
   const id = derivedId(record.workflow, 'wait-notice', record.history, needKey(need));
   if (view.get('notification', id) || preferencesOf(view).message?.enabled === false) return [];
   const subject = `The workflow "${view.get('workflow', record.workflow)?.name ?? definition.name}" waits`;
-  const message = `A step needs ${describeNeed(need)}, which the node that serves you does not have. The workflow continues by itself when that is installed, or when your account moves to a node that has it.`;
+  const message = `A step needs ${describeNeed(need)}, which the node that serves you does not have in the form that the workflow was invoked with. The workflow continues by itself when that is installed, or when your account moves to a node that has it.`;
   return [
     draftOf('notification.received', {
       id,

@@ -115,7 +115,7 @@ export class StepRun {
     const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
     const planned = named.submissions.map((one, number): Submission => {
       const job = plan.jobs[number];
-      if (!job?.isSkipped) return one;
+      if (!job?.isSkipped) return { ...one, toolCode: pinned?.need.digest };
       const skipped = leftOut(one, nothing);
       // Only the operation itself can tell which elements its collections have.
       const { known: _, outputChanges: __, ...pending } = skipped;

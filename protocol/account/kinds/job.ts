@@ -15,7 +15,7 @@ import {
   time,
   upsert,
 } from '../kind.js';
-import { referencesSchema } from '../needs.js';
+import { referencesSchema, toolCodeSchema } from '../needs.js';
 import { outcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
@@ -52,6 +52,8 @@ const submitted = z.object({
   skipped: z.literal(true).optional(),
   /** Its outputs are checked against their datatypes before it ends. */
   validates: z.literal(true).optional(),
+  /** The code that the job was accepted with. Absent for uploads, operations and users' own tools, and before 0.3.0. */
+  toolCode: toolCodeSchema.optional(),
   /** The data table lines that the job was accepted with. Absent if its tool reads no table, and before 0.3.0. */
   references: referencesSchema.optional(),
   /** PeerId of the node that took it in place of the home, and runs it. */
@@ -153,8 +155,8 @@ export const job = defineKind<JobRecord, Submitted>()({
       blobs: 'none',
     }),
     'job.pinned': entry({
-      said: 'the job’s reference data, with content digests that were not known when it was accepted',
-      schema: z.object({ id: entityId, references: referencesSchema }),
+      said: 'newer digests from the accepting node: of reference data that is now hashed, or of a repaired tool',
+      schema: submitted.pick({ id: true, toolCode: true, references: true }),
       patches: (payload) => [upsert('job', payload)],
       thing: 'nothing',
       blobs: 'none',

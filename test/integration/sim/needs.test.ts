@@ -1,79 +1,9 @@
 /** Accepted work runs with the tools and reference data that it was accepted with, at nodes that differ. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
-import { referenceDisk } from '../../sim/reference-disk.js';
-import { parseOutput } from '../../sim/tools.js';
-
-const MAPPER = { id: 'mapper', readsGenome: true };
-const COMPLETE = { tools: [MAPPER, { id: 'caller' }, { id: 'special' }], genomes: { hg38: 'ACGT', mm10: 'CCCC' } };
-const DIFFERENT = { tools: [MAPPER, { id: 'caller', version: '2.0' }], genomes: { dm6: 'GGGG', hg38: 'TTTT' } };
-const OFFLOADS = { 'jobs.offload': true };
-const LENDS = { 'jobs.lend': true };
-
-interface Answer {
-  id: string;
-  state: string;
-  outputs: { id: string }[];
-  steps: { id: string; order_index: number }[];
-}
-
-async function annaAtUppsala(scene: Scene) {
-  const { world, web } = scene;
-  const [uppsala, freiburg] = [scene.node('Uppsala'), scene.node('Freiburg')];
-  const anna = await scene.user('anna', uppsala);
-  const account = anna.account ?? '';
-  const input = await scene.dataset(anna, 'reads\n');
-  const key = await world.until(anna.ask('makes an API key', ({ accounts }) => accounts.keys.create(account)));
-  const api = async (method: string, path: string, body?: object) => {
-    const answer = web && (await world.until(web.call(method, path, { key, ...(body && { body }) })));
-    expect(answer?.status, JSON.stringify(answer?.body)).toBe(200);
-    return answer?.body as Answer;
-  };
-  const view = () => world.until(anna.ask('reads her log', ({ log }) => log.view(account)));
-  return {
-    scene,
-    anna,
-    uppsala,
-    freiburg,
-    input,
-    api,
-    view,
-    hold: (isHeld = true) => uppsala.services.domain.jobs.lock(isHeld),
-    run: (tool: string, ref?: string) => scene.run(anna, tool, input, ref ? { ref } : {}),
-    output: async ({ output }: { output: string }) => parseOutput((await scene.result(anna, output)).text),
-    /** Invokes `steps` behind the step `pause`, and returns the function that ends the pause. */
-    async invokePaused(steps: object) {
-      const pause = { type: 'pause', in: { input: 'reads' } };
-      const workflow = await api('POST', '/api/workflows', {
-        workflow: { class: 'GalaxyWorkflow', name: 'paused', inputs: { reads: 'data' }, steps: { pause, ...steps } },
-      });
-      const { id } = await api('POST', `/api/workflows/${workflow.id}/invocations`, {
-        history_id: historyOf(anna),
-        inputs: { 0: { src: 'hda', id: input } },
-      });
-      return async () => {
-        const step = (await api('GET', `/api/invocations/${id}`)).steps.find((one) => one.order_index === 1);
-        await api('PUT', `/api/invocations/${id}/steps/${step?.id}`, { action: true });
-      };
-    },
-    jobOf: async (tool: string) => [...(await view()).list('job')].find((job) => job.tool === tool),
-    /** Her own node is then off, so that she cannot return to it. */
-    async move() {
-      await world.pass(3000);
-      await scene.rehome(anna, freiburg);
-      uppsala.kill();
-      await world.pass(10_000);
-    },
-  };
-}
-
-function play(
-  setups: NonNullable<Script['setups']>,
-  story: (at: Awaited<ReturnType<typeof annaAtUppsala>>) => Promise<void>,
-) {
-  return playScript({ nodes: 3, hasWeb: true, setups, play: async (scene) => story(await annaAtUppsala(scene)) });
-}
+import { expect, it } from 'vitest';
+import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
+import { historyOf } from '../../sim/mends/scene.js';
 
 it('jobs wait for a tool, a version, a line and its content, say so, and run when these are installed', () =>
   play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, freiburg, api, hold, run, move, output }) => {
@@ -274,17 +204,7 @@ it('a step that finds its genome by the build of an earlier output gets the cont
 
 it('a drain waits until the reference data of accepted work is hashed', () =>
   play({ Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE }, async ({ scene, uppsala, hold, run, output }) => {
-    const { hash } = referenceDisk;
-    const path = uppsala.addGenome('hg38', 'ACGT');
-    let finish = () => {};
-    const finished = new Promise<void>((resolve) => {
-      finish = resolve;
-    });
-    const slow = vi.spyOn(referenceDisk, 'hash').mockImplementation(async (file, signal) => {
-      if (file === path) await finished;
-      return hash(file, signal);
-    });
-    onTestFinished(() => slow.mockRestore());
+    const finish = delayHash(uppsala.addGenome('hg38', 'ACGT'));
     hold();
     const job = await run('mapper', 'hg38');
     await scene.drain(uppsala, () => scene.world.pass(30_000).then(finish));

@@ -1,0 +1,128 @@
+/**
+ * Keeps the digests of open work up to date with the node that accepted the work, wherever its account is at home.
+ *
+ * That node may finish hashing reference data after the account has left, or its administrator may repair a tool. With the old
+ * digest, no other node could run the work, and it would be stranded when that node drains.
+ */
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import { acceptorOf, type Need, needKey, needsOfInvocation, needsOfJob } from '../../../protocol/account/needs.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { NEEDS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
+import type { OpenNeeds } from './open-needs.js';
+
+export interface DigestUpdatesDeps {
+  log: Pick<AccountLog, 'append'>;
+  capabilities: Pick<Capabilities, 'has' | 'newerDigest'>;
+  /** The open work of the accounts at home here. */
+  open: ReadonlyMap<string, Pick<OpenNeeds, 'ids' | 'changeable'>>;
+  /** Asks the node with this tag for its `newerDigest` of each need. The list is empty if it does not answer. */
+  ask(node: string, needs: Need[], signal: AbortSignal): Promise<(string | null)[]>;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** New digests, by the `needKey` of the need with the old one. */
+type NewDigests = ReadonlyMap<string, string>;
+
+const ROUND_MS = 2000;
+const BATCH_ENTRIES = 200;
+
+export class DigestUpdates implements Part {
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+
+  constructor(private readonly deps: DigestUpdatesDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    this.background.run('updating the digests of open work', async (signal) => {
+      while (!signal.aborted) {
+        const needs = [...this.deps.open.values()].flatMap((work) => work.changeable());
+        if (needs.length === 0) await this.wakeup.wait(signal);
+        else await this.record(await this.find(needs, signal), signal);
+        await sleep(this.deps.clock, ROUND_MS, signal);
+      }
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  /** Called when the open work has changed. */
+  wake(): void {
+    this.wakeup.wake();
+  }
+
+  private async find(needs: readonly Need[], signal: AbortSignal): Promise<NewDigests> {
+    const { capabilities, ask } = this.deps;
+    const found = new Map<string, string>();
+    const lacked = new Map<string, Need[]>();
+    for (const [key, need] of new Map(needs.map((one) => [needKey(one), one]))) {
+      const digest = capabilities.newerDigest(need);
+      const node = acceptorOf(need);
+      if (digest !== undefined) found.set(key, digest);
+      else if (node && !capabilities.has(need)) lacked.set(node, [...(lacked.get(node) ?? []), need]);
+    }
+    await Promise.all(
+      [...lacked].map(async ([node, left]) => {
+        while (left.length > 0) {
+          const asked = left.splice(0, NEEDS_PER_CALL_MAX);
+          const digests = await ask(node, asked, signal);
+          for (const [index, need] of asked.entries()) {
+            const digest = digests[index];
+            if (digest && digest !== need.digest) found.set(needKey(need), digest);
+          }
+        }
+      }),
+    );
+    return found;
+  }
+
+  private async record(digests: NewDigests, signal: AbortSignal): Promise<void> {
+    const { open, log, logger } = this.deps;
+    for (const [account, work] of [...open]) {
+      if (!work.changeable().some((need) => digests.has(needKey(need)))) continue;
+      try {
+        for (const left = [...work.ids()]; left.length > 0 && !signal.aborted; ) {
+          const ids = left.splice(0, BATCH_ENTRIES);
+          await log.append(account, (view) => ids.flatMap((id) => updateOf(view, id, digests)));
+        }
+      } catch (err) {
+        if (!isDomainError(err)) throw err;
+        // The next round tries again, here or at the account's next home.
+        logger.debug({ account, err }, 'the digests of open work could not be recorded');
+      }
+    }
+  }
+}
+
+/** The entry that gives a job or an invocation its new digests, if it has any. */
+function updateOf(view: AccountView, id: string, digests: NewDigests): Draft[] {
+  const job = view.get('job', id);
+  const invocation = view.get('invocation', id);
+  const before = job ? needsOfJob(job) : needsOfInvocation(invocation ?? {});
+  if (job?.outcome || !before.some((need) => digests.has(needKey(need)))) return [];
+  const updated = (need: Need): Need => {
+    const digest = digests.get(needKey(need));
+    return digest === undefined ? need : { ...need, digest };
+  };
+  if (invocation?.needs) {
+    const needs = invocation.needs.map(({ need, steps }) => ({ need: updated(need), steps }));
+    return [draftOf('invocation.pinned', { id, needs })];
+  }
+  const after = before.map(updated);
+  const toolCode = after.find(({ kind }) => kind === 'tool')?.digest;
+  const references = after.filter((need) => need.kind === 'reference').map(({ kind: _, ...line }) => line);
+  return [draftOf('job.pinned', { id, ...(toolCode && { toolCode }), ...(job?.references && { references }) })];
+}

@@ -1,0 +1,169 @@
+/** Work whose account has moved: the code of its tools, its newer digests, and the homes that it may go to. */
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
+import type { Scene } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+
+const BARE = { tools: [] };
+const SCRIPTED_STEP = { step: { tool_id: 'scripted', in: { input1: 'pause' } } };
+
+/** Installs version 1.0 of the tool `scripted`, with `text` in its wrapper or in a script that the wrapper names. */
+async function installCode(scene: Scene, node: NodeMachine, text: string, part = 'script'): Promise<void> {
+  const path = node.addTool({ id: 'scripted' });
+  writeFileSync(path, `${readFileSync(path, 'utf8')}<!-- run.sh ${part === 'wrapper' ? text : ''} -->`);
+  writeFileSync(join(dirname(path), 'run.sh'), part === 'script' ? text : '');
+  await scene.world.until(node.command('reload-tools'));
+}
+
+/** Makes the coordinator take the node for one of that release. */
+function setRelease(scene: Scene, node: NodeMachine, version: string): void {
+  Object.assign(scene.world.coordinator.parts.registry.get(node.key.peerId)?.record ?? {}, { version });
+}
+
+it.each(['wrapper', 'script'])('a job and a step wait at a node whose %s differs under the same version', (part) =>
+  play(
+    { Uppsala: BARE, Freiburg: BARE },
+    async ({ scene, uppsala, freiburg, hold, run, move, api, invokePaused, statesOf }) => {
+      await installCode(scene, uppsala, 'original', part);
+      await installCode(scene, freiburg, 'other', part);
+      hold();
+      const { job } = await run('scripted');
+      const resume = await invokePaused(SCRIPTED_STEP);
+      await move();
+      await resume();
+      await scene.world.pass(10_000);
+      const reason = expect.stringContaining('"scripted", whose wrapper or scripts at this node differ');
+      expect(await api('GET', `/api/jobs/${job}?full=true`)).toMatchObject({ waiting: { reason } });
+      expect(await statesOf('scripted')).toEqual(['open']);
+      await installCode(scene, freiburg, 'original', part);
+      await scene.world.pass(20_000);
+      expect(await statesOf('scripted')).toEqual(['ok', 'ok']);
+    },
+  ),
+);
+
+it.each([
+  ['original', 'Lyon'],
+  ['other', undefined],
+])('a home with other code offers a job to a lender whose code is the %s one', (code, lender) =>
+  play(
+    { Uppsala: BARE, Freiburg: { ...BARE, options: OFFLOADS }, Lyon: { ...BARE, options: LENDS } },
+    async ({ scene, uppsala, freiburg, hold, run, move, jobOf }) => {
+      await installCode(scene, uppsala, 'original');
+      await installCode(scene, freiburg, 'other');
+      await installCode(scene, scene.node('Lyon'), code);
+      hold();
+      await run('scripted');
+      await move();
+      expect((await jobOf('scripted'))?.attempts[1]?.lender).toBe(lender);
+      await installCode(scene, freiburg, 'original');
+    },
+  ),
+);
+
+it.each(['stays', 'drains'])('work follows a repair of its tool at the accepting node, which %s', (how) =>
+  play(
+    { Uppsala: BARE, Freiburg: BARE, Lyon: BARE },
+    async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
+      for (const node of scene.world.nodes) await installCode(scene, node, 'broken');
+      hold();
+      await run('scripted');
+      const resume = await invokePaused(SCRIPTED_STEP);
+      for (const node of [freiburg, uppsala]) await installCode(scene, node, 'repaired');
+      if (how === 'stays') hold(false);
+      else await scene.world.pass(3000).then(() => scene.drain(uppsala));
+      await resume();
+      await scene.world.pass(20_000);
+      expect(await statesOf('scripted')).toEqual(['ok', 'ok']);
+      expect(scene.homeOf(anna)?.name).toBe(how === 'stays' ? 'Uppsala' : 'Freiburg');
+    },
+  ),
+);
+
+it('work gets the digest of a genome that is hashed after its account has left', () =>
+  play(
+    { Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE },
+    async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
+      const finish = delayHash(uppsala.addGenome('hg38', 'ACGT'));
+      hold();
+      await run('mapper', 'hg38');
+      const resume = await invokePaused({
+        map: { tool_id: 'mapper', state: { ref: 'hg38' }, in: { input1: 'pause' } },
+      });
+      await scene.rehome(anna, freiburg);
+      await scene.world.pass(2000);
+      finish();
+      await scene.world.pass(5000);
+      uppsala.kill();
+      await resume();
+      await scene.world.pass(20_000);
+      expect(await statesOf('mapper')).toEqual(['ok', 'ok']);
+    },
+  ));
+
+it.each(['is down', 'has only one of the tools'])(
+  'a workflow whose tools are at two nodes finishes while the preferred node %s, past a job that no node can run',
+  (how) =>
+    play(
+      { Uppsala: COMPLETE, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
+      async ({ scene, anna, uppsala, hold, run, move, api, invokePaused, statesOf }) => {
+        hold();
+        const { job } = await run('mapper', 'hg38');
+        const resume = await invokePaused({
+          first: { tool_id: 'caller', in: { input1: 'pause' } },
+          second: { tool_id: 'special', in: { input1: 'first/out_file1' } },
+          third: { tool_id: 'caller', in: { input1: 'second/out_file1' } },
+        });
+        if (how === 'is down') {
+          await scene.world.pass(3000);
+          uppsala.kill();
+          await scene.world.pass(15_000);
+        } else await move();
+        anna.staysAt = undefined;
+        await resume();
+        await scene.world.pass(120_000);
+        expect(await statesOf('caller')).toEqual(['ok', 'ok']);
+        await api('DELETE', `/api/jobs/${job}`);
+      },
+    ),
+);
+
+it('an account whose open work reads a genome waits rather than go to a 0.2.0 node', () =>
+  play(
+    { Uppsala: COMPLETE, Freiburg: DIFFERENT, Lyon: COMPLETE },
+    async ({ scene, anna, uppsala, freiburg, hold, run, api, output }) => {
+      const lyon = scene.node('Lyon');
+      hold();
+      const job = await run('mapper', 'hg38');
+      await scene.world.pass(3000);
+      for (const node of [freiburg, lyon]) setRelease(scene, node, '0.2.0');
+      await expect(scene.rehome(anna, freiburg)).rejects.toThrow('could use other data');
+      uppsala.kill();
+      await scene.world.pass(15_000);
+      expect(await api('GET', '/api/histories', undefined, 503)).toMatchObject({
+        err_msg: expect.stringContaining('a node before version 0.3.0 could use other data'),
+      });
+      setRelease(scene, lyon, '0.3.0');
+      await api('GET', '/api/histories');
+      expect(await output(job)).toMatchObject({ genome: 'ACGT' });
+      setRelease(scene, freiburg, '0.3.0');
+    },
+  ));
+
+it('the rerun form names a missing tool or version, and the nodes that have it', () =>
+  play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, anna, freiburg, run, output, api }) => {
+    const [special, caller] = [await run('special'), await run('caller')];
+    for (const job of [special, caller]) await output(job);
+    await scene.rehome(anna, freiburg);
+    expect(await api('GET', `/api/jobs/${special.job}/build_for_rerun`, undefined, 404)).toMatchObject({
+      err_msg: expect.stringContaining(
+        '1.0 of the tool "special", which Freiburg does not have. It is installed at Uppsala.',
+      ),
+    });
+    expect(await api('GET', `/api/jobs/${caller.job}/build_for_rerun`)).toMatchObject({
+      message: expect.stringContaining('It is installed at Uppsala. The form is for version 2.0.'),
+    });
+  }));
