@@ -49,10 +49,12 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
     } else if (!isUsable(content)) failed.push(dataset);
   }
   if (deleted.length > 0) {
-    const [verb, pronoun] = deleted.length === 1 ? ['was', 'it'] : ['were', 'them'];
+    // Scripts recognise this cause by Galaxy's phrase, which is singular for any number of inputs.
+    const [subject, pronoun] =
+      deleted.length === 1 ? [list(deleted), 'it'] : [`Each of ${list(deleted, false)}`, 'them'];
     return {
       is: 'paused',
-      reason: `${list(deleted)} ${verb} deleted before the job started; undelete ${pronoun} to resume the job`,
+      reason: `${subject} was deleted before the job started; undelete ${pronoun} to resume the job`,
       jobs: jobsOf(deleted),
       deleted: deleted.map(({ id }) => id),
     };

@@ -75,6 +75,18 @@ it('a job on data that stays at another node waits, and says where it can run', 
   expect(at('here')).toMatchObject({ is: 'paused', reason: expect.stringContaining('stays at Freiburg') });
 });
 
+it.each([1, 2])("a job with %i deleted inputs is paused with Galaxy's phrase for that cause", (count) => {
+  const view = {
+    get: (kind: string, id: string) => (kind === 'dataset' ? { id, hid: Number(id), deleted: true } : undefined),
+  } as unknown as AccountView;
+  const reads = ['1', '2'].slice(0, count).map((id) => ({ kind: 'dataset' as const, id }));
+  const facts = { peerId: 'here', hasBlob: () => true, isPaused: () => false };
+  expect(readiness(view, job({ inputs: { reads } }), facts)).toMatchObject({
+    is: 'paused',
+    reason: expect.stringContaining('was deleted before the job started'),
+  });
+});
+
 it('a job waits for the chromosome lengths of a custom build that its input is marked with', () => {
   const content = { state: 'ok', extension: 'txt', files: [{ blob: 'reads' }], size: 1, metadata: {} };
   const dataset = { id: '00000000000000d1', name: 'reads', hid: 2, metadata: {}, genomeBuild: 'mine', content };
