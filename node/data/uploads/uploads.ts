@@ -7,6 +7,7 @@
  *
  * Not here: sniffing, conversion, hashing. A job does these (`JobService.submitFetch`), with the file's path.
  */
+
 import { createWriteStream } from 'node:fs';
 import { readdir, rename, rm, stat, statfs, utimes } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -16,7 +17,7 @@ import { pipeline } from 'node:stream/promises';
 import { FileStore } from '@tus/file-store';
 import { EVENTS, Server } from '@tus/server';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
-import { type DomainError, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -24,6 +25,7 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { DeclaredUploads } from './declared-uploads.js';
 import { type Carrying, MovingUploads } from './moving-uploads.js';
+import { handleTusRequest, type TusError, toTusError, uploadNotFound } from './tus-adapter.js';
 
 export interface UploadsDeps {
   clock: Clock;
@@ -80,11 +82,6 @@ interface Visit {
   id?: string;
   request: IncomingMessage;
   ended: Promise<void>;
-}
-
-interface TusError {
-  status_code: number;
-  body: string;
 }
 
 export class Uploads implements Part {
@@ -154,7 +151,7 @@ export class Uploads implements Part {
         await this.moving.bring(visit.account, id);
         const upload = await this.store.getUpload(id);
         // Another account's upload is not even there.
-        if (upload.metadata?.[ACCOUNT] !== visit.account) throw notThere();
+        if (upload.metadata?.[ACCOUNT] !== visit.account) throw uploadNotFound();
         visit.id = id;
         if (request.method === 'PATCH') await this.goOn(id, request.headers.get('upload-length'));
       },
@@ -249,13 +246,12 @@ export class Uploads implements Part {
 
   /** Answers one TUS request of `account` on the raw connection. */
   async handle(account: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    dropEmptyMetadata(request);
     const { ended, end } = ending();
     const visit: Visit = { account, request, ended };
     this.visits.set(request, visit);
     this.current.add(visit);
     try {
-      await this.tus.handle(request, response);
+      await handleTusRequest(this.tus, request, response);
     } finally {
       if (visit.id !== undefined) await this.settle(visit.id);
       this.current.delete(visit);
@@ -409,9 +405,8 @@ export class Uploads implements Part {
     return visit;
   }
 
-  /** In TUS a failure is a status and a text; the client shows the text. */
   private async explain(error: Error | TusError): Promise<TusError | undefined> {
-    if (isDomainError(error)) return { status_code: statusOf(error), body: `${describeError(error)}\n` };
+    if (isDomainError(error)) return toTusError(error);
     if ('status_code' in error && error.status_code === 413) {
       return this.explain(uploadErrors('too-large', { max: this.options.sizeMaxBytes }));
     }
@@ -489,32 +484,6 @@ function ending(): { ended: Promise<void>; end: () => void } {
     end = resolve;
   });
   return { ended, end };
-}
-
-/** tuspy sends an empty header where it has no metadata; the protocol knows only none. */
-function dropEmptyMetadata(request: IncomingMessage): void {
-  if (request.headers['upload-metadata'] !== '') return;
-  delete request.headers['upload-metadata'];
-  const { rawHeaders } = request;
-  for (let index = rawHeaders.length - 2; index >= 0; index -= 2) {
-    if (rawHeaders[index]?.toLowerCase() === 'upload-metadata') rawHeaders.splice(index, 2);
-  }
-}
-
-function notThere(): TusError {
-  return { status_code: 404, body: 'There is no such upload.\n' };
-}
-
-const STATUS: Partial<Record<DomainError['kind'], number>> = {
-  'no-space': 507,
-  'too-large': 413,
-  'too-many': 429,
-  unavailable: 503,
-  'not-found': 404,
-};
-
-function statusOf(error: DomainError): number {
-  return STATUS[error.kind] ?? 400;
 }
 
 async function freeBytesOf(folder: string): Promise<number> {

@@ -87,6 +87,37 @@ it('a file comes in pieces, is resumed where it stopped, and becomes a dataset w
   expect(again).toMatchObject({ status: 404, body: { err_code: 404001 } });
 });
 
+it.each(['before', 'during'])('an account can leave when an upload is cut off %s the move', async (when) => {
+  const { url, folder, ana, create, send, uploads } = await listening();
+  const account = (await ana.get('/api/users/current')).body.id as string;
+  const location = (await create(ana, 100)).headers.get('location') ?? '';
+  const sending = request(url + location, {
+    method: 'PATCH',
+    headers: {
+      ...RESUMABLE,
+      'x-api-key': ana.key,
+      'upload-offset': '0',
+      'content-length': '100',
+      'content-type': 'application/offset+octet-stream',
+    },
+  }).on('error', () => {});
+  sending.write('first piece');
+  const received = () => readFile(join(folder, 'uploads', 'incoming', sessionOf(location)), 'utf8');
+  await expect.poll(received, { timeout: HANG_MS }).toBe('first piece');
+  const underWay = uploads.underWay();
+  expect(underWay.left).toBe(1);
+
+  if (when === 'before') {
+    sending.destroy();
+    await expect.poll(() => underWay.left, { timeout: HANG_MS }).toBe(0);
+  }
+  await uploads.leave(account, AbortSignal.timeout(HANG_MS));
+  expect(underWay.left).toBe(0);
+
+  uploads.stay(account);
+  expect((await send(ana, 'HEAD', location, {})).headers.get('upload-offset')).toBe('11');
+});
+
 it('an upload is seen, written and used by its owner alone', async () => {
   const { ana, user, anonymous, create, patch, send, fetchTargets } = await listening();
   const bob = await user('bob');

@@ -1,0 +1,54 @@
+/** Adapts @tus/server to real clients and to this project's errors. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Server } from '@tus/server';
+import { type DomainError, describeError } from '../../../protocol/runtime/errors.js';
+
+/** A failure as TUS reports it; the client shows the text. */
+export interface TusError {
+  status_code: number;
+  body: string;
+}
+
+const STATUS: Partial<Record<DomainError['kind'], number>> = {
+  'no-space': 507,
+  'too-large': 413,
+  'too-many': 429,
+  unavailable: 503,
+  'not-found': 404,
+};
+
+export function toTusError(error: DomainError): TusError {
+  return { status_code: STATUS[error.kind] ?? 400, body: `${describeError(error)}\n` };
+}
+
+export function uploadNotFound(): TusError {
+  return { status_code: 404, body: 'There is no such upload.\n' };
+}
+
+/**
+ * Handles one request, and resolves once the server has stopped writing to the upload.
+ *
+ * `Server.handle` waits for its response to be flushed, which never happens on a closed connection. The connection's
+ * `close` event comes too early, since received bytes are still being written then. The call of `end` marks the right moment.
+ */
+export function handleTusRequest(server: Server, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  dropEmptyMetadata(request);
+  return new Promise((resolve, reject) => {
+    const { end } = response;
+    response.end = (...args: unknown[]) => {
+      resolve();
+      return Reflect.apply(end, response, args);
+    };
+    server.handle(request, response).then(resolve, reject);
+  });
+}
+
+/** tuspy sends an empty header when it has no metadata, which the protocol does not allow. */
+function dropEmptyMetadata(request: IncomingMessage): void {
+  if (request.headers['upload-metadata'] !== '') return;
+  delete request.headers['upload-metadata'];
+  const { rawHeaders } = request;
+  for (let index = rawHeaders.length - 2; index >= 0; index -= 2) {
+    if (rawHeaders[index]?.toLowerCase() === 'upload-metadata') rawHeaders.splice(index, 2);
+  }
+}
