@@ -3,10 +3,12 @@
  * be cut, in one direction or in both: what is on its way then waits, as TCP would let it, and a connection that is dumb for
  * longer is given up by each end for itself. Gossip gets lost, is late and comes out of order.
  */
+
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
 import type { Gate, GossipVerdict, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
 import { hostErrors } from '../../protocol/runtime/p2p/host-errors.js';
+import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
 import type { Chance } from './chance.js';
 import { SimStream, type Word } from './stream.js';
 
@@ -440,7 +442,7 @@ export class SimHost implements Host {
       lost();
     });
     try {
-      const said = await orAborted(answer, signal, () => signal.reason);
+      const said = await orAborted(answer, signal);
       lost = () => {};
       if (said === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
       if (said === 'too-many') throw new Error('too many streams');
@@ -515,14 +517,14 @@ export class SimHost implements Host {
   }
 
   async provide(key: string, signal: AbortSignal): Promise<void> {
-    await orAborted(this.wait(this.network.delay() * 2), signal, () => signal.reason);
+    await orAborted(this.wait(this.network.delay() * 2), signal);
     const of = this.network.providers.get(key) ?? new Map<string, string[]>();
     of.set(this.peerId, this.addresses());
     this.network.providers.set(key, of);
   }
 
   async *findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }> {
-    await orAborted(this.wait(this.network.delay() * 2), signal, () => signal.reason);
+    await orAborted(this.wait(this.network.delay() * 2), signal);
     if (!this.connections.size) return;
     for (const [peer, addresses] of this.network.providers.get(key) ?? []) yield { peer, addresses };
   }
@@ -535,13 +537,4 @@ function placeOf(address: string): string {
 function unreachable(peer: string, signal: AbortSignal): unknown {
   if ((signal.reason as Error)?.name !== 'TimeoutError') return signal.reason;
   return hostErrors('unreachable', { peer, reason: 'no answer in time' });
-}
-
-function orAborted<T>(work: Promise<T>, signal: AbortSignal, error: () => unknown): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(error());
-    if (signal.aborted) return onAbort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
-  });
 }

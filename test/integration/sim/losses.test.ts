@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { Chance } from '../../sim/chance.js';
 import { Losses } from '../../sim/losses.js';
 import { playScript } from '../../sim/mends/scene.js';
@@ -26,3 +26,20 @@ it.each([
     },
   }),
 );
+
+it('a dial to a dead node leaves no unhandled rejection if its caller had already given up', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const dead = scene.node('Freiburg');
+      const listen = vi.spyOn(world.network, 'listen');
+      dead.kill();
+      await scene.restart(scene.node('Uppsala'));
+      await world.pass(60_000);
+      const dial = listen.mock.lastCall?.[0].connect(dead.key.peerId, [], AbortSignal.abort());
+      await expect(dial).rejects.toThrow();
+      // Vitest fails the run on an unhandled rejection.
+      await world.pass(1000);
+    },
+  }));
