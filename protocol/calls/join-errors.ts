@@ -20,7 +20,7 @@ export const joinErrors = defineErrors('join', {
   'already-member': {
     kind: 'conflict',
     say: 'This node belongs to the network already, as {name}.',
-    mend: 'Keep the invitation for the institution that it was made for.',
+    mend: 'Keep the invitation for the institution that it was made for. If an earlier join was interrupted, repeat it with its own invitation.',
   },
   revoked: {
     kind: 'untrusted',

@@ -74,10 +74,10 @@ export class Operator {
 
   async joinAll(): Promise<void> {
     for (const node of this.joining) {
+      // The node stored its credential before its first try failed.
+      if (node.isServing && !node.parts.neighbours.isAlone) continue;
       await this.world.join(node).catch((error: unknown) => {
         if (!isDomainError(error)) throw error;
-        // Only the answer to its first try was lost.
-        if (error.code === 'join/already-member') return;
         throw new Broken('a new node joins', `${node.name} is told: ${error.message}`, [node.name, 'coordinator']);
       });
     }

@@ -1,7 +1,9 @@
 /** Everything that is simulated together: one coordinator, nodes, the network between them, and the time. */
+
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import '../../node/app/member.js';
 import '../../node/peers/join.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
@@ -69,6 +71,7 @@ export class World {
   private readonly copies: NodeMachine[] = [];
   private readonly preparations: ((node: NodeMachine) => void)[] = [];
   private readonly release: () => void;
+  private readonly invitations = new Map<NodeMachine, string>();
   private made = 0;
 
   private constructor(
@@ -156,10 +159,19 @@ export class World {
   async join(node: NodeMachine): Promise<void> {
     const { lat, lon } = node.place;
     if (!node.isRunning) await node.start();
-    const { line } = await this.coordinator.ask(() =>
-      this.coordinator.running.invite({ name: node.institution, at: `${lat},${lon}` }),
-    );
-    await node.command('join', { line });
+    // After a lost answer, only the same invitation gets the credential again.
+    const earlier = this.invitations.get(node);
+    const invite = () => this.coordinator.running.invite({ name: node.institution, at: `${lat},${lon}` });
+    const line = earlier ?? (await this.coordinator.ask(invite)).line;
+    this.invitations.set(node, line);
+    try {
+      await node.command('join', { line });
+    } catch (error) {
+      // A restored coordinator has forgotten or withdrawn the invitation.
+      if (earlier === undefined || !isDomainError(error) || !error.code.endsWith('-invitation')) throw error;
+      this.invitations.delete(node);
+      return this.join(node);
+    }
     this.trace.step(`${node.name} joins`);
   }
 

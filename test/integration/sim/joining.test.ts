@@ -20,3 +20,18 @@ it.each([
     },
   }),
 );
+
+it('a node that dies before it has stored its credential joins with the same invitation', () =>
+  playScript({
+    nodes: 1,
+    async play(scene) {
+      const { world } = scene;
+      const node = world.addNode();
+      world.join(node).catch(() => {});
+      await scene.until('it is admitted', () => world.coordinator.parts.registry.get(node.key.peerId) !== undefined);
+      await scene.restart(node);
+      expect(node.parts.neighbours.isAlone).toBe(true);
+      await world.until(world.join(node));
+      expect(node.parts.neighbours.isAlone).toBe(false);
+    },
+  }));
