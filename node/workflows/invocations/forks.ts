@@ -7,14 +7,14 @@ import { hash } from 'node:crypto';
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
-import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { madeParts } from '../../data/collections/places.js';
 import { isUpload } from '../../data/datasets/job-state.js';
 import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { operationOf } from '../../jobs/collection-ops/operations.js';
 import type { Connected } from './next.js';
-import { type Invocation, jobId, jobsWithin, withInner } from './progress.js';
+import { type Invocation, innerId, jobId, jobsWithin, withInner } from './progress.js';
 import { StepFailure } from './when.js';
 
 export interface PlannedStep {
@@ -34,11 +34,16 @@ export function chooseBase(
 ): string {
   const { view, record, definition } = invocation;
   const fork = () => derivedId(record.id, `fork/${hash('sha256', JSON.stringify(plan))}`);
-  if (followsFork(invocation)) return fork();
   const first = jobId(record.id, step, 0);
   const isBegun = record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', derivedId(first, one)));
+  if (record.forks?.[step]) return fork();
+  const forked = relatedRecords(invocation).filter(({ forks }) => forks);
   // A step that is half submitted is completed, unless the data that it was planned with may have changed.
-  if (isBegun ? contestedJobs(invocation).length === 0 : !hasMoved) return record.id;
+  if (isBegun && contestedJobs(invocation).length === 0 && !forked.some((one) => hasReplacedStep(view, one)))
+    return record.id;
+  // The inputs of a step after a fork have other ids than at the first home.
+  if (forked.length > 0) return fork();
+  if (!isBegun && !hasMoved) return record.id;
   const hasCondition = definition.steps[step]?.when !== undefined;
   const mayDiffer = [...connected].some(([path, inputs]) =>
     inputs.some((input) => isDecidedByJob(view, input, hasCondition || takesValue(path))),
@@ -46,15 +51,22 @@ export function chooseBase(
   return mayDiffer ? fork() : record.id;
 }
 
-/** The inputs of a step after a fork have other ids than at the first home. */
-function followsFork(invocation: Invocation): boolean {
-  const { view, record } = invocation;
-  for (let { parent } = record; parent !== undefined; ) {
-    const outer = view.get('invocation', parent.invocation);
-    if (outer?.forks) return true;
+/** The records of the invocation, of those within it, and of those around it. */
+function relatedRecords(invocation: Invocation): InvocationRecord[] {
+  const records = withInner(invocation).map(({ record }) => record);
+  for (let { parent } = invocation.record; parent !== undefined; ) {
+    const outer = invocation.view.get('invocation', parent.invocation);
+    if (outer) records.push(outer);
     parent = outer?.parent;
   }
-  return withInner(invocation).some((one) => one.record.forks);
+  return records;
+}
+
+/** Whether a forked step was also planned without a fork. After an orderly move, no step was. */
+function hasReplacedStep(view: AccountView, { id, steps, forks = {} }: InvocationRecord): boolean {
+  return Object.keys(forks)
+    .map(Number)
+    .some((step) => steps[step] ?? view.get('job', jobId(id, step, 0)) ?? view.get('invocation', innerId(id, step)));
 }
 
 /** Whether a job's result decides what the planner sees of the input: its value, its datatype or its elements. */

@@ -1,8 +1,9 @@
 /** Two homes go on with one workflow run during a partition, and its first jobs give them different data. */
 import { Readable } from 'node:stream';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { appendOutcome } from '../../../../../node/jobs/handover/outbox.js';
+import { STEP_BATCH_JOBS } from '../../../../../node/jobs/submit/submission.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { WorkflowStep } from '../../../../../node/workflows/definition.js';
 import { jobId, jobsWithin } from '../../../../../node/workflows/invocations/progress.js';
@@ -36,7 +37,7 @@ async function start(epoch: number): Promise<Home> {
   const bringBlob = async (_: string, blob: string) => void (await world.blobs.put(former.world.blobs.read(blob)));
   world.deps = { toolbox, bringBlob };
   await world.open();
-  return { world, epoch, engine: await engineOf(world, toolbox, { hasMoved: epoch > 1 }) };
+  return { world, epoch, engine: await engineOf(world, toolbox, { bringBlob, hasMoved: epoch > 1 }) };
 }
 
 beforeEach(async () => {
@@ -212,4 +213,41 @@ it.each(['former', 'new'])('is scheduled although it failed at the %s home', asy
   await value.end(home, '"x"', failing === 'new' ? 'error' : 'ok');
   expect((await endAndMerge(id)).sort()).toEqual(['failed', 'scheduled']);
   expect((await home.engine.ended(id)).state).toBe('scheduled');
+});
+
+it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
+  const [list, file, value] = [nextId(), await pending('file'), await pending('value', 'expression.json')];
+  await file.end(former, 'text');
+  const elements = Array.from({ length: STEP_BATCH_JOBS + 1 }, (_, index) => ({
+    identifier: `sample ${index}`,
+    kind: 'dataset' as const,
+    id: file.id,
+  }));
+  const place = { history: HISTORY, hid: 3, createdAt: 1 };
+  await former.world.log.append(ANNA, () => [
+    draftOf('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
+  ]);
+  // The account leaves after the first batch of the mapped step.
+  const { log } = former.world;
+  const append = log.append.bind(log);
+  const mappedJobs = async ({ world }: Home) =>
+    [...(await world.view()).list('job')].filter(({ params }) => params.label === 'end');
+  const leaving = vi.spyOn(log, 'append').mockImplementation(async (...given) => {
+    if ((await mappedJobs(former)).length > 0) former.world.leases.set(ANNA, undefined);
+    return append(...given);
+  });
+  const mapped = toolStep('double', { one: [3, 'output'] });
+  const id = await former.engine.run(
+    workflow(step('data_input'), step('data_input'), labelled, step('data_collection_input'), mapped),
+    { inputs: { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection', id: list } } },
+  );
+  await former.world.until(async () => (await mappedJobs(former))[0]);
+  await former.engine.scheduler.stop();
+  leaving.mockRestore();
+  expect(await mappedJobs(former)).toHaveLength(STEP_BATCH_JOBS);
+  former.world.leases.set(ANNA, 1);
+  await value.end(former, '"x"');
+  await merge();
+  expect(await home.engine.ended(id)).toEqual({ state: 'scheduled', endedAt: expect.any(Number) });
+  expect((await mappedJobs(home)).length).toBe(elements.length);
 });
