@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
-import { dirname, isAbsolute, join, relative } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative } from 'node:path';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Tool } from './tool.js';
 
@@ -44,7 +44,7 @@ function digestsOf(tool: DigestedTool): Digests {
   const runHash = createHash('sha256').update(packageVersion());
   const stamps: [string, string][] = [];
   const hasFiles = tool.confine === undefined && Boolean(tool.source) && isAbsolute(tool.file);
-  const paths = new Set(hasFiles ? namedPaths(tool.source, dirname(tool.file)) : []);
+  const paths = new Set(hasFiles ? namedByWrapper(tool.source, dirname(tool.file)) : []);
   let bytesLeft = HASHED_BYTES_MAX;
   for (const path of paths) {
     const stats = statOf(path);
@@ -55,7 +55,9 @@ function digestsOf(tool: DigestedTool): Digests {
       bytesLeft -= bytes?.length ?? 0;
       hash.update(`\0${relative(dirname(tool.file), path)}\0${stats.size}\0`).update(bytes ?? '');
       if (bytes === undefined) runHash.update(`\0${stats.mtimeMs}`);
-      if (bytes && bytes.length <= SCRIPT_BYTES_MAX) named = namedPaths(bytes.toString(), dirname(path));
+      if (bytes && bytes.length <= SCRIPT_BYTES_MAX) {
+        named = (path.endsWith('.xml') ? namedByWrapper : namedPaths)(bytes.toString(), dirname(path));
+      }
     }
     for (const next of named) if (paths.size < FILES_MAX) paths.add(next);
   }
@@ -81,6 +83,31 @@ function namedPaths(text: string, folder: string): string[] {
     (path) => !IGNORED.test(path) && statOf(join(folder, path))?.isFile(),
   );
   return [...namesIn(folder).filter(isNamed), ...above].map((path) => join(folder, path));
+}
+
+/**
+ * As `namedPaths`, without the folders of other tools whose names occur only as words, such as `filter`. Otherwise the digest
+ * would depend on what else a node has installed.
+ */
+function namedByWrapper(text: string, folder: string): string[] {
+  const inPaths = new Set(text.match(/(?<=[^<]\/)[\w.-]+|(?<![\w.-])[\w.-]+(?=\/)/g));
+  return namedPaths(text, folder).filter((path) => inPaths.has(basename(path)) || !holdsWrapper(path));
+}
+
+function holdsWrapper(folder: string): boolean {
+  const paths = namesIn(folder).map((name) => join(folder, name));
+  for (const path of paths) {
+    if (paths.length < FILES_MAX)
+      paths.push(
+        ...namesIn(path)
+          .slice(0, FILES_MAX)
+          .map((name) => join(path, name)),
+      );
+    const stats = path.endsWith('.xml') ? statOf(path) : undefined;
+    if (!stats?.isFile() || stats.size > SCRIPT_BYTES_MAX) continue;
+    if (/<tool[\s>]/.test(ifReadable(() => readFileSync(path, 'utf8')) ?? '')) return true;
+  }
+  return false;
 }
 
 function namesIn(folder: string): string[] {

@@ -41,3 +41,13 @@ it('changes with exactly the files that the wrapper uses', () => {
   });
   expect(counted).toEqual(['../macros.xml', 'run.py', 'helper.py', 'scripts/plot.R']);
 });
+
+it('ignores the folder of another tool unless the wrapper uses it as a path', () => {
+  const [alone, beside] = [install(), install()];
+  mkdirSync(beside.path('filter/v1'), { recursive: true });
+  writeFileSync(beside.path('filter/v1/filter.xml'), '<tool id="filter"/>');
+  const isEqual = (source: string) => toolDigest({ ...alone.tool, source }) === toolDigest({ ...beside.tool, source });
+  expect(isEqual('<filter>keep</filter>')).toBe(true);
+  expect(isEqual('PYTHONPATH=$__tool_directory__/filter')).toBe(false);
+  expect(isEqual('python filter/run.py')).toBe(false);
+});
