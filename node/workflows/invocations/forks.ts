@@ -14,7 +14,7 @@ import { isUpload } from '../../data/datasets/job-state.js';
 import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { operationOf } from '../../jobs/collection-ops/operations.js';
 import type { Connected } from './next.js';
-import { type Invocation, innerId, jobId, jobsWithin, withInner } from './progress.js';
+import { type Invocation, innerId, jobId, jobsOf, jobsWithin, withInner } from './progress.js';
 import { StepFailure } from './when.js';
 
 export interface PlannedStep {
@@ -80,6 +80,14 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
     if (isRead || operationOf(job.tool)) return true;
     return 'elements' in part ? part.discovered === true : part.extension === VALUE_TYPE;
   });
+}
+
+/** The forked steps that were half submitted when another home, which knew nothing of them, ended the scheduling. */
+export function unfinishedForks({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
+  if (record.ended?.state !== 'scheduled') return [];
+  return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>
+    jobs !== undefined && jobsOf({ view, record }, Number(step)) === undefined ? [Number(step)] : [],
+  );
 }
 
 function contestedJobs(invocation: Invocation): string[] {

@@ -19,6 +19,7 @@ import type { JobService } from '../../jobs/job.js';
 import type { Capabilities } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { endNotice } from './end-notice.js';
+import { unfinishedForks } from './forks.js';
 import { missingOutputs, nextOf } from './next.js';
 import { type Invocation, invocationOf, type Message, openJobs } from './progress.js';
 import { needsToPlan, type PinnedNeeds, StepLacks, waitNotice } from './step-needs.js';
@@ -110,7 +111,8 @@ export class Scheduler implements Part {
     for (const record of view.list('invocation')) {
       const { id, ended } = record;
       // One that was cancelled may have jobs that nobody has ended yet.
-      if (isUnderWay(record) || (isBusy && ended?.state === 'cancelled')) this.look(account, id);
+      const isCancelling = isBusy && ended?.state === 'cancelled';
+      if (isUnderWay(record) || isCancelling || unfinishedForks({ view, record }).length > 0) this.look(account, id);
     }
   }
 
@@ -228,7 +230,8 @@ export class Scheduler implements Part {
       signal.throwIfAborted();
       const invocation = await this.read(one);
       if (invocation === undefined || invocation.record.ended || !this.isHome(one.account)) {
-        const isOver = invocation === undefined || !this.isHome(one.account) || (await this.follow(one, invocation));
+        const isOver =
+          invocation === undefined || !this.isHome(one.account) || (await this.follow(one, invocation, signal));
         if (isOver) this.forget(one);
         // The workflow around it goes on, or ends for the same reason.
         if (invocation?.record.parent) this.look(one.account, invocation.record.parent.invocation);
@@ -325,8 +328,16 @@ export class Scheduler implements Part {
   }
 
   /** What follows from its end. False while that waits for jobs. */
-  private async follow(one: Open, invocation: Invocation): Promise<boolean> {
+  private async follow(one: Open, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
+    for (const step of unfinishedForks(invocation)) {
+      if (one.done.has(step)) continue;
+      const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
+      if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
+      if (one.isCrowded) return false;
+      // A failure cannot end the run any more, so it would otherwise be repeated endlessly.
+      one.done.add(step);
+    }
     return !isUntidy(invocation.record) || this.tidy(one, invocation);
   }
 

@@ -215,7 +215,8 @@ it.each(['former', 'new'])('is scheduled although it failed at the %s home', asy
   expect((await home.engine.ended(id)).state).toBe('scheduled');
 });
 
-it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
+/** A list whose jobs need two batches, a file, and a value that is not yet computed. */
+async function largeInputs() {
   const [list, file, value] = [nextId(), await pending('file'), await pending('value', 'expression.json')];
   await file.end(former, 'text');
   const elements = Array.from({ length: STEP_BATCH_JOBS + 1 }, (_, index) => ({
@@ -227,27 +228,59 @@ it('completes a half-submitted step after a move, although an independent step i
   await former.world.log.append(ANNA, () => [
     draftOf('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
   ]);
-  // The account leaves after the first batch of the mapped step.
-  const { log } = former.world;
+  const inputs = { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection' as const, id: list } };
+  return { inputs, value, elements };
+}
+
+const jobsLabelled = async ({ world }: Home, label: string) =>
+  [...(await world.view()).list('job')].filter(({ params }) => params.label === label);
+
+/** Takes the account away after the first batch of a step. The returned function waits for that, and gives it back. */
+function interruptStep(at: Home, label: string): () => Promise<void> {
+  const { log, leases } = at.world;
   const append = log.append.bind(log);
-  const mappedJobs = async ({ world }: Home) =>
-    [...(await world.view()).list('job')].filter(({ params }) => params.label === 'end');
   const leaving = vi.spyOn(log, 'append').mockImplementation(async (...given) => {
-    if ((await mappedJobs(former)).length > 0) former.world.leases.set(ANNA, undefined);
+    if ((await jobsLabelled(at, label)).length > 0) leases.set(ANNA, undefined);
     return append(...given);
   });
+  return async () => {
+    await at.world.until(async () => (await jobsLabelled(at, label))[0]);
+    await at.engine.scheduler.stop();
+    leaving.mockRestore();
+    expect(await jobsLabelled(at, label)).toHaveLength(STEP_BATCH_JOBS);
+    leases.set(ANNA, at.epoch);
+  };
+}
+
+it('completes a half-submitted fork although the former home has scheduled the whole run', async () => {
+  const { inputs, value, elements } = await largeInputs();
+  const mapped = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
+  const id = await former.engine.run(workflow(step('data_collection_input'), step('data_input'), mapped), {
+    inputs: { 0: inputs[3], 1: inputs[1] },
+  });
+  await merge();
+  const interrupted = interruptStep(home, 'y');
+  await value.end(home, '"y"');
+  await interrupted();
+  await value.end(former, '"x"');
+  await former.engine.ended(id);
+  await merge();
+  home.engine = await engineOf(home.world, toolbox, { hasMoved: true });
+  await home.world.until(async () => (await jobsLabelled(home, 'y'))[STEP_BATCH_JOBS]);
+  expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
+});
+
+it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
+  const { inputs, value, elements } = await largeInputs();
+  const interrupted = interruptStep(former, 'end');
   const mapped = toolStep('double', { one: [3, 'output'] });
   const id = await former.engine.run(
     workflow(step('data_input'), step('data_input'), labelled, step('data_collection_input'), mapped),
-    { inputs: { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection', id: list } } },
+    { inputs },
   );
-  await former.world.until(async () => (await mappedJobs(former))[0]);
-  await former.engine.scheduler.stop();
-  leaving.mockRestore();
-  expect(await mappedJobs(former)).toHaveLength(STEP_BATCH_JOBS);
-  former.world.leases.set(ANNA, 1);
+  await interrupted();
   await value.end(former, '"x"');
   await merge();
   expect(await home.engine.ended(id)).toEqual({ state: 'scheduled', endedAt: expect.any(Number) });
-  expect((await mappedJobs(home)).length).toBe(elements.length);
+  expect((await jobsLabelled(home, 'end')).length).toBe(elements.length);
 });
