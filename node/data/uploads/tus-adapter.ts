@@ -1,7 +1,10 @@
 /** Adapts @tus/server to real clients and to this project's errors. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Server } from '@tus/server';
 import { type DomainError, describeError } from '../../../protocol/runtime/errors.js';
+
+interface Server {
+  handle(request: IncomingMessage, response: ServerResponse): Promise<void>;
+}
 
 /** A failure as TUS reports it; the client shows the text. */
 export interface TusError {
