@@ -379,11 +379,12 @@ export class Network implements Part {
     const { clock, log, store, info, accountLog, blobs, gate, acceptTunnel, takesDetours } = this.deps;
     const { coordinator } = this.record;
     const isHome = (account: string) => this.deps.leases.current(account) !== undefined;
-    const rights = new PeerRights({ members, peers, gate, clock, coordinator, isHome }, this.options);
+    const placement = this.deps.placement?.();
+    const rights = new PeerRights({ members, peers, gate, clock, coordinator, isHome, placement }, this.options);
     await servePeers({
       published: this.deps.published,
       pacePublished: this.deps.pacePublished,
-      placement: this.deps.placement?.(),
+      placement,
       ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
       ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
     });

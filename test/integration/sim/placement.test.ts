@@ -153,6 +153,36 @@ describe('replication.maySendTo', () => {
 });
 
 describe('replication.mayHoldFrom', () => {
+  it.each(['Uppsala', 'Lyon'])("lets %s take a hosted user's data from a host whose own users it refuses", (holder) =>
+    play(
+      async (scene) => {
+        const host = scene.node('Freiburg');
+        const absent = scene.node(holder === 'Lyon' ? 'Uppsala' : 'Lyon');
+        const { user } = await anna(scene);
+        await scene.rehome(user, host);
+        await scene.world.until(absent.terminate());
+        await scene.world.pass(15_000);
+        const hers = await storeFile(scene, user, 'stored at the host\n');
+        const bob = await scene.user('bob', host);
+        const his = await storeFile(scene, bob, 'reads of bob\n');
+        await scene.world.pass(90_000);
+        expect(holdersOfFile(scene, hers)).toContain(holder);
+        const copy = await scene.world.until(scene.node(holder).parts.log.view(user.account ?? ''));
+        expect(copy.get('dataset', hers.dataset)).toBeDefined();
+        expect([...holdersOfFile(scene, his), ...(await holdersOfLog(scene, bob))]).not.toContain(holder);
+        await scene.restart(absent);
+      },
+      {
+        nodes: 4,
+        // Delft, the host's only log partner, may not have her log, which is therefore offered separately.
+        setups: {
+          Uppsala: { options: { 'replication.maySendTo': ['Freiburg', 'Lyon'], 'replication.mayHoldFrom': [] } },
+          Lyon: { options: { 'replication.mayHoldFrom': ['Uppsala'] } },
+        },
+      },
+    ),
+  );
+
   it("does not keep a user's work at a stand-in from her own home", () =>
     play(
       async (scene) => {
