@@ -24,11 +24,14 @@ export interface ReadinessFacts {
   peerId: string;
   hasBlob(blob: string): boolean;
   isPaused(job: string): boolean;
+  /** The reason that a paused job shows. */
+  whyPaused?(job: string): string | undefined;
   /** Asked when the content of all inputs is known. */
   conversions?(job: JobRecord): Converted[];
 }
 
 const LIST_MAX = 3;
+const FIRST_CAUSE = '. First cause: ';
 
 export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFacts): Readiness {
   const waiting: DatasetRecord[] = [];
@@ -68,7 +71,11 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
     };
   }
   if (paused.length > 0) {
-    return { is: 'paused', reason: `waiting for ${list(paused, false)}, whose job is paused`, jobs: jobsOf(paused) };
+    // Only the first cause has a remedy, so it is passed down a chain of paused jobs.
+    const upstream = facts.whyPaused?.(paused[0]?.job ?? '');
+    const cause = upstream ? FIRST_CAUSE + upstream.split(FIRST_CAUSE).at(-1) : '';
+    const reason = `waiting for ${list(paused, false)}, whose job is paused${cause}`;
+    return { is: 'paused', reason, jobs: jobsOf(paused) };
   }
   if (waiting.length > 0) {
     return { is: 'waiting', reason: `waiting for ${list(waiting, false)}`, jobs: jobsOf(waiting) };

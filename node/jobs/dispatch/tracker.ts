@@ -289,6 +289,7 @@ export class Keeper {
       },
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
+      whyPaused: (upstream) => this.table.get(upstream)?.reason,
       lackOf: (job) => this.needs.lackOf(view, job),
       conversions: (job) => {
         const { toolbox, blobs, tables, programs, capabilities } = this.deps;

@@ -353,7 +353,9 @@ describe('waiting for inputs', () => {
       state: 'paused',
       reason: expect.stringContaining('Dataset 1 failed'),
     });
-    expect(world.jobs.local(third)?.reason).toBe('waiting for dataset 2, whose job is paused');
+    expect(world.jobs.local(third)?.reason).toBe(
+      'waiting for dataset 2, whose job is paused. First cause: Dataset 1 failed; the job waits for it to be made again',
+    );
     await world.jobs.cancel(ANNA, second);
     await expect
       .poll(() => world.jobs.local(third))

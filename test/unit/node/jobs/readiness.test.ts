@@ -87,6 +87,18 @@ it.each([1, 2])("a job with %i deleted inputs is paused with Galaxy's phrase for
   });
 });
 
+it('every job in a chain of paused jobs names the first cause, once', () => {
+  const view = {
+    get: (kind: string, id: string) => (kind === 'dataset' ? { id, hid: 7, job: 'upstream' } : undefined),
+  } as unknown as AccountView;
+  const taker = job({ inputs: { reads: [{ kind: 'dataset', id: '7' }] } });
+  const after = (reason: string) =>
+    readiness(view, taker, { peerId: 'here', hasBlob: () => true, isPaused: () => true, whyPaused: () => reason });
+  const reason = 'waiting for dataset 7, whose job is paused. First cause: Dataset 1 was deleted';
+  expect(after('Dataset 1 was deleted')).toMatchObject({ is: 'paused', reason });
+  expect(after(reason)).toMatchObject({ is: 'paused', reason });
+});
+
 it('a job waits for the chromosome lengths of a custom build that its input is marked with', () => {
   const content = { state: 'ok', extension: 'txt', files: [{ blob: 'reads' }], size: 1, metadata: {} };
   const dataset = { id: '00000000000000d1', name: 'reads', hid: 2, metadata: {}, genomeBuild: 'mine', content };
