@@ -1,16 +1,16 @@
 /**
  * The coordinator, put together: the store, the core (app/core.ts), then the adapters (app/adapters.ts); stopping is the reverse.
+ * A standby runs other parts on the same store; app/role.ts builds either set.
  * Read this first. Core parts know neither libp2p nor HTTP; the adapters (peers/, http/, dashboard/) do.
  */
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { standbyErrors } from '../protocol/calls/standby.js';
 import { backupCommands } from '../protocol/ops/backup/service.js';
-import { declareBackups } from '../protocol/ops/monitor/backups.js';
-import { Monitor } from '../protocol/ops/monitor/monitor.js';
+import type { Monitor } from '../protocol/ops/monitor/monitor.js';
 import type { Usage } from '../protocol/ops/usage/usage.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config/config.js';
-import { LiveOptions } from '../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { OpenEventLoop } from '../protocol/runtime/event-loop.js';
@@ -22,22 +22,29 @@ import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
 import type { Store } from '../protocol/runtime/store/store.js';
 import { levelStores, type Stores } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
-import { type CreateDoor, createDoors } from './app/adapters.js';
-import { createCore } from './app/core.js';
-import { declareCoordinator } from './app/metrics.js';
+import type { CreateDoor } from './app/adapters.js';
 import { coordinatorMigrations } from './app/migrations.js';
 import { invite, rehome, revoke } from './app/operator.js';
 import type { OperatorAccess } from './app/operator-page.js';
-import { type CoordinatorStatus, peerListing, statusOf } from './app/status.js';
+import type { CoordinatorAddresses, CoordinatorRole } from './app/role.js';
+import { createRole } from './app/role.js';
+import { addStandby, removeStandby } from './app/standby-services.js';
+import { type CoordinatorStatus, peerListing } from './app/status.js';
 import type { PeerListing } from './dashboard/pages.js';
 import type { Directory } from './directory/directory.js';
 import type { OpenInvitation } from './directory/invitations.js';
+import { Seat } from './directory/seat.js';
 import type { Homes } from './homes/homes.js';
 import type { Registry } from './members/registry.js';
-import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
+import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import type { Repository } from './repository/repository.js';
+import type { LeaderKey } from './standby/election.js';
+import { Election } from './standby/election.js';
+import { EtcdLeaderKey } from './standby/etcd.js';
+import type { Promotion } from './standby/roles.js';
+import { CoordinatorRoles } from './standby/roles.js';
 
-export type { CoordinatorStatus };
+export type { CoordinatorAddresses, CoordinatorStatus };
 
 export interface CoordinatorDeps {
   /** Locked by the caller for this process. */
@@ -59,6 +66,8 @@ export interface CoordinatorDeps {
   followsUsage?: boolean;
   /** Users' way in. */
   createDoor?: CreateDoor;
+  /** Replaces etcd. */
+  leaderKey?: LeaderKey | undefined;
 }
 
 /** For whoever embeds a coordinator in a program of its own. */
@@ -72,16 +81,7 @@ export interface CoordinatorParts {
   usage: Usage;
 }
 
-export interface CoordinatorAddresses {
-  http: string;
-  /** The network's address for users. */
-  networkUrl: string;
-  /** With `metrics.listen`. */
-  metricsUrl?: string | undefined;
-  lobby: string[];
-  network: string[];
-}
-
+/** At a standby, whatever concerns members, invitations or `parts` fails with `standby/passive`. */
 export interface Coordinator {
   /** Changes options while it runs. */
   readonly live: LiveCoordinatorOptions;
@@ -105,6 +105,14 @@ export interface Coordinator {
    */
   rehome(who: { login: string } | { from: string }, to: string): Promise<{ moved: number; to: string }>;
   status(): CoordinatorStatus;
+  /** Returns the roster for the standby's data folder. Errors: `standby/exists`, `standby/older-members`. */
+  addStandby(institution: string): Promise<{ roster: string }>;
+  /** Errors: `standby/none`, `standby/no-authority`. */
+  removeStandby(): Promise<void>;
+  /** Makes a standby active. Errors: `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`. */
+  promote(): Promise<Promotion>;
+  /** Resolves when no change between active and standby is under way. */
+  settled(): Promise<void>;
   /** What `backup` asks through the control socket. */
   readonly backupCommands: Record<string, ControlHandler>;
   readonly parts: CoordinatorParts;
@@ -129,43 +137,75 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   }
 
   async function compose(): Promise<Coordinator> {
-    const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
-    const watched = { program: 'coordinator', clock, log, eventLoop: deps.eventLoop } as const;
-    const monitor = lifecycle.add('monitor', await Monitor.create(watched, options));
-    lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
-    const core = await createCore(options, {
-      live,
-      ...{ folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs, opened, storeFolder, lifecycle },
-      followsUsage: deps.followsUsage ?? false,
-      onRenewed: (): void => doors.registrations.welcomeAgain(),
-    });
-    if (monitor.metrics) declareBackups(monitor.metrics, folder.path);
-    if (monitor.metrics) lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
-    const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor, monitor, reports: core.usage });
-    lifecycle.add('readiness', monitor.running);
-    lifecycle.add('options', live);
-    const { host, lobby, invitations, directory, homes, registry, repository } = core;
+    const seat = await Seat.open({ store: opened, signer: key, clock, random }, folder.info);
+    const surroundings = { seat, key, createHost, clock, log };
+    const build = (): Promise<CoordinatorRole> =>
+      createRole(options, {
+        ...deps,
+        ...surroundings,
+        random,
+        fetch: fetcher,
+        openBlobs,
+        opened,
+        storeFolder,
+        election,
+      });
+    const roles = lifecycle.add('role', new CoordinatorRoles({ ...surroundings, store: opened, build }));
+    // A program written for an earlier release passes options without these.
+    const hasEtcd = options['etcd.endpoints']?.length > 0;
+    const leaderKey =
+      deps.leaderKey ?? (hasEtcd ? new EtcdLeaderKey({ coordinator: key.peerId, clock }, options) : undefined);
+    const election: Election | undefined =
+      leaderKey &&
+      new Election(
+        {
+          seat,
+          leaderKey,
+          shouldTakeOver: (signal) => roles.shouldTakeOver(signal),
+          takeOver: () => roles.takeOver(),
+          clock,
+          log,
+        },
+        { leaseMs: options['etcd.leaseSeconds'] * 1000 },
+      );
+    if (election) lifecycle.add('election', election);
+    await roles.open();
+    const active = () => {
+      if (!seat.isActive || roles.current.active === undefined) throw standbyErrors('passive');
+      return roles.current.active;
+    };
     return {
-      live,
+      get live() {
+        return roles.current.live;
+      },
       start: () => lifecycle.start(),
       stop: () => lifecycle.stop(),
-      addresses: () => ({
-        http: doors.http.address ?? '',
-        networkUrl: doors.networkUrl(),
-        metricsUrl: monitor.metricsUrl,
-        lobby: lobby.addresses(),
-        network: host.addresses(),
+      addresses: () => roles.current.addresses(),
+      invite: (invitation) => invite(active().core, invitation),
+      invitations: () => active().core.invitations.list(),
+      withdraw: (id) => active().core.invitations.withdraw(id),
+      get dashboard() {
+        return active().doors.page;
+      },
+      peers: (all) => peerListing(active().core, active().doors, 'operator', all),
+      revoke: (who, reason) => revoke(active().core, who, reason),
+      rehome: (who, to) => rehome(active().core, who, to),
+      status: () => roles.current.status(),
+      addStandby: async (institution) => ({ roster: await addStandby(active().core, institution) }),
+      removeStandby: async () => removeStandby(active().core),
+      promote: () => roles.promote(),
+      settled: () => roles.settled(),
+      backupCommands: backupCommands({
+        folder,
+        store: opened,
+        blobs: () => roles.current.repository.blobs,
+        clock,
+        log,
       }),
-      invite: (invitation) => invite(core, invitation),
-      invitations: () => invitations.list(),
-      withdraw: (id) => invitations.withdraw(id),
-      dashboard: doors.page,
-      peers: (all) => peerListing(core, doors, 'operator', all),
-      revoke: (who, reason) => revoke(core, who, reason),
-      rehome: (who, to) => rehome(core, who, to),
-      status: () => statusOf(core, doors, 'operator'),
-      backupCommands: backupCommands({ folder, store: opened, blobs: () => repository.blobs, clock, log }),
-      parts: { directory, homes, registry, repository, monitor, usage: core.usage, store: core.store },
+      get parts() {
+        const { directory, homes, registry, repository, usage, store } = active().core;
+        return { directory, homes, registry, repository, usage, store, monitor: roles.current.monitor };
+      },
     };
   }
 }

@@ -173,6 +173,31 @@ export const COORDINATOR_OPTIONS = {
     null,
     'The usage tables, which `query` and `report` read, keep the records of so many days; null keeps all.',
   ),
+  'etcd.endpoints': option(
+    z
+      .array(
+        z.url({ protocol: /^https?$/ }).refine((url) => !url.includes('@'), 'must not hold a user name or password'),
+      )
+      .max(9),
+    [],
+    'Client URLs of an etcd cluster, through which the standby takes over automatically. Empty: only `promote` makes it active.',
+  ),
+  'etcd.leaseSeconds': option(
+    z.number().int().min(5).max(3600),
+    8,
+    'The standby takes over when the active coordinator has not renewed its lease in etcd for this many seconds.',
+  ),
+  'etcd.caFile': option(
+    z.string().min(1).nullable(),
+    null,
+    "A PEM file with the authority of etcd's certificates. null: the usual public authorities.",
+  ),
+  'etcd.certFile': option(
+    z.string().min(1).nullable(),
+    null,
+    'A PEM file with the client certificate for etcd. null: none is sent.',
+  ),
+  'etcd.keyFile': option(z.string().min(1).nullable(), null, 'A PEM file with the key of etcd.certFile.'),
   'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
   'liveness.deadMs': liveOption(
     milliseconds,

@@ -6,6 +6,9 @@
 export const NODE_NAMESPACE = {
   ids: 'ids',
   members: 'members',
+  /** The coordinator's signed addresses and term, and the changes that this node keeps for its standby. */
+  roster: 'roster',
+  deposits: 'deposits',
   drain: 'drain',
   /** Entries of other nodes that are stored and not merged yet. */
   unmerged: 'unmerged',

@@ -30,7 +30,18 @@ const rehomeArgs = z
   .refine(({ login, from }) => (login === null) !== (from === null), 'name one user, or a node with --from');
 const withdrawArgs = z.object({ id: z.string().max(64) });
 
+/** A change of role replaces the coordinator's parts, so each command waits for it and then looks its handler up. */
 export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
+  const handlerOf =
+    (name: string): ControlHandler =>
+    async (...request) => {
+      await coordinator.settled();
+      return currentHandlers(coordinator, finish)[name]?.(...request);
+    };
+  return Object.fromEntries(Object.keys(currentHandlers(coordinator, finish)).map((name) => [name, handlerOf(name)]));
+}
+
+function currentHandlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
   return {
     ...optionCommands(coordinator.live),
     ...coordinator.backupCommands,
@@ -53,6 +64,9 @@ export function handlers(coordinator: Coordinator, finish: () => void): Record<s
       const { login, from, to } = parse(rehomeArgs, args);
       return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);
     },
+    'standby-add': (args) => coordinator.addStandby(parse(inviteArgs.pick({ name: true }), args).name),
+    'standby-remove': () => coordinator.removeStandby().then(() => ({})),
+    promote: async () => ({ ...(await coordinator.promote()), url: coordinator.addresses().http }),
     stop: async () => {
       finish();
       return {};

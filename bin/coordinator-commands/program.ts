@@ -14,6 +14,7 @@ import { addInviteCommands } from './invite.js';
 import { addMemberCommands } from './members.js';
 import { addReceiptCommands } from './receipt.js';
 import { COORDINATOR_SOURCE, optionsOf } from './source.js';
+import { addStandbyCommands } from './standby.js';
 import { addStartCommands } from './start.js';
 import { addStatusCommands } from './status.js';
 
@@ -44,6 +45,7 @@ Example:
   );
   addDashboardCommands(program);
   addMemberCommands(program);
+  addStandbyCommands(program);
   addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
     (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
   );

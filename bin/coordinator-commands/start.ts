@@ -20,6 +20,8 @@ import {
   renderOptions,
 } from '../cli/options.js';
 import { type Running, runCommand, runUntilStopped } from '../cli/run.js';
+import type { Enrolment } from './enrolment.js';
+import { readEnrolment } from './enrolment.js';
 import { handlers } from './handlers.js';
 import { COORDINATOR_SOURCE, optionsOf } from './source.js';
 
@@ -31,15 +33,22 @@ export function addStartCommands(program: Command): void {
     .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")
     .option('--listen <host:port>', "where the network's web address listens")
     .option('--key <file>', 'go on as the coordinator whose key this is: of it nothing else is left')
+    .addOption(
+      new Option(
+        '--standby <file>',
+        'make a standby from the file that `standby add` wrote; - is standard input',
+      ).conflicts(['key', 'network']),
+    )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator init --network galaxy-eu --data /srv/coordinator\n')
-    .action((flags: CommonFlags & { network?: string; listen?: string; key?: string }) =>
+    .action((flags: CommonFlags & { network?: string; listen?: string; key?: string; standby?: string }) =>
       runCommand(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen };
         const { folder } = optionsOf({ ...flags, overrides });
-        const made = await init(folder, flags, overrides, flags.key);
+        const standby = flags.standby === undefined ? undefined : await readEnrolment(flags.standby);
+        const made = await init(folder, flags, overrides, flags.key, standby);
         printResult(flags, { folder, peerId: made.peerId, config: made.configFile }, () => [
-          `A new coordinator is in ${folder}. Its options are in ${made.configFile}.`,
-          ...(made.isKeyKnown
+          `A new ${standby ? 'standby' : 'coordinator'} is in ${folder}. Its options are in ${made.configFile}.`,
+          ...(made.isKeyKnown && !standby
             ? [
                 `It goes on as ${made.peerId}: what that one knew comes back from the nodes. Give it the network's name and the addresses`,
                 'that it had before: nodes look for it there.',
@@ -105,6 +114,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
     await coordinator.start();
     await control.start();
     const { http, networkUrl, lobby, network } = coordinator.addresses();
+    const role = coordinator.status().standby?.role ?? 'active';
     const ready = {
       ready: true,
       pid: process.pid,
@@ -114,8 +124,10 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       addresses: network,
       metricsUrl: coordinator.addresses().metricsUrl,
       lobby,
+      role,
     };
     if (flags.json) process.stdout.write(`${JSON.stringify(ready)}\n`);
+    else if (role === 'standby') process.stdout.write(`This is the standby of the network "${options.networkName}".\n`);
     else {
       process.stdout.write(
         `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" --data ${folder.path}\n`,
@@ -133,7 +145,18 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
   }
 }
 
-function init(folder: string, flags: CommonFlags, overrides: Record<string, unknown>, key?: string) {
-  const config = { name: COORDINATOR_SOURCE.configName, text: renderOptions(COORDINATOR_SOURCE, flags, overrides) };
-  return initFolder('coordinator', folder, config, new Date(), key);
+function init(
+  folder: string,
+  flags: CommonFlags,
+  overrides: Record<string, unknown>,
+  key?: string,
+  standby?: Enrolment,
+) {
+  const isGiven = (name: string) => flags.set?.some((pair) => pair.startsWith(`${name}=`));
+  const inherited = Object.fromEntries(Object.entries(standby?.options ?? {}).filter(([name]) => !isGiven(name)));
+  const config = {
+    name: COORDINATOR_SOURCE.configName,
+    text: renderOptions(COORDINATOR_SOURCE, flags, { ...overrides, ...inherited }),
+  };
+  return initFolder('coordinator', folder, config, new Date(), key, standby);
 }

@@ -1,6 +1,7 @@
 /** `galaxy-coordinator peers`, `status` and `stop`: how the network is, and ending its coordinator. */
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
+import { standbyText, standbyWarnings } from '../../coordinator/standby/status.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
 import { backupText } from '../../protocol/ops/backup/record.js';
 import { printable } from '../../protocol/runtime/errors.js';
@@ -52,9 +53,14 @@ export function addStatusCommands(program: Command): void {
     );
 }
 
-function statusText({ network, networkUrl, nodes, serving, problems, ...more }: CoordinatorStatus): string[] {
+function statusText({ network, networkUrl, nodes, serving, problems, standby, ...more }: CoordinatorStatus): string[] {
   return [
-    `${network} at ${networkUrl}: ${counted(nodes, 'node')}, ${serving} serving`,
+    standby?.role === 'standby'
+      ? `${network}: standby`
+      : `${network} at ${networkUrl}: ${counted(nodes, 'node')}, ${serving} serving`,
+    ...(standby
+      ? [standbyText(standby), ...standbyWarnings(standby).map(({ problem, remedy }) => `${problem} ${remedy}`)]
+      : []),
     repositoryText(more.repository),
     ...(more.rebuild === null ? [] : [rebuildText(more.rebuild, more.now)]),
     ...(more.scrub === undefined ? [] : damageText(more.scrub)),

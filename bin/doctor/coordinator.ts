@@ -1,6 +1,8 @@
 /** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
+import type { StandbyStatus } from '../../coordinator/standby/status.js';
+import { standbyText, standbyWarnings } from '../../coordinator/standby/status.js';
 import { publicUrlMend } from '../../node/network/public-url.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
@@ -22,9 +24,9 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
   const patient = new Patient(folder.path);
   const { isRunning } = patient;
   const status = await patient.ask<CoordinatorStatus>('status');
-  const listing = await patient.ask<PeerListing>('peers');
+  const listing = status?.standby?.role === 'standby' ? undefined : await patient.ask<PeerListing>('peers');
   const members = listing?.peers.filter(({ presence }) => presence !== 'left');
-  const problem = listing?.repository.problem;
+  const problem = status?.repository.problem;
   const listens = {
     listen: options.listen,
     'lobby.listen': options['lobby.listen'],
@@ -41,14 +43,20 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
       isRunning ? status && ok(`The coordinator listens, and is at ${status.networkUrl}.`) : checkPorts(listens),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkKey(folder),
-    repository: () =>
-      listing && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),
+    repository: () => status && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),
     nodes: () =>
       isRunning
         ? members && judgeNodes(members)
         : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
+    standby: () => (status?.standby ? judgeStandby(status.standby) : undefined),
     'public URLs': () => members && judgeUrls(members),
   };
+}
+
+function judgeStandby(status: StandbyStatus): Verdict {
+  const warnings = standbyWarnings(status);
+  if (warnings.length === 0) return ok(standbyText(status));
+  return warning(warnings.map(({ problem }) => problem).join(' '), warnings.map(({ remedy }) => remedy).join(' '));
 }
 
 function judgeNodes(members: PeerListing['peers']): Verdict {

@@ -5,6 +5,7 @@
 
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import type { Lifecycle, Part } from '../../protocol/runtime/lifecycle.js';
+import { rosterAddresses } from '../../protocol/trust/roster.js';
 import { Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { dashboardPages } from '../dashboard/pages.js';
@@ -17,13 +18,16 @@ import { erasureAnswers } from '../peers/erasure.js';
 import { relayChanges, relayHeartbeats } from '../peers/gossip.js';
 import { serveHandover } from '../peers/handover.js';
 import { serveLobby } from '../peers/lobby.js';
+import { MemberSearch } from '../peers/member-search.js';
 import { serveMembers } from '../peers/members.js';
 import { createRuleExchange } from '../peers/placement.js';
 import { Registrations } from '../peers/registration.js';
 import { serveSharing } from '../peers/sharing.js';
+import { serveStandby } from '../peers/standby.js';
 import { waitingFor } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorPage, type OperatorPage } from './operator-page.js';
+import { rosterKeeping, standbyPreparation } from './standby-services.js';
 import { type DoorFacts, peerListing, statusOf } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
@@ -90,7 +94,21 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     { listen: options.listen, trustedProxies },
   );
   const registrations = new Registrations(
-    { host, terms, registry, members, directory, reachability, heads, reports, erasures, signer: key, clock, log },
+    {
+      host,
+      terms,
+      rosters: rosterKeeping(core),
+      registry,
+      members,
+      directory,
+      reachability,
+      heads,
+      reports,
+      erasures,
+      signer: key,
+      clock,
+      log,
+    },
     core.live.follow(() => ({
       network,
       versionMin: OLDEST_PEER_VERSION,
@@ -100,7 +118,8 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     })),
   );
 
-  lifecycle.add('calls', { start: () => serveCalls(core, networkUrl) });
+  lifecycle.add('standby', standbyPreparation(core));
+  lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
   lifecycle.add('placement rules', createRuleExchange(core));
   lifecycle.add('registrations', registrations);
   // The address of users first: what nodes are told in their welcome names its port.
@@ -113,6 +132,9 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     },
   });
   lifecycle.add('lobby', lobby);
+  const where = () => ({ addresses: rosterAddresses(host.addresses()), lobby: rosterAddresses(lobby.addresses()) });
+  lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, where()) });
+  lifecycle.add('member search', new MemberSearch(core));
   // Stopped before the hosts under them, so that nobody takes the end for a crash.
   lifecycle.add('doors', {
     stop: async () => {
@@ -126,7 +148,12 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
 }
 
 /** What members, and strangers in the lobby, may ask. */
-async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Promise<void> {
+async function serveCalls(
+  core: CoordinatorCore,
+  networkUrl: () => string,
+  registrations: Registrations,
+): Promise<void> {
+  const { seat, authority, secondMachine } = core;
   const { log, clock, host, lobby, members, invitations, reachability, networkKey } = core;
   const { directory, registry, homes, sessions, signIn, reminders, repository, judges, drains } = core;
   const network = core.options.networkName;
@@ -141,6 +168,9 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
     sessions,
     signIn,
     reminders,
+    authority,
+    secondMachine,
+    mayAnswer: (peer) => seat.isActive && (seat.partner === undefined || registrations.isRegistered(peer)),
     waiting: async (account, except) => (core.placement.isLocalOnly(account) ? [] : waitingFor(core, account, except)),
     logs,
     clock,
@@ -149,7 +179,19 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
   await serveDeletion({ host, judges, calls: erasureAnswers(core), clock, log });
   await serveCatalog(core);
   await serveSharing(core);
-  await serveHandover({ host, drains, homes, moves: core.moves, directory, registry, clock, log });
+  await serveStandby(core);
+  await serveHandover({
+    host,
+    authority,
+    secondMachine,
+    drains,
+    homes,
+    moves: core.moves,
+    directory,
+    registry,
+    clock,
+    log,
+  });
   await serveLobby(
     { lobby, host, invitations, members, reachability, clock, log },
     { network, networkKey: () => networkKey.hex, networkUrl },

@@ -18,9 +18,12 @@ import type { Store } from '../../protocol/runtime/store/store.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { givesNumber } from '../directory/counters.js';
 import { NetworkKey } from '../directory/network-key.js';
+import { Seat } from '../directory/seat.js';
 import { openLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
+import type { Election } from '../standby/election.js';
+import { StandbyFeeds } from '../standby/feed.js';
 import { settleIdentity } from './identity.js';
 
 export interface CoreDeps {
@@ -39,6 +42,11 @@ export interface CoreDeps {
   /** The lifecycle to which the services are added. */
   lifecycle: Lifecycle;
   followsUsage?: boolean;
+  /** A program that builds the core by itself leaves these out, and has no standby. */
+  seat?: Seat;
+  feeds?: StandbyFeeds;
+  /** Undefined without etcd. */
+  election?: Pick<Election, 'status'> | undefined;
   /** Called when every node must register again; never before the coordinator has started. */
   onRenewed: () => void;
 }
@@ -71,6 +79,8 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
   const placement = new PlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
   return {
     ...deps,
+    seat: deps.seat ?? (await Seat.open({ store: opened, signer: key, clock, random }, folder.info)),
+    feeds: deps.feeds ?? new StandbyFeeds(deps),
     options,
     network,
     lineage,

@@ -8,7 +8,7 @@ import type { Deletion } from '../../protocol/deletion/deletion.js';
 import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { Usage } from '../../protocol/ops/usage/usage.js';
 import type { BlobRules } from '../../protocol/placement/blob-rules.js';
-import type { Eviction } from '../../protocol/placement/eviction.js';
+import type { EvictedLogs, Eviction } from '../../protocol/placement/eviction.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
@@ -19,6 +19,7 @@ import type { Counters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import type { Invitations } from '../directory/invitations.js';
 import type { NetworkKey } from '../directory/network-key.js';
+import type { Seat } from '../directory/seat.js';
 import type { Sessions } from '../directory/sessions.js';
 import type { SignIn } from '../directory/sign-in.js';
 import type { Terms } from '../directory/terms.js';
@@ -41,6 +42,9 @@ import type { Rebuild } from '../repository/rebuild.js';
 import type { Reminders } from '../repository/reminders.js';
 import type { Reports } from '../repository/reports.js';
 import type { Repository } from '../repository/repository.js';
+import type { Authority } from '../standby/authority.js';
+import type { StandbyFeeds } from '../standby/feed.js';
+import { SecondMachine } from '../standby/second-machine.js';
 import { type CoreDeps, openBase } from './base.js';
 import {
   createAccessServices,
@@ -59,7 +63,8 @@ import {
 } from './repository-services.js';
 
 /** Everything that adapters and commands are built on. */
-export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random'> {
+export interface CoordinatorCore
+  extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election'> {
   /** The values in force: live ones change in place. */
   options: CoordinatorOptions;
   live: LiveCoordinatorOptions;
@@ -104,6 +109,11 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   eviction: Eviction;
   reachability: ReachabilityCheck;
   drains: Drains;
+  evicted: EvictedLogs;
+  seat: Seat;
+  feeds: StandbyFeeds;
+  authority: Authority;
+  secondMachine: SecondMachine;
 }
 
 export async function createCore(options: CoordinatorOptions, deps: CoreDeps): Promise<CoordinatorCore> {
@@ -158,5 +168,11 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     blobRules: base.blobRules,
     eviction: createEviction(base, storage, usage),
     erasures,
+    evicted: base.evicted,
+    createHost: base.createHost,
+    seat: base.seat,
+    feeds: base.feeds,
+    election: base.election,
+    secondMachine: base.lifecycle.add('second machine', new SecondMachine({ ...base, ...services })),
   };
 }

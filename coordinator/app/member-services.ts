@@ -6,9 +6,10 @@
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { reachCall } from '../../protocol/calls/members.js';
 import { backupStatus } from '../../protocol/ops/backup/record.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Gate, Host } from '../../protocol/runtime/p2p/host.js';
 import { memberGate, openGate } from '../../protocol/trust/gater.js';
 import { MemberList } from '../../protocol/trust/members.js';
+import { isOrWasSeat } from '../../protocol/trust/roster.js';
 import { call } from '../../protocol/wire/rpc.js';
 import { Counters } from '../directory/counters.js';
 import { Directory } from '../directory/directory.js';
@@ -33,6 +34,7 @@ import type { Forwarding } from '../repository/forwarding.js';
 import { Heads } from '../repository/heads.js';
 import { logEntries, missingOf } from '../repository/log-gaps.js';
 import type { Repository } from '../repository/repository.js';
+import { Authority } from '../standby/authority.js';
 import type { CoreBase } from './base.js';
 
 export type Registers = ReturnType<typeof createRegisters>;
@@ -42,8 +44,8 @@ export type Hosts = Awaited<ReturnType<typeof createHosts>>;
 
 /** The persistent lists of members and accounts. */
 export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding }) {
-  const { options, live, lifecycle, network, key, store, lineage, isFromKey, clock, log } = base;
-  const counters = lifecycle.add('counters', new Counters({ store }, { isFromKey }));
+  const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
+  const counters = lifecycle.add('counters', new Counters({ store, seat }, { isFromKey }));
   const members = lifecycle.add(
     'members',
     new MemberList(
@@ -74,8 +76,14 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
       })),
     ),
   );
-  base.placement.use({ members, statusOf: (peer) => registry.get(peer)?.record });
-  return { counters, members, directory, registry };
+  base.placement.use({ members, statusOf: (peer) => registry.get(peer)?.record, standby: () => seat.partner });
+  const authority = new Authority({
+    seat,
+    registry,
+    holdsLease: () => base.election?.status().holdsLease ?? false,
+    clock,
+  });
+  return { authority, counters, members, directory, registry };
 }
 
 /** The services that assign each account its home node. */
@@ -136,14 +144,23 @@ export function createHomeServices(
 }
 
 /** Sign-in for users; invitations and terms for nodes. */
-export function createAccessServices(base: CoreBase, { counters, members, directory, registry }: Registers) {
+export function createAccessServices(base: CoreBase, { counters, members, directory, registry, authority }: Registers) {
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
   const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
   const signIn = new SignIn({ directory, clock });
   const invitations = lifecycle.add(
     'invitations',
     new Invitations(
-      { store, clock, random, signer: key, counters, members, memberOps: (member) => registry.memberOps(member) },
+      {
+        store,
+        clock,
+        random,
+        signer: key,
+        counters,
+        members,
+        memberOps: (member) => registry.memberOps(member),
+        requireAuthority: () => authority.require(),
+      },
       { network },
     ),
   );
@@ -151,7 +168,7 @@ export function createAccessServices(base: CoreBase, { counters, members, direct
   const terms = lifecycle.add(
     'terms',
     new Terms(
-      { store, lineage, counters, invitations, networkKey, signer: key, clock, log },
+      { store, lineage, counters, invitations, networkKey, seat: base.seat, signer: key, clock, log },
       { network, storeId: folder.info.storeId, isRestored: backupStatus(folder.path).restoredFrom !== null },
     ),
   );
@@ -162,8 +179,10 @@ export function createAccessServices(base: CoreBase, { counters, members, direct
 export async function createHosts(base: CoreBase, { members }: Registers) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
+  const membersOnly = memberGate({ members, clock });
+  const gate: Gate = { admits: (peer) => membersOnly.admits(peer) || isOrWasSeat(base.seat.roster, peer) };
   const host = await createHost(
-    { ...hostDeps, gate: memberGate({ members, clock }) },
+    { ...hostDeps, gate },
     {
       listen: options['network.listen'],
       announce: options['network.announce'],

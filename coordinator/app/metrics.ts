@@ -3,6 +3,7 @@ import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
 import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
 import { declareNodes } from './node-metrics.js';
 
@@ -41,4 +42,41 @@ export function declareCoordinator(metrics: Metrics, core: Sources): Part {
     () => rebuilding()?.filesNowhere ?? 0,
   );
   return disk;
+}
+
+/** Both roles report these. A network without a standby has no samples. */
+export function declareStandby(metrics: Metrics, read: () => StandbyStatus | null): void {
+  const status = metrics.once(read);
+  const gauge = (name: string, help: string, value: (known: StandbyStatus) => number | boolean | undefined) =>
+    metrics.gauge(name, help, () => {
+      const known = status();
+      const found = known === null ? undefined : value(known);
+      return found === undefined ? undefined : Number(found);
+    });
+  const seconds = (ms: number | null) => (ms === null ? undefined : ms / 1000);
+  gauge(
+    'galaxy_coordinator_active',
+    '1 at the active coordinator, and 0 at its standby.',
+    ({ role }) => role === 'active',
+  );
+  gauge('galaxy_coordinator_term', 'The term, which rises with each takeover.', ({ term }) => term);
+  gauge(
+    'galaxy_coordinator_authority',
+    '1 while the active coordinator has the lease or hears a majority.',
+    ({ hasAuthority }) => hasAuthority,
+  );
+  gauge(
+    'galaxy_standby_connected',
+    '1 while the standby and the active coordinator hear each other.',
+    ({ isConnected }) => isConnected,
+  );
+  gauge('galaxy_standby_directory_lag_seconds', 'Age of the oldest directory change that the standby lacks.', (known) =>
+    seconds(known.directoryLagMs),
+  );
+  gauge('galaxy_standby_repository_lag_seconds', 'Age of the oldest entry or file that the standby lacks.', (known) =>
+    seconds(known.repositoryLagMs),
+  );
+  gauge('galaxy_standby_election_up', '1 while this machine can take part in the election in etcd.', ({ etcd }) =>
+    etcd === null ? undefined : etcd.problem === null,
+  );
 }

@@ -6,12 +6,13 @@ import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/
 import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
+import { seatObstacles } from '../directory/seat.js';
 import { dropDemands } from '../homes/demands.js';
 import { placementObstacles } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles, seatObstacles];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

@@ -12,6 +12,7 @@ import { PAGE_PATH, refuseRootWorkers } from '../dashboard/guard.js';
 import { addRefusal, addSite, OwnListener } from '../dashboard/site.js';
 import type { HttpDeps } from '../http/server.js';
 import { NetworkHolders } from '../peers/holders.js';
+import { standbyText, standbyWarnings } from '../standby/status.js';
 import { Chronicle } from '../watch/chronicle.js';
 import { DrainWatch } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
@@ -24,6 +25,7 @@ import { explainRouting } from '../watch/routing-view.js';
 import { Ways } from '../watch/ways.js';
 import type { CoordinatorCore } from './core.js';
 import { invite, revoke } from './operator.js';
+import { standbyStatusOf } from './standby-services.js';
 import { type DoorFacts, peerListing } from './status.js';
 
 /** What a game day allows beyond the thresholds of the options. */
@@ -122,8 +124,10 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
 
 function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): ReturnType<FeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = peerListing(core, facts, 'operator');
+  const standby = standbyStatusOf(core);
   const notices = [
     notice,
+    ...(standby === null ? [] : standbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository takes nothing new: ${repository.problem}`,
     rebuild && `The repository is fetching from the nodes what it lost. It holds ${inBytes(repository.bytes)}.`,
   ];
@@ -134,6 +138,7 @@ function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): Retu
       version: packageVersion(),
       repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
       notices: notices.filter((text) => typeof text === 'string'),
+      ...(standby && { standby: standbyText(standby) }),
       isGameDay: core.options['dashboard.gameDay'],
       lastEvent: events.lastId,
     },

@@ -1,8 +1,10 @@
 /** The operator's commands that change the network. `Coordinator` (coordinator.ts) says what each promises. */
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { revocationKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
 import { coordinatorErrors } from '../errors.js';
 import { parseLocation } from '../members/location.js';
+import { NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 
 export function invite(
@@ -18,7 +20,8 @@ export function invite(
 }
 
 export async function revoke(
-  core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'>,
+  core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'> &
+    Partial<Pick<CoordinatorCore, 'secondMachine'>>,
   who: string,
   reason: string,
 ): Promise<{ peerId: string; name: string }> {
@@ -30,6 +33,7 @@ export async function revoke(
     await store.commit([op]);
     await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
   }
+  await core.secondMachine?.secure([{ ns: NAMESPACES.members, key: revocationKey(peerId) }], 'mergeable');
   return { peerId, name };
 }
 

@@ -1,6 +1,8 @@
 /** Builds the repository and the services that read, rebuild and clean it. core.ts calls these functions in order. */
 
+import type { ScrubDeps } from '../../protocol/blobs/scrub.js';
 import { Scrub } from '../../protocol/blobs/scrub.js';
+import type { Judges } from '../../protocol/deletion/deletion.js';
 import { Deletion } from '../../protocol/deletion/deletion.js';
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
 import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
@@ -17,16 +19,21 @@ import { Forwarding } from '../repository/forwarding.js';
 import { Rebuild } from '../repository/rebuild.js';
 import { Reminders } from '../repository/reminders.js';
 import { Reports } from '../repository/reports.js';
+import type { RepositoryOptions } from '../repository/repository.js';
 import { Repository } from '../repository/repository.js';
+import { standbyName } from '../standby/status.js';
 import type { CoreBase } from './base.js';
 import type { AccessServices, HomeServices, Hosts, Registers } from './member-services.js';
+
+/** The institution asks again if the standby needs longer. */
+const STANDBY_EVICTION_MS = 10_000;
 
 type MemberServices = Registers & HomeServices & AccessServices & Hosts;
 type Storage = ReturnType<typeof createStorage>;
 
 /** `later.sources` is built on the repository, and must not be called during construction. */
 export function createStorage(base: CoreBase, services: MemberServices, later: { sources(): MemberSources }) {
-  const { options, live, lifecycle, folder, key, store, storeFolder, openBlobs, bucket, clock, random, log } = base;
+  const { lifecycle, key, store, openBlobs, bucket, clock, random, log } = base;
   const { members, directory, registry, heads, terms, host, fastLane } = services;
   const forwarding: Forwarding = new Forwarding({
     store,
@@ -59,21 +66,29 @@ export function createStorage(base: CoreBase, services: MemberServices, later: {
         heads,
         isErased: (account) => base.tombstones.has(account) || base.evicted.has(account),
         blobRules: base.blobRules,
+        isStandby: (peer) => peer === base.seat.partner?.peerId,
         openBlobs,
         bucket,
       },
-      live.follow(() => ({
-        folder: folder.file('blobs'),
-        cacheBytes: options['repository.s3.cacheBytes'],
-        storeFolder,
-        memoryBytes: options['repository.memoryBytes'],
-        storeId: () => terms.storeId,
-        capacityBytes: options['repository.capacityBytes'],
-        minFreeBytes: options['repository.minFreeBytes'],
-      })),
+      repositoryOptions(base, () => terms.storeId),
     ),
   );
   return { forwarding, repository };
+}
+
+export function repositoryOptions(
+  { options, live, folder, storeFolder }: CoreBase,
+  storeId: () => string,
+): RepositoryOptions {
+  return live.follow(() => ({
+    folder: folder.file('blobs'),
+    cacheBytes: options['repository.s3.cacheBytes'],
+    storeFolder,
+    memoryBytes: options['repository.memoryBytes'],
+    storeId,
+    capacityBytes: options['repository.capacityBytes'],
+    minFreeBytes: options['repository.minFreeBytes'],
+  }));
 }
 
 export function createUsage(base: CoreBase, { members, terms }: MemberServices, { repository }: Storage): Usage {
@@ -103,7 +118,7 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
 export function createRecovery(base: CoreBase, services: MemberServices, { forwarding, repository }: Storage) {
   const { options, live, lifecycle, key, store, lineage, clock, log } = base;
   const { members, directory, registry, terms, host, fastLane } = services;
-  const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
+  const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId, clock });
   const sources = lifecycle.add('sources', new MemberSources({ host, fastLane, repository, clock, log }));
   lifecycle.add('forwarding', forwarding);
   const rebuild = lifecycle.add(
@@ -136,13 +151,13 @@ export function createRecovery(base: CoreBase, services: MemberServices, { forwa
 
 /** The services that delete unneeded blobs and repair damaged ones. */
 export function createMaintenance(base: CoreBase, services: MemberServices, { repository }: Storage, rebuild: Rebuild) {
-  const { options, live, lifecycle, lineage, clock, log } = base;
-  const { counters, members, registry, terms } = services;
+  const { options, live, clock } = base;
+  const { authority, counters, members, registry, terms } = services;
   const reports = new Reports({
     registry,
     storeId: () => terms.storeId,
     doubts: {
-      isUnheard: () => counters.isUnheard,
+      isUnheard: () => counters.isUnheard || !authority.isHeld,
       isFromBefore: (peer) => terms.isBeforeRestore(members.get(peer)?.credential.issuedAt ?? 0),
       awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
     },
@@ -152,6 +167,21 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
     { accounts: () => repository.accounts, reports, clock: new CautiousClock(clock) },
     grace,
   );
+  const care = createBlobCare(base, repository, judges, {
+    heal: (blob, signal) => rebuild.bring(blob, signal),
+    isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
+    isBusy: () => rebuild.isBusy,
+  });
+  return { reports, judges, ...care };
+}
+
+/** Deletion and scrubbing, which a standby runs too. */
+export function createBlobCare(
+  { options, live, lifecycle, lineage, clock, log }: CoreBase,
+  repository: Repository,
+  judges: Judges,
+  repair: Pick<ScrubDeps, 'heal' | 'isElsewhere' | 'isBusy'>,
+) {
   const deletion = lifecycle.add(
     'deletion',
     new Deletion(
@@ -161,7 +191,7 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
         clock,
         log,
       },
-      grace,
+      live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS })),
     ),
   );
 
@@ -175,20 +205,18 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
         store: lineage.uncounted,
         clock,
         log,
-        heal: (blob, signal) => rebuild.bring(blob, signal),
-        isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
-        isBusy: () => rebuild.isBusy,
+        ...repair,
       },
       live.follow(() => ({ withinMs: options['repository.scrubDays'] * DAY_MS })),
     ),
   );
-  return { reports, judges, deletion, scrub };
+  return { deletion, scrub };
 }
 
 /** The services that erase accounts: at the coordinator itself, and throughout the network. */
 export function createErasures(
   base: CoreBase,
-  { directory, members, registry, demands }: MemberServices,
+  { directory, members, registry, demands, authority }: MemberServices,
   { repository, reports, usage }: { repository: Repository; reports: Reports; usage: Usage },
 ): Erasures {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
@@ -207,6 +235,13 @@ export function createErasures(
     signer: key,
     untouched: () => untouchedCopiesOf(folder),
     onProgress: () => eraser.wake(),
+    requireAuthority: () => authority.require(),
+    standby: () => {
+      const { partner } = base.seat;
+      return partner?.peerId === undefined
+        ? undefined
+        : { peerId: partner.peerId, name: `the ${standbyName(partner)}` };
+    },
   });
   const holder: ErasureHolder = {
     personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
@@ -226,10 +261,12 @@ export function createErasures(
 
 /** Erases the repository's copies of accounts that have become local-only. */
 export function createEviction(
-  { lifecycle, blobRules, evicted, store }: CoreBase,
+  { lifecycle, blobRules, evicted, store, seat, feeds }: CoreBase,
   { repository }: Storage,
   usage: Usage,
 ): Eviction {
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
-  return lifecycle.add('eviction', new Eviction(deps));
+  const isErasedAtStandby = async () =>
+    seat.partner?.machine === undefined || feeds.repository.isConfirmedWithin(STANDBY_EVICTION_MS);
+  return lifecycle.add('eviction', new Eviction({ ...deps, isErasedAtStandby }));
 }

@@ -10,7 +10,9 @@ import { hasLeftLongAgo } from '../members/peer.js';
 import type { Audience } from '../peers/commands.js';
 import type { RebuildStatus } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
+import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
+import { standbyStatusOf } from './standby-services.js';
 
 /** The status shows so many problems of nodes. */
 const PROBLEMS_MAX = 100;
@@ -32,6 +34,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   scrub?: ScrubStatus;
   deletion: DeletionStatus;
   notice: string | null;
+  /** Only the operator is told. Null in a network without a standby. */
+  standby?: StandbyStatus | null;
   problems: { name: string; problem: string | null }[];
 }
 
@@ -56,7 +60,7 @@ export function statusOf(core: CoordinatorCore, doors: DoorFacts, audience: Audi
     rebuild: rebuild.status(),
     scrub: scrub.status(),
     deletion: deletion.status(),
-    ...(audience === 'operator' ? backupStatus(core.folder.path) : {}),
+    ...(audience === 'operator' ? { ...backupStatus(core.folder.path), standby: standbyStatusOf(core) } : {}),
     notice: noticeOf(core),
     problems: rows
       .map(({ peerId, name }) => ({ name, problem: doors.problemOf(peerId, audience) }))

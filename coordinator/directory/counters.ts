@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
 import { epochOf } from '../../protocol/trust/epoch.js';
+import { SOLE_SEAT } from '../../protocol/trust/roster.js';
 import { coordinatorErrors } from '../errors.js';
 import { NAMESPACES } from '../namespaces.js';
 
@@ -37,13 +38,39 @@ export function givesNumber({ ns, key }: StoreOp): boolean {
   return ns === NAMESPACES.meta && key === KEY;
 }
 
+/** Each seat's terms, node numbers and receipt numbers leave their own remainder when divided by this. */
+const SEAT_MODULUS = 8;
+
+/** The remainder 0 is left to a sole coordinator that replaces both machines. */
+export function remainderOfSeat(seat: number): number {
+  return seat === SOLE_SEAT ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
+}
+
+/** The seat's lowest number above `last`. */
+export function nextOfSeat(last: number, seat: number): number {
+  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - remainderOfSeat(seat)) % SEAT_MODULUS);
+}
+
+/** A standby's counters, given its own and the active coordinator's. No number goes back. */
+export function mergedCounters(own: Uint8Array | undefined, other: string): string {
+  const theirs = stored.parse(JSON.parse(other));
+  const ours = stored.parse(readJson(own) ?? theirs);
+  const highest = (kind: keyof Numbers) => Math.max(ours[kind], theirs[kind]);
+  return JSON.stringify({
+    ...theirs,
+    term: highest('term'),
+    nodeNumber: highest('nodeNumber'),
+    receipt: highest('receipt'),
+  });
+}
+
 export class Counters {
   private numbers: Numbers = { term: 1, epoch: 0, nodeNumber: 0, revocation: 0, receipt: 0 };
 
   private mustHear = false;
 
   constructor(
-    private readonly deps: { store: Pick<Store, 'get'> },
+    private readonly deps: { store: Pick<Store, 'get'>; seat?: { number: number; requireActive(): void } | undefined },
     private readonly options: { isFromKey?: boolean } = {},
   ) {}
 
@@ -65,6 +92,15 @@ export class Counters {
 
   get term(): number {
     return this.numbers.term;
+  }
+
+  /** Whether the coordinator has or had a standby. */
+  get isSeated(): boolean {
+    return this.seat !== SOLE_SEAT;
+  }
+
+  get seat(): number {
+    return this.deps.seat?.number ?? SOLE_SEAT;
   }
 
   /** The last one in this term. */
@@ -95,13 +131,25 @@ export class Counters {
     return this.op();
   }
 
+  /** A takeover skips no numbers, because the other machine cannot have given those of this seat. */
+  takeOver(term: number): StoreOp {
+    this.mustHear = false;
+    this.numbers = { ...this.numbers, term, epoch: 0, revocation: 0 };
+    return this.op();
+  }
+
+  /** Continues above a number that the other machine, or an earlier state of this one, has given. */
+  noteGiven(kind: 'nodeNumber' | 'receipt', number: number): void {
+    this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
+  }
+
   nextEpoch(): Numbered {
     return this.next('epoch', (count, term) => epochOf(term, count));
   }
 
   /** Error: `coordinator/numbers-exhausted`. */
   nextNodeNumber(): Numbered {
-    if (this.numbers.nodeNumber >= NODE_NUMBER_MAX) {
+    if (this.following('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
@@ -117,8 +165,15 @@ export class Counters {
 
   private next(kind: Exclude<keyof Numbers, 'term'>, make: (count: number, term: number) => number): Numbered {
     this.assertHeard();
-    this.numbers = { ...this.numbers, [kind]: this.numbers[kind] + 1 };
+    this.deps.seat?.requireActive();
+    this.numbers = { ...this.numbers, [kind]: this.following(kind) };
     return { number: make(this.numbers[kind], this.numbers.term), op: this.op() };
+  }
+
+  /** Epochs and revocations begin with the term, which already belongs to one seat. */
+  private following(kind: keyof Numbers): number {
+    const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');
+    return isDivided ? nextOfSeat(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }
 
   private op(): StoreOp {

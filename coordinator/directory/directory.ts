@@ -10,7 +10,7 @@
  * Accounts are never merged by e-mail: a second claim of an address is refused, whoever makes it.
  */
 
-import { z } from 'zod';
+import type { z } from 'zod';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { erasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -21,31 +21,13 @@ import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { issueLease } from '../../protocol/trust/lease.js';
-import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { NAMESPACES } from '../namespaces.js';
+import { mergedAccount, revised } from './account-merge.js';
+import type { Account } from './account-rows.js';
+import { accountOp, homeOp, leftOp, parseAccount, storedKey } from './account-rows.js';
 import type { Counters } from './counters.js';
 
-const storedAccount = z.object({
-  account: entityIdSchema,
-  email: z.string(),
-  username: z.string(),
-  passwordHash: z.string(),
-  /** PeerId of the home. */
-  home: z.string(),
-  epoch: z.number().int().nonnegative(),
-  /** PeerId of the node that claimed it: what it wrote before under epoch 0, by its own word alone, counts. */
-  origin: z.string().optional(),
-  /** PeerId of the node that its user or an operator chose for it; without one, the node that claimed it. */
-  preferred: z.string().optional(),
-  createdAt: z.number(),
-  /** Sign-ins at the network's address from before this do not count any more (the password was changed). */
-  sessionsAfter: z.number(),
-  /** Names and password were read from a log that may go on elsewhere, and no home has told them since. */
-  isFromLog: z.boolean().optional(),
-});
-export type Account = z.output<typeof storedAccount>;
-
-const storedKey = z.object({ account: entityIdSchema, revoked: z.boolean() });
+export type { Account };
 
 export interface Claim {
   account: string;
@@ -177,7 +159,7 @@ export class Directory {
     if (change.username !== undefined) names.push(`username/${fold(change.username)}`);
     return this.turns.take(names, async () => {
       const before = await this.required(id);
-      const after: Account = { ...before, ...defined(change), isFromLog: undefined };
+      const after = this.revised(before, { ...before, ...defined(change), isFromLog: undefined });
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
       }
@@ -257,7 +239,7 @@ export class Directory {
         sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
       };
       if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
-      const ops: StoreOp[] = [accountOp(after), ...(await this.renameOps(before, after))];
+      const ops: StoreOp[] = [accountOp(this.revised(before, after)), ...(await this.renameOps(before, after))];
       if (before !== undefined && before.home !== home) ops.push(leftOp(before));
       await this.write(after, [...ops, homeOp(after)], 'new lease');
       if (this.home.has(id)) this.moved(after);
@@ -266,6 +248,46 @@ export class Directory {
       if (before === undefined && told.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
       return after;
     });
+  }
+
+  /**
+   * Merges a version of an account that the coordinator's other machine wrote. A name that another account has here is not taken
+   * over. An unknown account with such a name is dropped as a sign-up that was repeated, unless its home says that it `isInUse`.
+   */
+  async merge(other: Account, isInUse = false): Promise<void> {
+    const { account: id } = other;
+    if (this.deps.isErased?.(id)) return;
+    await this.turns.take(
+      [`email/${fold(other.email)}`, `username/${fold(other.username)}`, `account/${id}`],
+      async () => {
+        const before = await this.byId(id);
+        const after = before === undefined ? { ...other } : mergedAccount(before, other);
+        for (const [field, ns, substitute] of [
+          ['email', NAMESPACES.emails, `${id}@name-conflict.invalid`],
+          ['username', NAMESPACES.usernames, `user-${id}`],
+        ] as const) {
+          if ((before && fold(before[field]) === fold(after[field])) || !(await this.taken(ns, after[field]))) continue;
+          if (before === undefined && !isInUse) return;
+          after[field] = before?.[field] ?? substitute;
+        }
+        if (JSON.stringify(after) === JSON.stringify(before)) return;
+        const left = before !== undefined && before.home !== after.home ? [leftOp(before)] : [];
+        await this.write(
+          after,
+          [accountOp(after), ...(await this.renameOps(before, after)), ...left, homeOp(after)],
+          'new lease',
+        );
+        if (before !== undefined) return this.moved(after);
+        this.settle(id, after.home);
+        // The home may have registered already, without ever having received the lease.
+        if (!isInUse) this.listeners.tell({ account: id, from: after.home, to: after.home, epoch: after.epoch });
+      },
+    );
+  }
+
+  private revised(before: Account | undefined, after: Account): Account {
+    const { isSeated, term } = this.deps.counters;
+    return isSeated && before !== undefined ? revised(before, after, term) : after;
   }
 
   /** A former home says where the account went, which a directory restored from a backup does not know. */
@@ -463,23 +485,6 @@ export function preferredElsewhere(account: Account): { preferred?: string } {
 /** Names that differ only in case or in Unicode's spelling of one letter are one name. */
 export function fold(name: string): string {
   return name.normalize('NFC').trim().toLowerCase();
-}
-
-function accountOp(account: Account): StoreOp {
-  return { ns: NAMESPACES.accounts, key: account.account, value: JSON.stringify(account) };
-}
-
-function leftOp({ home, account }: Account): StoreOp {
-  return { ns: NAMESPACES.homes, key: `${home}/${account}`, delete: true };
-}
-
-function homeOp(account: Account): StoreOp {
-  return { ns: NAMESPACES.homes, key: `${account.home}/${account.account}`, value: String(account.epoch) };
-}
-
-function parseAccount(bytes: Uint8Array | undefined): Account | undefined {
-  const found = readJson<unknown>(bytes);
-  return found === undefined ? undefined : storedAccount.parse(found);
 }
 
 function text(bytes: Uint8Array): string {

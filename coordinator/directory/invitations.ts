@@ -69,6 +69,8 @@ export interface InvitationsDeps {
   signer: Signer;
   counters: Counters;
   members: Pick<MemberList, 'merge' | 'get' | 'revocationOf'>;
+  /** Rejects if another coordinator may be active. */
+  requireAuthority?(): Promise<void>;
   /** What else must be written in the same batch when a peer becomes a member. */
   memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => StoreOp[];
 }
@@ -105,6 +107,7 @@ export class Invitations implements Part {
   }): Promise<{ line: string; expiresAt: number }> {
     // It would be withdrawn as soon as the first member comes.
     this.deps.counters.assertHeard();
+    await this.deps.requireAuthority?.();
     if (fold(invitation.name) === fold(REPOSITORY_DOMAIN)) {
       throw coordinatorErrors('reserved-name', { name: REPOSITORY_DOMAIN });
     }
@@ -153,6 +156,7 @@ export class Invitations implements Part {
       if (member !== undefined && now < member.expiresAt + CREDENTIAL_GRACE_MS) {
         throw joinErrors('already-member', { name: member.name });
       }
+      await this.deps.requireAuthority?.();
       const { number: nodeNumber, op } = this.deps.counters.nextNodeNumber();
       const { token } = issueCredential(
         this.deps.signer,

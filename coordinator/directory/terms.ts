@@ -13,9 +13,12 @@
  *
  * A coordinator that was made anew from its key alone has forgotten everything. It takes a term that is above all that there can have
  * been, so that it need not wait for every member, and the network's key from the first witness.
+ *
+ * A promoted standby begins the term that its roster names. A coordinator with a seat never outbids a higher term (seat.ts).
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -24,11 +27,15 @@ import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { epochOf, termOf } from '../../protocol/trust/epoch.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import type { Roster } from '../../protocol/trust/roster.js';
+import { SOLE_SEAT } from '../../protocol/trust/roster.js';
 import { checkWitness, issueWitness, type Witness } from '../../protocol/trust/witness.js';
 import { NAMESPACES } from '../namespaces.js';
 import type { Counters } from './counters.js';
+import { nextOfSeat } from './counters.js';
 import type { Invitations } from './invitations.js';
 import type { NetworkKey } from './network-key.js';
+import type { Seat } from './seat.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
@@ -41,12 +48,19 @@ const HOUR_MS = 3600 * 1000;
 const WITNESS_EVERY_MS = 60_000;
 const WITNESS_SOON_MS = 5000;
 
-const stored = z.object({ at: z.number(), term: z.number(), said: z.string(), invitations: z.number() });
+const stored = z.object({
+  at: z.number(),
+  term: z.number(),
+  said: z.string(),
+  invitations: z.number(),
+  isTakeover: z.boolean().optional(),
+});
 /** That this coordinator was restored: when it was found out, by whose word, and how many invitations were withdrawn. */
 export type Restored = z.output<typeof stored>;
 
 /** Told to operators for so long. */
 const SHOWN_MS = 30 * 24 * 3600 * 1000;
+const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
 export interface TermsDeps {
   store: Store;
@@ -54,6 +68,7 @@ export interface TermsDeps {
   counters: Counters;
   invitations: Pick<Invitations, 'withdrawAll'>;
   networkKey?: NetworkKey;
+  seat?: Pick<Seat, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -62,6 +77,8 @@ export interface TermsDeps {
 export class Terms {
   private restored: Restored | undefined;
   private renewed = 0;
+  /** A member has shown a roster with seats, whose terms this coordinator must avoid even if it has no seat. */
+  private knowsOfSeats = false;
   /** What all who are connected were told last; undefined: nobody knows of this start. */
   private told: { mark: number; atMs: number } | undefined;
   private last: { of: string; token: string } | undefined;
@@ -74,9 +91,11 @@ export class Terms {
   ) {}
 
   async start(): Promise<void> {
-    const { store } = this.deps;
+    const { store, seat, counters } = this.deps;
     this.restored = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
     this.renewed = z.number().parse(readJson(await store.get(NAMESPACES.meta, RENEWED)) ?? 0);
+    const promotedTo = seat?.isActive ? seat.term : 0;
+    if (promotedTo > this.term) await this.write('its promotion', () => counters.takeOver(promotedTo), true);
     if (this.options.isRestored) await this.beginAfterRestore();
   }
 
@@ -96,6 +115,11 @@ export class Terms {
 
   get term(): number {
     return this.deps.counters.term;
+  }
+
+  /** After a takeover the directory has every acknowledged change, unlike after a restore. */
+  get isTakeover(): boolean {
+    return this.restored?.isTakeover === true;
   }
 
   /** Another one in each term, and after a loss of files: what the repository confirmed before is not all there. */
@@ -148,7 +172,7 @@ export class Terms {
   }
 
   /** What a member shows. On the disk before anything else is decided for it. */
-  async hear(token: string, from: string): Promise<void> {
+  async hear(token: string, from: string, roster?: Roster): Promise<void> {
     const { signer, lineage, counters, log } = this.deps;
     let heard: Witness;
     try {
@@ -158,6 +182,13 @@ export class Terms {
       return;
     }
     await this.turns.run(async () => {
+      if (roster !== undefined && roster.active !== SOLE_SEAT) {
+        this.knowsOfSeats = true;
+        // A member may have heard of a takeover from its peers only.
+        if (roster.term > this.term) heard.term = Math.max(heard.term, roster.term);
+      }
+      this.refuseToOutbid(heard.term);
+      if (this.isTakeover) counters.noteGiven('nodeNumber', heard.nodeNumber);
       if (this.isHalfBegun) await this.write(from, () => counters.sameTerm());
       // A term that began before anybody was heard knows only the backup's node numbers.
       const isBehind = this.options.isRestored === true && heard.nodeNumber > counters.nodeNumber;
@@ -172,6 +203,7 @@ export class Terms {
     await this.turns.run(async () => {
       const { counters } = this.deps;
       if (epoch <= epochOf(this.term, counters.epoch)) return;
+      this.refuseToOutbid(termOf(epoch));
       await this.begin(termOf(epoch) + 1, counters.nodeNumber, from);
     });
   }
@@ -184,7 +216,8 @@ export class Terms {
   /** For the operator, while it is news. */
   notice(): Restored | null {
     const { restored } = this;
-    return restored !== undefined && this.deps.clock.now() - restored.at < SHOWN_MS ? restored : null;
+    const shownMs = this.isTakeover ? TAKEOVER_SHOWN_MS : SHOWN_MS;
+    return restored !== undefined && this.deps.clock.now() - restored.at < shownMs ? restored : null;
   }
 
   /** The write that begins this term failed: the next member that is heard has it done. */
@@ -192,24 +225,38 @@ export class Terms {
     return this.term > (this.restored?.term ?? 1);
   }
 
+  private refuseToOutbid(term: number): void {
+    if (this.deps.counters.isSeated && term > this.term) throw standbyErrors('superseded', { term });
+  }
+
   private begin(term: number, nodeNumber: number, said: string): Promise<void> {
     const { counters } = this.deps;
     const above = counters.isUnheard ? this.termByClock : 0;
-    return this.write(said, () => counters.beginTerm(Math.max(term, above), nodeNumber));
+    const lowest = Math.max(term, above);
+    const next = counters.isSeated || this.knowsOfSeats ? nextOfSeat(lowest - 1, counters.seat) : lowest;
+    return this.write(said, () => counters.beginTerm(next, nodeNumber));
   }
 
   /** All or nothing: in a new term with the old invitations, one that was used since the backup would be good again. */
-  private async write(said: string, counted: () => StoreOp): Promise<void> {
+  private async write(said: string, counted: () => StoreOp, isTakeover?: true): Promise<void> {
     const { store, invitations, clock, log } = this.deps;
     await invitations.withdrawAll(async (withdrawals) => {
       // Taken in the same turn as it is written: a number given in between would be given again after a restart.
       const numbers = counted();
-      const restored: Restored = { at: clock.now(), term: this.term, said, invitations: withdrawals.length };
+      const restored: Restored = {
+        at: clock.now(),
+        term: this.term,
+        said,
+        invitations: withdrawals.length,
+        ...(isTakeover && { isTakeover }),
+      };
       const notice: StoreOp = { ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(restored) };
       await store.commit([numbers, ...withdrawals, notice, ...(this.deps.networkKey?.ops() ?? [])]);
       this.restored = restored;
-      log.warn(restored, 'this coordinator was restored from a backup, and begins a new term');
+      if (isTakeover) log.warn(restored, 'this coordinator takes over in a new term');
+      else log.warn(restored, 'this coordinator was restored from a backup, and begins a new term');
     });
+    await this.deps.seat?.publish(this.options.network, this.term);
   }
 }
 
@@ -222,10 +269,11 @@ export function isForgotten(
   return !goesOnFrom(heard, own.starts);
 }
 
-export function restoredText({ said, invitations }: Omit<Restored, 'at' | 'term'>): string {
+export function restoredText({ said, invitations, isTakeover }: Omit<Restored, 'at' | 'term'>): string {
   const withdrawn =
     invitations === 0
       ? ''
       : ` ${invitations} open invitation${invitations === 1 ? ' was' : 's were'} withdrawn: make new ones.`;
+  if (isTakeover) return `This coordinator was the standby, and has taken over.${withdrawn}`;
   return `This coordinator was restored from a backup, as ${said} could show. What it had forgotten comes back from the nodes as they register; revoke again whom you do not see as revoked.${withdrawn}`;
 }

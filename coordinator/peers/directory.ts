@@ -14,18 +14,22 @@ import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { ownersListedFor } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { institutionOfAccount } from '../../protocol/trust/institution.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { answer, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
 import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory/directory.js';
 import type { Sessions } from '../directory/sessions.js';
 import { isAcceptableHash, type SignIn } from '../directory/sign-in.js';
 import type { Homes } from '../homes/homes.js';
 import type { Registry } from '../members/registry.js';
+import { NAMESPACES } from '../namespaces.js';
 import type { Missing } from '../repository/heads.js';
 import type { Reminders } from '../repository/reminders.js';
+import type { Authority } from '../standby/authority.js';
+import type { SecondMachine } from '../standby/second-machine.js';
 
 const ACCOUNTS_SCANNED_MAX = 10_000;
 
@@ -35,6 +39,10 @@ export interface DirectoryDoorDeps {
   registry: Pick<Registry, 'get'>;
   members?: Pick<MemberList, 'byNumber' | 'institutionOf'>;
   homes: Homes;
+  authority?: Pick<Authority, 'require'>;
+  secondMachine?: Pick<SecondMachine, 'secure'>;
+  /** False for a member that may know of a higher term, or hold changes that the directory lacks. */
+  mayAnswer?(peer: string): boolean;
   sessions: Sessions;
   signIn: SignIn;
   reminders: Reminders;
@@ -68,13 +76,17 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     account: account === undefined ? null : message(account, peer),
   });
 
+  const secure = (ns: string, key: string, isNewName = false) =>
+    orAway(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
   const calls = [
     answer(directoryCalls.claim, async (claim, { peer }) => {
       assertHash(claim.passwordHash);
       // A node on its way out must not gather accounts that it then has to hand over.
       const state = deps.registry.get(peer)?.record.state;
       if (state === 'draining' || state === 'drained') throw directoryErrors('away');
+      await orAway(deps.authority?.require());
       const account = await directory.claim(claim, peer);
+      await secure(NAMESPACES.accounts, account.account, true);
       return {
         account: message(account, peer),
         lease: directory.lease(account),
@@ -100,7 +112,10 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     }),
     answer(directoryCalls.putKey, async (key, { peer }) => {
       await homed(key.account, peer);
+      // After a takeover every home repeats all its keys.
+      const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
+      if (!isKnown) await secure(NAMESPACES.keys, key.hash);
       return {};
     }),
     answer(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {
@@ -112,7 +127,10 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     answer(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
       await homed(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
+      const isNewName = change.email !== undefined || change.username !== undefined;
+      if (isNewName) await orAway(deps.authority?.require());
       const updated = await directory.update(account, change, { endSessions });
+      await secure(NAMESPACES.accounts, account, isNewName);
       return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
     }),
     answer(directoryCalls.prefer, async ({ account, node }, { peer }) => {
@@ -195,7 +213,19 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       };
     }),
   ];
-  await serveCalls(deps, 'directory', calls);
+  const checkCaller = (peer: string) => {
+    if (deps.mayAnswer?.(peer) === false) throw directoryErrors('away');
+  };
+  await serveCalls(deps, 'directory', withCallerCheck(calls, checkCaller));
+}
+
+/** Nodes of every version know what to do about `directory/away`. */
+async function orAway(work: Promise<void> | undefined): Promise<void> {
+  try {
+    await work;
+  } catch (cause) {
+    throw isDomainError(cause) && cause.code.startsWith('standby/') ? directoryErrors('away', {}, { cause }) : cause;
+  }
 }
 
 async function recall({ directory, members, registry, homes }: DirectoryDoorDeps, id: string, peer: string) {

@@ -11,6 +11,9 @@ import type { Drains } from '../drains/drains.js';
 import type { Homes } from '../homes/homes.js';
 import type { Moves } from '../homes/moves.js';
 import type { Registry } from '../members/registry.js';
+import { NAMESPACES } from '../namespaces.js';
+import type { Authority } from '../standby/authority.js';
+import type { SecondMachine } from '../standby/second-machine.js';
 
 /** Asked again after a lost answer: where it went the first time. */
 const WENT_BEFORE = ['it was handed over before'];
@@ -18,6 +21,8 @@ const WENT_BEFORE = ['it was handed over before'];
 export interface HandoverDeps {
   host: Pick<Host, 'handle'>;
   drains: Drains;
+  authority?: Pick<Authority, 'require'>;
+  secondMachine?: Pick<SecondMachine, 'secure'>;
   homes: Homes;
   /** Without it, an account returns whatever its work needs. */
   moves?: Pick<Moves, 'decide' | 'carryOut'>;
@@ -75,7 +80,14 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
       items: await drains.addPage(peer, page, items, last),
     })),
     answer(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
-    answer(handoverCalls.receipt, async ({ root }, { peer }) => ({ receipt: await drains.receipt(peer, root) })),
+    answer(handoverCalls.receipt, async ({ root }, { peer }) => {
+      // A node that repeats the call no longer counts as a member, and must get its receipt all the same.
+      if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
+      const receipt = await drains.receipt(peer, root);
+      const key = registry.get(peer)?.record.receipt ?? '';
+      await deps.secondMachine?.secure([{ ns: NAMESPACES.receipts, key }], 'mergeable');
+      return { receipt };
+    }),
     answer(handoverCalls.cancel, async (_request, { peer }) => {
       await drains.cancel(peer);
       return {};

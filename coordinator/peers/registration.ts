@@ -51,6 +51,8 @@ interface Line {
   boot: number;
   /** Nothing goes to a node before its welcome. */
   isWelcome: boolean;
+  /** The roster that was last sent. */
+  roster?: string | undefined;
   /** Called at the next digest: proof that the process is alive. */
   digests: Listeners;
   /** The date less the monotonic time when the two clocks were compared. It changes only when the date is set. */
@@ -60,6 +62,11 @@ interface Line {
 export interface RegistrationsDeps {
   host: Pick<Host, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
   terms: Pick<Terms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
+  rosters?: {
+    current(): string | undefined;
+    /** Takes the place of `terms.hear`. It rejects if another coordinator has taken over. */
+    hear(peer: string, name: string, hello: HelloMessage, signal: AbortSignal): Promise<void>;
+  };
   registry: Registry;
   members: MemberList;
   directory: Directory;
@@ -97,6 +104,7 @@ export class Registrations {
   private readonly lines = new Map<string, Line>();
   private readonly background: Background;
   private readonly hungUpOn = new Set<string>();
+  private readonly noRedialUntil = new Map<string, number>();
   private readonly turns = new Turns();
   private readonly undo: Cancel[] = [];
   private readonly commands: Commands;
@@ -146,7 +154,9 @@ export class Registrations {
         });
       }),
       deps.host.onPeer(({ peer, connected }) => {
-        if (!connected && !this.lines.has(peer)) this.redial(peer);
+        // A member that is connected to another coordinator ends each connection at once, which must not start a loop.
+        const wasRefused = deps.clock.monotonic() < (this.noRedialUntil.get(peer) ?? 0);
+        if (!connected && !this.lines.has(peer) && !wasRefused && deps.registry.get(peer)) this.redial(peer);
       }),
       deps.clock.every(TICK_MS, () => this.tick()),
     );
@@ -165,6 +175,10 @@ export class Registrations {
   /** What a node was told and could not do; null: nothing. */
   problemOf(peer: string, audience: Audience): string | null {
     return commandProblem(this.commands.failures(peer), audience);
+  }
+
+  isRegistered(peer: string): boolean {
+    return this.lines.has(peer);
   }
 
   /** Only a welcome names the repository's store. A node whose line ends comes back by itself, and loses nothing. */
@@ -203,9 +217,15 @@ export class Registrations {
   }
 
   /** What this coordinator has said and may have forgotten: before it decides anything for this node. */
-  private async hearOut(peer: string, { witness, members }: HelloMessage): Promise<void> {
-    const { terms, registry } = this.deps;
-    if (witness !== undefined) await terms.hear(witness, registry.get(peer)?.record.name ?? peer);
+  private async hearOut(peer: string, hello: HelloMessage): Promise<void> {
+    const { terms, registry, rosters, clock } = this.deps;
+    const { witness, members } = hello;
+    const name = registry.get(peer)?.record.name ?? peer;
+    if (rosters !== undefined) {
+      await within(clock, LIMITS.register.deadlineMs, this.background.signal, (limit) =>
+        rosters.hear(peer, name, hello, limit),
+      );
+    } else if (witness !== undefined) await terms.hear(witness, name);
     if (members.digest === this.deps.members.version().digest) return;
     await within(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) => bringMembers(this.deps, peer, limit));
   }
@@ -308,6 +328,7 @@ export class Registrations {
       repositoryStore: terms.storeId,
       term: terms.term,
       witness: terms.witness(),
+      roster: this.rosterNews(line),
       erasures: this.deps.erasures?.news(),
       time: clock.now(),
       members: version,
@@ -360,6 +381,7 @@ export class Registrations {
       } catch (error) {
         if (signal.aborted) return;
         this.deps.log.debug({ peer, err: error }, 'a redial failed');
+        this.noRedialUntil.set(peer, clock.monotonic() + TICK_MS);
         registry.redialed(peer, 'refused');
       }
     });
@@ -417,7 +439,13 @@ export class Registrations {
     const witness = this.deps.terms.news();
     const erasures = this.deps.erasures?.news();
     for (const line of this.welcomed()) {
-      this.send(line, { kind: 'beat', time, erasures, ...(witness === undefined ? {} : { witness }) });
+      this.send(line, {
+        kind: 'beat',
+        time,
+        erasures,
+        roster: this.rosterNews(line),
+        ...(witness === undefined ? {} : { witness }),
+      });
       this.urls.checkIfDue(line.peer, monotonic);
     }
     // A line may stay open for longer than a credential lives. One a second, because every member is told of each.
@@ -426,6 +454,12 @@ export class Registrations {
     // A credential from the future would shut its node out until that day. A new hello compares the clocks first.
     if (time - monotonic - due.dateOffsetMs > DATE_JUMP_MS) due.channel.abort(new Error('the date has jumped'));
     else this.background.run('renewing a credential', async () => void (await this.renewed(due.peer)));
+  }
+
+  private rosterNews(line: Line): string | undefined {
+    const sent = line.roster;
+    line.roster = this.deps.rosters?.current();
+    return line.roster === sent ? undefined : line.roster;
   }
 
   private isDue(peer: string): boolean {

@@ -51,6 +51,9 @@ export interface ErasuresDeps {
   signer: Signer;
   untouched: () => UntouchedCopies;
   onProgress: () => void;
+  standby?(): { peerId: string; name: string } | undefined;
+  /** Rejects if another coordinator may be active. */
+  requireAuthority?(): Promise<void>;
   clock: Pick<Clock, 'now'>;
 }
 
@@ -78,6 +81,7 @@ export class Erasures {
     const known = tombstones.get(account)?.token;
     if (known !== undefined) return known;
     await this.authorize(peer, account);
+    await this.deps.requireAuthority?.();
     const token = countersignErasure(signer, order, clock.now());
     await this.accept([token]);
     return token;
@@ -133,13 +137,22 @@ export class Erasures {
     const { registry, signer, untouched } = this.deps;
     const { stage, round } = this.required(account);
     const confirmations = await this.confirmations(account);
-    const nodes = registry.list().map(({ record, presence }) => {
+    const nodes = registry.list().map(({ record, presence }): HolderStatus => {
       const { peerId, name, last } = record;
       const confirmed = confirmations.get(peerId);
       const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
       const state = holderState(record, current, presence === 'alive');
       return { peerId, name, state, untouched: confirmed?.untouched ?? null };
     });
+    const standby = this.deps.standby?.();
+    if (standby !== undefined) {
+      const confirmed = confirmations.get(standby.peerId);
+      nodes.unshift({
+        ...standby,
+        state: confirmed?.round === round ? confirmed.stage : 'pending',
+        untouched: confirmed?.untouched ?? null,
+      });
+    }
     const state = stage === 'ordered' ? 'pending' : stage;
     return [{ peerId: signer.peerId, name: REPOSITORY_DOMAIN, state, untouched: untouched() }, ...nodes];
   }

@@ -25,6 +25,8 @@ const OFFER_MS = 60_000;
 const HOMES_AT_ONCE = 16;
 /** A row in `meta`, which a store lacks that was written without marks. */
 const KEEPS_MARKS = 'forwarding';
+/** After this write, the next start marks every account. */
+export const FORWARD_ALL: StoreOp = { ns: NAMESPACES.meta, key: KEEPS_MARKS, delete: true };
 const MARKS_PER_BATCH = 1000;
 
 export interface ForwardingDeps {

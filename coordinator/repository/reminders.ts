@@ -4,6 +4,8 @@
  * An account whose home is gone is known by its log, which others have.
  */
 import { keyHashesOf } from '../../protocol/account/records.js';
+import { erasureErrors } from '../../protocol/calls/erasure.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { epochOf } from '../../protocol/trust/epoch.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { MemberList } from '../../protocol/trust/members.js';
@@ -14,7 +16,8 @@ import type { Repository } from './repository.js';
 
 export interface RemindersDeps {
   directory: Directory;
-  terms: Pick<Terms, 'term' | 'hearEpoch'>;
+  terms: Pick<Terms, 'term' | 'hearEpoch'> & Partial<Pick<Terms, 'isTakeover'>>;
+  clock?: Pick<Clock, 'now'>;
   members: Pick<MemberList, 'get'>;
   registry: Pick<Registry, 'get'>;
   repository: Pick<Repository, 'accounts' | 'newestLease'>;
@@ -30,13 +33,21 @@ export class Reminders {
     const { directory, terms, coordinator } = this.deps;
     const { epoch, origin, preferred } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
     await terms.hearEpoch(epoch, this.nameOf(peer));
-    return directory.restore({
+    const told = {
       ...claim,
       home: peer,
       epoch,
       ...(origin && { origin }),
       ...(preferred && { preferred }),
-    });
+    };
+    const known = terms.isTakeover ? await directory.byId(claim.account) : undefined;
+    if (!terms.isTakeover || known?.isFromLog) return directory.restore(told);
+    // The home's names and password may be older than the directory's, so they carry no revision.
+    const createdAt = known?.createdAt ?? this.deps.clock?.now() ?? 0;
+    await directory.merge({ ...told, createdAt, sessionsAfter: 0 }, true);
+    const merged = await directory.byId(claim.account);
+    if (merged === undefined) throw erasureErrors('erased', { account: claim.account });
+    return merged;
   }
 
   /**

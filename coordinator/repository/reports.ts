@@ -15,7 +15,7 @@ export class Reports {
       storeId: () => string;
       /** What a coordinator that lost its data cannot know. Without it nothing was lost. */
       doubts?: {
-        /** It was made from its key, and does not even know its members. */
+        /** It was made from its key, and does not even know its members; or its standby may have taken over. */
         isUnheard(): boolean;
         /** The member is from before a restore, so it may have registered with the coordinator that was. */
         isFromBefore(peer: string): boolean;

@@ -50,6 +50,7 @@ export interface RepositoryDeps {
   heads?: Pick<Heads, 'isToldBy'>;
   registry: Pick<Registry, 'get'>;
   blobRules?: BlobRules;
+  isStandby?(peer: string): boolean;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
@@ -167,7 +168,9 @@ export class Repository implements Part {
     const { directory, registry } = this.deps;
     return {
       requirePlace: async (peer, account) => this.deps.blobRules?.policy.require(account, peer),
+      mayList: (peer) => (this.deps.isStandby?.(peer) ? undefined : 'only the standby asks for it'),
       mayRead: (peer, account) => {
+        if (this.deps.isStandby?.(peer)) return undefined;
         // Any member may host the institution's users, or have a user who reads their data.
         if (isInstitutionLog(account)) return this.refusal(peer);
         // Any node of its institution may have to fetch the log of a local-only account before it is erased here.
@@ -204,6 +207,7 @@ export class Repository implements Part {
   }
 
   private refusal(peer: string): string | undefined {
+    if (this.deps.isStandby?.(peer)) return undefined;
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'it is not a member';
   }
 

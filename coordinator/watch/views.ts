@@ -37,6 +37,8 @@ export interface NetworkSummary {
   repository: { bytes: number; freeBytes: number };
   /** Sentences about the coordinator itself that the operator has to read. */
   notices: string[];
+  /** The standby and its lag, as a sentence. Absent in a network without a standby. */
+  standby?: string | undefined;
   isGameDay: boolean;
   /** The id of the newest event. When it changes, the page asks for the events that it shows. */
   lastEvent: number;

@@ -6,6 +6,7 @@
 import type { Need } from '../../protocol/account/needs.js';
 import type { OnComing } from '../../protocol/blobs/blob.js';
 import type { Reachability } from '../../protocol/calls/join.js';
+import { askMayDelete } from '../../protocol/deletion/ask.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
@@ -31,7 +32,6 @@ import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
 import type { LogReplicator } from '../network/replication/log-replicator.js';
 import type { AccountCalls } from '../peers/account-calls.js';
-import { askMayDelete } from '../peers/deletion.js';
 import type { JobCalls } from '../peers/job-calls.js';
 import type { FetchCounts } from '../peers/lanes.js';
 import type { Network } from '../peers/network.js';

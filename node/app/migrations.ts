@@ -21,6 +21,7 @@ import { NODE_NAMESPACE } from '../namespaces.js';
 import { readNetworkRecord } from '../network/network-record.js';
 import { placementObstacles } from '../network/placement/undo.js';
 import { BlobTable } from '../network/replication/blob-table.js';
+import { depositObstacles } from '../peers/deposits.js';
 
 function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
   return {
@@ -79,6 +80,7 @@ const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
   forkedInvocations,
   placementObstacles,
   libraryObstacles,
+  depositObstacles,
 ];
 
 const checkInstitutionLogs: Step = {

@@ -167,7 +167,7 @@ export async function askStanding(
 ): Promise<boolean> {
   const { key, members, clock, log } = deps;
   const { network, coordinator, lobby, credential } = record;
-  if (lobby === undefined) return true;
+  if (lobby === undefined || lobby.length === 0) return true;
   const gate = onlyGate(coordinator);
   const host = await (deps.createHost ?? hostOnLibp2p)(
     { key, gate, log, clock },

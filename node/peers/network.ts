@@ -31,6 +31,7 @@ import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { MemberList } from '../../protocol/trust/members.js';
+import { activeSeatOf } from '../../protocol/trust/roster.js';
 import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
@@ -40,6 +41,7 @@ import type { NetworkRecord } from '../network/network-record.js';
 import { publicUrlMend } from '../network/public-url.js';
 import { likelyHolders } from '../network/replication/placement.js';
 import { dialOnDemand } from './contacts.js';
+import { Coordinators } from './coordinators.js';
 import { Detection } from './detection.js';
 import { Faults } from './faults.js';
 import { Heartbeats } from './heartbeats.js';
@@ -123,6 +125,7 @@ export class Network implements Part {
   readonly members: MemberList;
   readonly peers: PeerBook;
   readonly registration: Registration;
+  readonly coordinators: Coordinators;
   readonly directory: RemoteDirectory;
   readonly lanes: NetworkLanes;
   readonly heartbeats: Heartbeats;
@@ -143,14 +146,17 @@ export class Network implements Part {
       { store, log },
       { network: record.network, coordinator: record.coordinator, namespace: NODE_NAMESPACE.members },
     );
-    const admitting = memberGate({ members, clock });
+    const membersOnly = memberGate({ members, clock });
+    const admitting: Gate = { admits: (peer) => membersOnly.admits(peer) || network.coordinators.isSeat(peer) };
+    const connecting: Gate = { admits: (peer) => admitting.admits(peer) && !network.isSecondCoordinator(peer) };
     const faults = new Faults({ die: deps.die, clock, log }, record);
     const { listen, announce, fastLane = false } = options;
     const host = await deps.createHost(
-      { key, gate: faults.around(admitting), log, clock },
+      { key, gate: faults.around(connecting), log, clock },
       { listen, announce, fastLane, gossip: true, dht: true, peersMax: PEERS_MAX },
     );
-    return new Network(deps, options, members, admitting, host, faults);
+    const network: Network = new Network(deps, options, members, admitting, host, faults);
+    return network;
   }
 
   private constructor(
@@ -270,6 +276,8 @@ export class Network implements Part {
       },
       { network: record.network, onlyForOlder: true },
     );
+    const onFound = () => this.registration.retryNow();
+    this.coordinators = new Coordinators({ host: connected, members, store: deps.store, onFound, clock, log });
     this.registration = new Registration(
       {
         host,
@@ -278,7 +286,8 @@ export class Network implements Part {
         random,
         log,
         coordinator: record.coordinator,
-        addresses: () => this.record.addresses,
+        addresses: () => this.coordinators.addresses('addresses', this.record.addresses),
+        checkTerm: (from) => this.coordinators.accept(from),
         hello: async (asked) => {
           await lineage.announce();
           return this.hello(asked);
@@ -292,7 +301,10 @@ export class Network implements Part {
           mark: lineage.now.mark,
         }),
         onWelcome: (welcome) => this.welcomed(welcome),
-        onAway: deps.onAway,
+        onAway: () => {
+          this.coordinators.search();
+          deps.onAway();
+        },
         onErasures: deps.onErasures,
         onPeers: (statuses) => this.peers.update(statuses),
         onWitness: (witness) => this.background.run('note the witness', () => lineage.note(WITNESS, witness)),
@@ -308,7 +320,11 @@ export class Network implements Part {
         askStanding: (signal) =>
           askStanding(
             { key: deps.key, members, clock, log, createHost: deps.createHost },
-            { ...this.record, credential: this.credential },
+            {
+              ...this.record,
+              credential: this.credential,
+              lobby: this.coordinators.addresses('lobby', this.record.lobby),
+            },
             signal,
           ),
         onCommand: deps.onCommand,
@@ -320,6 +336,7 @@ export class Network implements Part {
   async start(): Promise<void> {
     this.lifecycle.add('heads', this.heads);
     this.lifecycle.add('members', this.members);
+    this.lifecycle.add('coordinators', this.coordinators);
     this.lifecycle.add('protocols', { start: () => this.serve() });
     this.lifecycle.add('comparing members', this.background);
     this.lifecycle.add('host', this.host);
@@ -353,6 +370,12 @@ export class Network implements Part {
     return this.record.networkUrl;
   }
 
+  /** Streams are opened by PeerId, so connections to two machines with the coordinator's key would mix their answers. */
+  private isSecondCoordinator(peer: string): boolean {
+    if (peer !== this.record.coordinator || !this.host.isConnected(peer)) return false;
+    return this.coordinators.hasSeats || this.registration.registered;
+  }
+
   private hello(asked: string | undefined): Hello {
     const { host, options } = this;
     const { info, lineage } = this.deps;
@@ -364,6 +387,7 @@ export class Network implements Part {
       starts: [...lineage.earlierStarts(HELLO_STARTS_MAX, asked)],
       mark: lineage.now.mark,
       ...(witness === undefined ? {} : { witness }),
+      roster: this.coordinators.roster?.token,
       version: packageVersion(),
       oldest: OLDEST_PEER_VERSION,
       publicUrl: options.publicUrl,
@@ -389,7 +413,7 @@ export class Network implements Part {
       ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
     });
     host.onPeer(({ peer, connected }) => {
-      if (!connected || peer === coordinator) return;
+      if (!connected || peer === coordinator || this.coordinators.isSeat(peer)) return;
       this.background.run('compare member lists', () => bringMembers(this.meeting, peer));
     });
   }
@@ -416,8 +440,10 @@ export class Network implements Part {
   }
 
   private async welcomed(welcome: Welcome): Promise<void> {
+    const seat = welcome.roster === undefined ? undefined : activeSeatOf(this.coordinators.roster);
     const next: NetworkRecord = {
       ...this.record,
+      ...(seat && { addresses: seat.addresses, lobby: seat.lobby }),
       networkUrl: welcome.networkUrl,
       ...(welcome.credential === undefined ? {} : { credential: welcome.credential }),
     };

@@ -18,7 +18,7 @@ import {
   type registerUp,
   type welcome,
 } from '../../protocol/calls/register.js';
-import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import {
   asError,
   type DomainError,
@@ -32,8 +32,9 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
-import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
+import { orAborted, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
@@ -74,6 +75,8 @@ export interface RegistrationDeps {
   /** `asked`: the start of this folder that the coordinator knows, and did not find in the hello before. */
   hello: (asked?: string) => Hello | Promise<Hello>;
   digest: () => DigestFields;
+  /** Rejects a welcome or a beat from a coordinator that was replaced. */
+  checkTerm?: (from: Pick<Welcome, 'term' | 'roster'>) => Promise<void>;
   onWelcome: (welcome: Welcome) => Promise<void>;
   /** It was tried, and gave no welcome: what is known here is what counts. Never said of a copy, whose word counts for nothing. */
   onAway: () => void;
@@ -122,6 +125,8 @@ function startAskedFor(message: RegisterDown | undefined): string | undefined {
 export class Registration implements Part {
   private readonly background: Background;
   private readonly listeners = new Listeners<boolean>();
+  private readonly wakeup: Wakeup;
+  private dialling: AbortController | undefined;
   private sequence = 0;
   private markTried: () => void = () => {};
   /** Resolves after the first try, whatever came of it. */
@@ -129,6 +134,7 @@ export class Registration implements Part {
     this.markTried = resolve;
   });
   private isRegistered = false;
+  private isPausing = false;
   /** In the present try, or the last one. */
   private isWelcome = false;
   private heard = 0;
@@ -147,6 +153,7 @@ export class Registration implements Part {
     private readonly options: { heartbeatMs: number },
   ) {
     this.background = new Background({ log: deps.log });
+    this.wakeup = new Wakeup(deps.clock);
   }
 
   async start(): Promise<void> {
@@ -191,6 +198,12 @@ export class Registration implements Part {
     this.tellSoon?.();
   }
 
+  /** The coordinator has connected or has other addresses, so neither a pause nor a dial to the old address is waited out. */
+  retryNow(): void {
+    if (this.deps.host.isConnected(this.deps.coordinator)) this.dialling?.abort();
+    if (this.isPausing && this.problem === undefined) this.wakeup.wake();
+  }
+
   /** Resolves when registered; rejects with the refusal, or when the signal aborts. */
   async whenRegistered(signal: AbortSignal): Promise<void> {
     while (!this.isRegistered) {
@@ -220,7 +233,9 @@ export class Registration implements Part {
       this.setRegistered(false);
       this.markTried();
       const pause = this.problem ? REFUSED_PAUSE_MS : Math.min(5000, backoffMs(failures, this.deps.random.float()));
-      await sleep(this.deps.clock, pause, signal).catch(() => {});
+      this.isPausing = true;
+      await this.wakeup.wait(signal, pause);
+      this.isPausing = false;
     }
   }
 
@@ -234,7 +249,7 @@ export class Registration implements Part {
     const onAbort = () => channel?.abort(new Error('stopping'));
     signal.addEventListener('abort', onAbort, { once: true });
     try {
-      await host.connect(coordinator, this.deps.addresses(), limit.signal);
+      await this.connect(limit.signal);
       let oldest: string | undefined;
       const greet = async (asked?: string): Promise<[Channel, RegisterDown | undefined]> => {
         const opened = await openChannel(host, coordinator, registerChannel, limit.signal, clock);
@@ -253,6 +268,7 @@ export class Registration implements Part {
       limit.cancel();
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome') throw registrationErrors('lost', { reason: 'no welcome came' });
+      await this.deps.checkTerm?.(first);
       this.meet(first.version ?? FIRST_VERSION, oldest);
       this.problem = undefined;
       this.isWelcome = true;
@@ -267,7 +283,7 @@ export class Registration implements Part {
       }
       throw registrationErrors('lost', { reason: 'the coordinator closed it' });
     } catch (error) {
-      if (limit.signal.aborted && !signal.aborted) this.hangUp();
+      if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.hangUp();
       throw error;
     } finally {
       limit.cancel();
@@ -276,6 +292,21 @@ export class Registration implements Part {
       channel?.abort(new Error('the registration ended'));
       // Two of them at once would do everything twice.
       await welcomed;
+    }
+  }
+
+  private async connect(signal: AbortSignal): Promise<void> {
+    const { host, coordinator } = this.deps;
+    if (host.isConnected(coordinator)) return;
+    const dialling = new AbortController();
+    this.dialling = dialling;
+    const dial = host.connect(coordinator, this.deps.addresses(), signal);
+    try {
+      await orAborted(dial, dialling.signal);
+    } catch (error) {
+      if (!dialling.signal.aborted) throw error;
+    } finally {
+      this.dialling = undefined;
     }
   }
 
@@ -369,6 +400,7 @@ export class Registration implements Part {
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
       this.aheadMs = this.deps.clock.now() - message.time;
+      if (message.roster !== undefined) await this.deps.checkTerm?.(message);
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);

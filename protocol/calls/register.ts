@@ -12,6 +12,7 @@ import { memberVersion } from './members.js';
 import { entityId, multiaddrs, nonce, peerId, publicUrl, time, token, version, words } from './shapes.js';
 // Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
 import './register-errors.js';
+import { rosterToken } from '../trust/roster.js';
 
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
 const mark = z.number().int().nonnegative();
@@ -45,6 +46,8 @@ export const hello = z.object({
   mark: mark.optional(),
   /** The coordinator's own word on how far it was; see protocol/trust/witness.ts. */
   witness: token.optional(),
+  /** The newest roster that the node has; see protocol/trust/roster.ts. */
+  roster: rosterToken.optional(),
   /** The node's clock. */
   time,
   version,
@@ -131,6 +134,7 @@ export const welcome = z.object({
   term: z.number().int().positive().optional(),
   /** To be kept, and shown at the next hello. */
   witness: token.optional(),
+  roster: rosterToken.optional(),
   erasures: erasureNews.optional(),
   time,
   members: memberVersion,
@@ -198,7 +202,13 @@ export const registerDown = z.discriminatedUnion('kind', [
   /** The public URL was fetched just now. */
   z.object({ kind: z.literal('reachable'), url: reachability }),
   /** Sent each second when there is nothing else, so that the node knows that the coordinator is there. */
-  z.object({ kind: z.literal('beat'), time, witness: token.optional(), erasures: erasureNews.optional() }),
+  z.object({
+    kind: z.literal('beat'),
+    time,
+    witness: token.optional(),
+    roster: rosterToken.optional(),
+    erasures: erasureNews.optional(),
+  }),
   command,
 ]);
 export type RegisterDown = z.output<typeof registerDown>;

@@ -8,7 +8,7 @@ import { below } from '../log/namespaces.js';
 import { deleteRows } from '../runtime/store/delete-rows.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 
-const NS = 'erasure.file';
+export const ERASED_FILES_NAMESPACE = 'erasure.file';
 
 export class ErasedFiles {
   constructor(private readonly deps: { store: Store; log: () => Pick<AccountLog, 'needs'> }) {}
@@ -16,7 +16,7 @@ export class ErasedFiles {
   async add(account: string, blobs: AsyncIterable<string> | Iterable<string>): Promise<void> {
     const ops: StoreOp[] = [];
     for await (const blob of blobs) {
-      ops.push({ ns: NS, key: `${account}/${blob}`, value: '' });
+      ops.push({ ns: ERASED_FILES_NAMESPACE, key: `${account}/${blob}`, value: '' });
       if (ops.length === FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
     }
     await this.deps.store.commit(ops);
@@ -39,11 +39,12 @@ export class ErasedFiles {
   }
 
   drop(account: string): Promise<void> {
-    return deleteRows(this.deps.store, NS, below(account));
+    return deleteRows(this.deps.store, ERASED_FILES_NAMESPACE, below(account));
   }
 
   private async *list(account: string, after = ''): AsyncIterable<string> {
     const { gte: prefix, lt } = below(account);
-    for await (const [key] of this.deps.store.iterate(NS, { gt: prefix + after, lt })) yield key.slice(prefix.length);
+    for await (const [key] of this.deps.store.iterate(ERASED_FILES_NAMESPACE, { gt: prefix + after, lt }))
+      yield key.slice(prefix.length);
   }
 }

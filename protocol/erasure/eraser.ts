@@ -8,7 +8,6 @@ import { judgeErased } from '../deletion/verdict.js';
 import type { AccountLog } from '../log/account-log.js';
 import { backupStatus } from '../ops/backup/record.js';
 import { NOTES_NAMESPACE } from '../ops/usage/notes.js';
-import type { Usage } from '../ops/usage/usage.js';
 import type { Clock } from '../runtime/clock.js';
 import type { DataFolder } from '../runtime/data-folder.js';
 import { describeError } from '../runtime/errors.js';
@@ -46,7 +45,7 @@ export interface EraserDeps {
   store: Store;
   log: () => Pick<AccountLog, 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
-  usage: Pick<Usage, 'refresh'>;
+  usage: { refresh(): Promise<unknown> };
   holder: ErasureHolder;
   clock: Clock;
   logger: Logger;

@@ -14,7 +14,7 @@ import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import type { Tombstone } from '../trust/erasure.js';
 
-const NS = 'erasure.tombstone';
+export const TOMBSTONES_NAMESPACE = 'erasure.tombstone';
 
 const row = z.object({
   account: z.string(),
@@ -35,7 +35,7 @@ export class Tombstones {
 
   static async open(store: Store): Promise<Tombstones> {
     const tombstones = new Tombstones(store);
-    for await (const [account, bytes] of store.iterate(NS)) {
+    for await (const [account, bytes] of store.iterate(TOMBSTONES_NAMESPACE)) {
       const erasure = row.parse(readJson(bytes));
       // An older version ignores tombstones, so the log may have returned while one ran on this folder.
       const hasLog = (await store.get(LOG_NAMESPACE.account, account)) !== undefined;
@@ -96,7 +96,9 @@ export class Tombstones {
 
   private async save(erasures: readonly Erasure[]): Promise<void> {
     if (erasures.length === 0) return;
-    await this.store.commit(erasures.map((one) => ({ ns: NS, key: one.account, value: JSON.stringify(one) })));
+    await this.store.commit(
+      erasures.map((one) => ({ ns: TOMBSTONES_NAMESPACE, key: one.account, value: JSON.stringify(one) })),
+    );
     for (const one of erasures) this.erasures.set(one.account, one);
     this.cachedDigest = undefined;
     this.listeners.tell(undefined);

@@ -5,10 +5,9 @@
 import { z } from 'zod';
 import type { BlobStore } from '../blobs/blob.js';
 import { placementCalls, placementErrors } from '../calls/placement.js';
-import { deleteLog } from '../erasure/log-rows.js';
+import { deleteLog, filesInLog } from '../erasure/log-rows.js';
 import type { AccountLog } from '../log/account-log.js';
 import { NOTES_NAMESPACE } from '../ops/usage/notes.js';
-import type { Usage } from '../ops/usage/usage.js';
 import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
 import { readJson, type Store } from '../runtime/store/store.js';
 import { Turns } from '../runtime/waiting/turns.js';
@@ -60,7 +59,9 @@ export interface EvictionDeps {
   store: Store;
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
-  usage: Pick<Usage, 'refresh'>;
+  usage: { refresh(): Promise<unknown> };
+  /** Whether the coordinator's standby has erased its copy too. It may wait a little for that. */
+  isErasedAtStandby?(): Promise<boolean>;
   /** The facts that only a node has to consider. */
   node?: {
     whyBusy(account: string): string | undefined;
@@ -89,9 +90,22 @@ export class Eviction {
       ),
       answer(placementCalls.evictLog, async ({ account, vector }, { peer }) => {
         await this.ifAllowed(account, peer, (serial) => this.evictLog(account, vector, serial));
+        if ((await this.deps.isErasedAtStandby?.()) === false) {
+          throw placementErrors('not-yet', { reason: "the coordinator's standby has not erased its copy" });
+        }
         return {};
       }),
     ];
+  }
+
+  /** Erases a standby's copy after the repository has erased its own. Error: `placement/not-yet`. */
+  async follow(account: string): Promise<void> {
+    const { blobRules, store, log } = this.deps;
+    const rule = blobRules.policy.ruleOf(account);
+    if (!rule?.isLocalOnly) throw placementErrors('not-yet', { reason: 'the rule has not arrived' });
+    for await (const blob of filesInLog(store, account)) await this.evictFiles(account, [blob]);
+    const vector = Object.entries(await log().vector(account)).map(([name, { seq }]) => [name, seq] as const);
+    await this.evictLog(account, Object.fromEntries(vector), rule.serial);
   }
 
   private ifAllowed<T>(account: string, peer: string, work: (serial: number) => Promise<T>): Promise<T> {

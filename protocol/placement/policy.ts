@@ -9,6 +9,7 @@ import { readJson, type Store } from '../runtime/store/store.js';
 import { checkSegmentLease } from '../trust/guest-lease.js';
 import { isInstitutionLog } from '../trust/institution.js';
 import type { MemberList } from '../trust/members.js';
+import type { RosterSeat } from '../trust/roster.js';
 import { nodeNumberOf } from '../wire/ids.js';
 import { isUpgradedVersion } from '../wire/versions.js';
 import { latestRule, type PlacementRules } from './rules.js';
@@ -17,6 +18,7 @@ import {
   intersection,
   type NodeFacts,
   type OwnerFacts,
+  whyNotAtStandby,
   whyNotHeld,
   whyNotHosted,
 } from './verdict.js';
@@ -24,6 +26,8 @@ import {
 export interface PlacementNetwork {
   members: Pick<MemberList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
   statusOf(peer: string): { state: string; version?: string | undefined } | undefined;
+  /** The coordinator's standby. Only the coordinator sends data to it. */
+  standby?(): Pick<RosterSeat, 'peerId' | 'institution'> | undefined;
 }
 
 export interface PlacementDeps {
@@ -76,6 +80,8 @@ export class PlacementPolicy {
 
   whyNot(owner: Owner, peer: string): string | undefined {
     if (this.isUnused) return undefined;
+    const standby = this.network?.standby?.();
+    if (peer === standby?.peerId) return whyNotAtStandby(this.factsOf(owner), standby.institution);
     const isRepository = peer === this.network?.members.coordinator;
     return whyNotHeld(this.factsOf(owner), isRepository ? 'repository' : this.nodeFacts(owner, peer));
   }
@@ -162,7 +168,7 @@ export class PlacementPolicy {
   }
 
   /** The lists of nodes that have left count until a remaining node of the institution has signed its own. */
-  private maySendTo(institution: string | undefined): Institutions {
+  maySendTo(institution: string | undefined): Institutions {
     const signers = institution === undefined ? [] : (this.index()?.signers.get(institution) ?? []);
     const listOf = (peer: string) => this.rules.nodes.get(peer)?.maySendTo ?? null;
     const remaining = signers.filter(

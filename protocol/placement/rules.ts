@@ -13,7 +13,7 @@ import { Listeners } from '../runtime/waiting/listeners.js';
 import type { Signer } from '../trust/identity.js';
 import { openToken, signToken } from '../trust/signed.js';
 
-const NS = 'placement.rule';
+export const RULES_NAMESPACE = 'placement.rule';
 const KIND = 'placement';
 const RULE_CHARS_MAX = 64 * 2 ** 20;
 
@@ -50,7 +50,8 @@ export class PlacementRules {
 
   static async open(store: Pick<Store, 'iterate' | 'commit'>): Promise<PlacementRules> {
     const rules = new PlacementRules(store);
-    for await (const [, bytes] of store.iterate(NS)) rules.put(openRule(Buffer.from(bytes).toString('utf8')));
+    for await (const [, bytes] of store.iterate(RULES_NAMESPACE))
+      rules.put(openRule(Buffer.from(bytes).toString('utf8')));
     return rules;
   }
 
@@ -92,7 +93,7 @@ export class PlacementRules {
     }
     if (fresh.size === 0) return;
     if (this.chars > RULE_CHARS_MAX) throw placementErrors('too-many-rules');
-    await this.store.commit([...fresh].map(([key, { token }]) => ({ ns: NS, key, value: token })));
+    await this.store.commit([...fresh].map(([key, { token }]) => ({ ns: RULES_NAMESPACE, key, value: token })));
     for (const one of fresh.values()) this.put(one);
     this.listeners.tell();
   }

@@ -38,6 +38,13 @@ export function whyNotHeld(owner: OwnerFacts, node: NodeFacts | 'repository'): s
   return undefined;
 }
 
+/** A standby gets what the repository may have, as far as the owner allows the standby's institution. */
+export function whyNotAtStandby(owner: OwnerFacts, institution: string | undefined): string | undefined {
+  const reason = whyNotHeld(owner, 'repository');
+  if (reason !== undefined || institution === undefined) return reason;
+  return whyNotHeld(owner, { institution, knowsRules: true, isOrigin: false, mayHoldFrom: null, hosts: null });
+}
+
 export function whyNotHosted(owner: OwnerFacts, node: NodeFacts): string | undefined {
   const reason = whyNotHeld(owner, node);
   if (reason !== undefined || isOwnNode(owner, node) || allows(node.hosts, owner.institution)) return reason;

@@ -100,6 +100,8 @@ const folderFile = z.object({
   createdAt: z.string(),
   /** Made anew for a key that was there before: what was said under it is known to others only. */
   fromKey: z.boolean().optional(),
+  /** For a folder that was made as a standby: the roster that assigned its seat. */
+  enrolment: z.string().optional(),
   /** What SIGTERM means to a node of this folder, unless its options say it. Absent: an earlier version made it, and it drains. */
   onTerminate: z.enum(['away', 'drain']).optional(),
 });

@@ -50,9 +50,14 @@ export class NodeKey implements Signer {
     return new NodeKey(await generateKeyPair('Ed25519'));
   }
 
-  /** The same 32 bytes give the same key: for tests and simulations. */
+  /** The same 32 bytes give the same key. */
   static async fromSeed(seed: Uint8Array): Promise<NodeKey> {
     return new NodeKey(await generateKeyPairFromSeed('Ed25519', seed));
+  }
+
+  /** The secret from which `fromSeed` makes this key again. */
+  seed(): Uint8Array {
+    return this.privateKey.raw.slice(0, SEED_BYTES);
   }
 
   sign(bytes: Uint8Array): Uint8Array {
@@ -67,7 +72,11 @@ export async function createNodeKey(file: string): Promise<NodeKey> {
 
 /** Errors: those of `loadNodeKey`, and `trust/key-exists` when another key is in `to`. */
 export async function copyNodeKey(from: string, to: string): Promise<void> {
-  const key = await loadNodeKey(from);
+  await saveNodeKey(await loadNodeKey(from), to);
+}
+
+/** Error: `trust/key-exists` when another key is in `to`. */
+export async function saveNodeKey(key: NodeKey, to: string): Promise<void> {
   await writeNodeKey(key, to).catch(async (error: unknown) => {
     if ((await loadNodeKey(to)).peerId !== key.peerId) throw error;
   });

@@ -14,7 +14,7 @@ import {
   refuseForeign,
   writeDurably,
 } from '../runtime/data-folder.js';
-import { copyNodeKey, openNodeKey } from './identity.js';
+import { copyNodeKey, type NodeKey, openNodeKey, saveNodeKey } from './identity.js';
 
 export const KEY_FILES: Record<FolderKind, string> = { node: 'node.key', coordinator: 'coordinator.key' };
 
@@ -25,6 +25,7 @@ export async function initFolder(
   now: Date,
   /** File of a key to be copied here. */
   keyFile?: string,
+  standby?: { key: NodeKey; roster: string },
 ): Promise<{ peerId: string; configFile: string; isKeyKnown: boolean }> {
   if (DataFolder.exists(folder)) throw folderErrors('already-initialised', { folder, kind });
   // What an interrupted init left is taken up.
@@ -33,6 +34,7 @@ export async function initFolder(
   // The key first and the identity last: an interrupted init is not taken for a finished one.
   const file = join(folder, KEY_FILES[kind]);
   if (keyFile !== undefined) await copyNodeKey(keyFile, file);
+  if (standby !== undefined) await saveNodeKey(standby.key, file);
   const isKeyKnown = existsSync(file);
   const key = await openNodeKey(file);
   const configFile = join(folder, config.name);
@@ -42,6 +44,7 @@ export async function initFolder(
     peerId: key.peerId,
     storeId: randomBytes(16).toString('hex'),
     createdAt: now.toISOString(),
+    ...(standby && { enrolment: standby.roster }),
     ...(isKeyKnown && { fromKey: true }),
     ...(kind === 'node' ? { onTerminate: 'away' as const } : {}),
   });

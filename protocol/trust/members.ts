@@ -299,8 +299,12 @@ function memberKey(peer: string): string {
   return `member/${peer}`;
 }
 
+export function revocationKey(peer: string): string {
+  return `revoked/${peer}`;
+}
+
 function keyOf(item: Item): string {
-  return item.kind === 'member' ? memberKey(item.item.credential.peerId) : `revoked/${item.item.revocation.peerId}`;
+  return item.kind === 'member' ? memberKey(item.item.credential.peerId) : revocationKey(item.item.revocation.peerId);
 }
 
 function peerOf(item: Item): string {

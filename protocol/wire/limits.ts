@@ -21,6 +21,7 @@ export const PROTOCOLS = {
   detour: '/galaxy/detour/1',
   bundles: '/galaxy/bundles/1',
   lending: '/galaxy/lending/1',
+  standby: '/galaxy/standby/1',
 } as const;
 
 export type ProtocolName = keyof typeof PROTOCOLS;
@@ -151,6 +152,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 8,
     deadlineMs: 10_000,
     callsPerMinuteMax: 12_000,
+  },
+  standby: {
+    messageBytesMax: 4 * MiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 16,
+    deadlineMs: 30_000,
+    callsPerMinuteMax: 120_000,
   },
   lending: {
     messageBytesMax: 1 * MiB,

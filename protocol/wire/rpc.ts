@@ -62,6 +62,17 @@ export function answer<Req extends z.ZodType, Res extends z.ZodType>(
   return { def, handle: (request, context) => handle(request as z.output<Req>, context) };
 }
 
+/** The same calls, each refused if `checkCaller` throws. */
+export function withCallerCheck(calls: readonly AnsweredCall[], checkCaller: (peer: string) => void): AnsweredCall[] {
+  return calls.map(({ def, handle }) => ({
+    def,
+    async handle(request, context) {
+      checkCaller(context.peer);
+      return handle(request, context);
+    },
+  }));
+}
+
 const requestFrame = z.object({ call: z.string().max(100), body: z.unknown() });
 const answerFrame = z.union([
   z.object({ ok: z.unknown() }).refine((frame) => 'ok' in frame),

@@ -25,6 +25,8 @@ export class MonitorPort {
   constructor(
     answer: (path: string, request: IncomingMessage) => Promise<MonitorAnswer>,
     private readonly listen: string,
+    private readonly listenError = (cause: unknown, address: string): unknown =>
+      monitorErrors('cannot-listen', { address, reason: whyNotListening(cause) }, { cause }),
   ) {
     const limits = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
     this.server = createServer(limits, async (request, response) => {
@@ -42,7 +44,7 @@ export class MonitorPort {
     try {
       await once(this.server.listen({ host, port }), 'listening');
     } catch (cause) {
-      throw monitorErrors('cannot-listen', { address: this.listen, reason: whyNotListening(cause) }, { cause });
+      throw this.listenError(cause, this.listen);
     }
     const bound = (this.server.address() as AddressInfo).port;
     this.url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;

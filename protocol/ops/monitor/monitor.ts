@@ -30,6 +30,7 @@ export const MONITOR_PATHS: readonly string[] = ['/healthz', '/readyz', '/metric
 
 export interface MonitorDeps {
   program: 'node' | 'coordinator';
+  isStandby?: boolean;
   clock: Clock;
   log: Logger;
   /** Without it the event loop is not watched. */
@@ -122,7 +123,7 @@ export class Monitor implements Part {
 
   readiness(): Readiness {
     if (this.phase === 'running') this.store.tryAgain();
-    return decideReadiness(this.phase, this.store.facts(), this.nodeFacts?.());
+    return decideReadiness(this.phase, this.store.facts(), this.nodeFacts?.(), this.deps.isStandby);
   }
 
   /** Never rejects. */

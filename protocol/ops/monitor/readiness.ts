@@ -9,6 +9,7 @@
 export const REASONS = {
   starting: 'It is starting. Requests wait until it has opened.',
   stopping: 'It is stopping.',
+  standby: 'It is the standby. The active coordinator serves the network.',
   draining: 'It is leaving the network and hands its users and data over.',
   drained: 'It has left the network.',
   'going-away': 'It is going away for a while. Its users go on at other nodes.',
@@ -43,10 +44,11 @@ export interface Readiness {
   reasons: { code: Reason; message: string }[];
 }
 
-export function decideReadiness(phase: Phase, store: StoreFacts, node?: NodeFacts): Readiness {
+export function decideReadiness(phase: Phase, store: StoreFacts, node?: NodeFacts, isStandby = false): Readiness {
   const holds: Record<Reason, boolean> = {
     starting: phase === 'starting',
     stopping: phase === 'stopping',
+    standby: isStandby,
     draining: node?.drain === 'draining',
     drained: node?.drain === 'drained',
     'going-away': node?.isGoingAway === true,

@@ -221,6 +221,7 @@ describe('a peer that says anything', () => {
     placement: byCalls('placement'),
     detour: byCalls('detour'),
     lending: byCalls('lending'),
+    standby: byCalls('standby'),
   };
 
   it.each(Object.entries(CONVERSATIONS))('gets answers or typed refusals on %s', async (protocol, converse) => {
@@ -250,6 +251,7 @@ describe('a peer that says anything', () => {
       'detour',
       'bundles',
       'lending',
+      'standby',
     ]);
     expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'register']);
   });

@@ -48,7 +48,7 @@ const LAYERS: Record<string, string[][]> = {
     ['coordinator.ts'],
     ['app'],
     ['http', 'peers', 'dashboard'],
-    ['watch'],
+    ['watch', 'standby'],
     ['homes', 'repository', 'drains'],
     ['directory'],
     ['members'],

@@ -72,6 +72,7 @@ const figures = computed(() => {
       <dd><strong>{{ figure.value }}</strong> <span class="quiet">{{ figure.more }}</span></dd>
     </div>
   </dl>
+  <p v-if="summary?.standby" class="card" data-standby>{{ summary.standby }}</p>
   <div class="columns">
     <section class="card" aria-label="Map">
       <WorldMap :nodes="nodes" :ways="ways" />

@@ -1,9 +1,9 @@
 /** Asks the coordinator, over `/galaxy/deletion/1`, which blobs nothing refers to any more. */
-import type { KeptBlob } from '../../protocol/blobs/blob.js';
-import { mayDeleteCall } from '../../protocol/calls/deletion.js';
-import type { Circumstances, Verdict } from '../../protocol/deletion/verdict.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { call } from '../../protocol/wire/rpc.js';
+import type { KeptBlob } from '../blobs/blob.js';
+import { mayDeleteCall } from '../calls/deletion.js';
+import type { Host } from '../runtime/p2p/host.js';
+import { call } from '../wire/rpc.js';
+import type { Circumstances, Verdict } from './verdict.js';
 
 export async function askMayDelete(
   deps: { host: Pick<Host, 'openStream'>; coordinator: string },

@@ -1,0 +1,79 @@
+/** The file that `standby add` writes and `--standby` reads. It holds the coordinator's key, which must never be an argument. */
+import { createReadStream } from 'node:fs';
+import { open, rm } from 'node:fs/promises';
+import { z } from 'zod';
+import { standbyErrors } from '../../protocol/calls/standby.js';
+import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import { reasonText } from '../../protocol/runtime/errors.js';
+import { NodeKey } from '../../protocol/trust/identity.js';
+import { checkRoster } from '../../protocol/trust/roster.js';
+
+const CHARS_MAX = 2 ** 20;
+
+/** The options that describe the network rather than a machine. The standby starts with the same values. */
+const SHARED_OPTIONS =
+  /^(networkName|publicUrl|locations|allowPlainHttp|requireReachableUrl|copies|peersMax|invitationDays|sessionDays|repository\.graceDays|usage\.keepDays|etcd\.(endpoints|leaseSeconds)|liveness\..*)$/;
+
+const enrolmentFile = z.object({
+  key: z.string().regex(/^[0-9a-f]{64}$/),
+  roster: z.string(),
+  options: z.record(z.string(), z.unknown()),
+});
+
+export interface Enrolment {
+  key: NodeKey;
+  roster: string;
+  options: Record<string, unknown>;
+}
+
+export function sharedOptions({ options }: InForce): Enrolment['options'] {
+  const shared = Object.entries(options).filter(
+    ([name, { origin }]) => SHARED_OPTIONS.test(name) && origin !== 'default',
+  );
+  return Object.fromEntries(shared.map(([name, { value }]) => [name, value]));
+}
+
+export function enrolmentText({ key, ...rest }: Enrolment): string {
+  return `${JSON.stringify({ key: Buffer.from(key.seed()).toString('hex'), ...rest })}\n`;
+}
+
+/** The file is created before `enrol` is called, so a bad path changes nothing. Error: `standby/bad-file`. */
+export async function writeEnrolment(file: string, enrol: () => Promise<Enrolment>): Promise<void> {
+  const handle = await open(file, 'wx', 0o600).catch((cause: unknown) => {
+    throw standbyErrors('bad-file', { file, reason: reasonText(cause) }, { cause });
+  });
+  try {
+    await handle.writeFile(enrolmentText(await enrol()));
+    await handle.sync();
+  } catch (error) {
+    await rm(file, { force: true });
+    throw error;
+  } finally {
+    await handle.close();
+  }
+}
+
+/** The file `-` is standard input. Error: `standby/bad-file`. */
+export async function readEnrolment(file: string): Promise<Enrolment> {
+  let text = '';
+  try {
+    for await (const part of (file === '-' ? process.stdin : createReadStream(file)).setEncoding('utf8')) {
+      text += part;
+      if (text.length > CHARS_MAX) break;
+    }
+  } catch (cause) {
+    throw standbyErrors('bad-file', { file, reason: reasonText(cause) }, { cause });
+  }
+  try {
+    const { key: seed, roster, options } = enrolmentFile.parse(JSON.parse(text));
+    const key = await NodeKey.fromSeed(Buffer.from(seed, 'hex'));
+    return {
+      key,
+      roster,
+      options: { ...options, networkName: checkRoster(roster, { coordinator: key.peerId }).network },
+    };
+  } catch {
+    // A parser's message could quote the key.
+    throw standbyErrors('bad-file', { file, reason: 'it is incomplete, changed, or another kind of file' });
+  }
+}

@@ -1,0 +1,81 @@
+/** `galaxy-coordinator standby add`, `standby remove` and `promote`. */
+import { join, resolve } from 'node:path';
+import type { Command } from 'commander';
+import type { Promotion } from '../../coordinator/standby/roles.js';
+import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import { loadNodeKey } from '../../protocol/trust/identity.js';
+import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import type { CommonFlags } from '../cli/options.js';
+import { dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+import { enrolmentText, sharedOptions, writeEnrolment } from './enrolment.js';
+import { ask, optionsOf } from './source.js';
+
+export function addStandbyCommands(program: Command): void {
+  const standby = program
+    .command('standby')
+    .description('Enrol or remove the machine that can take over from this coordinator.')
+    .addHelpText(
+      'after',
+      '\nExample:\n  $ galaxy-coordinator standby add --name "University of Freiburg" --out standby.json\n',
+    );
+
+  dataFlags(standby.command('add'))
+    .description("Enrol a standby, and write the file that sets it up. The file holds the coordinator's key.")
+    .requiredOption('--name <institution>', "the standby's institution, spelled as in placement rules")
+    .requiredOption('--out <file>', 'the file to create, or - for standard output')
+    .addHelpText(
+      'after',
+      '\nExample:\n  $ galaxy-coordinator standby add --name "University of Freiburg" --out standby.json\n',
+    )
+    .action((flags: CommonFlags & { name: string; out: string }) =>
+      runCommand(async () => {
+        const enrol = async () => {
+          const options = sharedOptions((await ask(flags, 'options', {})) as InForce);
+          const key = await loadNodeKey(join(optionsOf(flags).folder, KEY_FILES.coordinator));
+          const { roster } = (await ask(flags, 'standby-add', { name: flags.name })) as { roster: string };
+          return { key, roster, options };
+        };
+        if (flags.out === '-') {
+          process.stdout.write(enrolmentText(await enrol()));
+          return 0;
+        }
+        const file = resolve(flags.out);
+        await writeEnrolment(file, enrol);
+        printResult(flags, { file, name: flags.name }, () => [
+          `${file} holds the coordinator's key. Copy it to the standby over SSH, and delete both copies after this command there:`,
+          '  galaxy-coordinator init --standby FILE',
+        ]);
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(standby.command('remove'))
+    .description('Go on without the standby, for example before a lost one is replaced.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator standby remove\n')
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        await ask(flags, 'standby-remove', {});
+        printResult(flags, { removed: true }, () => [
+          "The network has no standby now. Delete that machine's data folder, which holds the coordinator's key and users' data.",
+        ]);
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(program.command('promote'))
+    .description(
+      'Make this standby the active coordinator. The other machine becomes the standby when it hears of that.',
+    )
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator promote\n')
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        const done = (await ask(flags, 'promote', {})) as Promotion & { url: string };
+        printResult(flags, done, () => [
+          `This coordinator is ${done.promoted ? 'now' : 'already'} active at ${done.url}, in term ${done.term}.`,
+          '`galaxy-coordinator status` shows how many nodes have registered.',
+        ]);
+        return 0;
+      }, flags),
+    );
+}

@@ -1,0 +1,118 @@
+/** Builds the parts of the role that the seat names: the core and its adapters, or a standby. Part of the composition root. */
+
+import { declareBackups } from '../../protocol/ops/monitor/backups.js';
+import { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import type { ConfigSources } from '../../protocol/runtime/config/config.js';
+import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
+import type { OpenEventLoop } from '../../protocol/runtime/event-loop.js';
+import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { Seat } from '../directory/seat.js';
+import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
+import { COORDINATOR_OPTIONS } from '../options.js';
+import type { Repository } from '../repository/repository.js';
+import { StandbyFeeds } from '../standby/feed.js';
+import { storeForRole } from '../standby/role-store.js';
+import type { RunningRole } from '../standby/roles.js';
+import type { CoordinatorDoors, CreateDoor } from './adapters.js';
+import { createDoors } from './adapters.js';
+import type { CoreDeps } from './base.js';
+import type { CoordinatorCore } from './core.js';
+import { createCore } from './core.js';
+import { declareCoordinator, declareStandby } from './metrics.js';
+import { createStandbyRole } from './standby-role.js';
+import { standbyStatusOf } from './standby-services.js';
+import type { CoordinatorStatus } from './status.js';
+import { statusOf } from './status.js';
+
+export interface CoordinatorAddresses {
+  http: string;
+  /** The network's address for users. */
+  networkUrl: string;
+  /** With `metrics.listen`. */
+  metricsUrl?: string | undefined;
+  lobby: string[];
+  network: string[];
+}
+
+export interface CoordinatorRole extends RunningRole {
+  live: LiveCoordinatorOptions;
+  monitor: Monitor;
+  repository: Repository;
+  /** Undefined at a standby. */
+  active: { core: CoordinatorCore; doors: CoordinatorDoors } | undefined;
+  addresses(): CoordinatorAddresses;
+  status(): CoordinatorStatus;
+}
+
+export interface RoleDeps extends Omit<CoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
+  seat: Seat;
+  sources?: ConfigSources | undefined;
+  eventLoop?: OpenEventLoop | undefined;
+  createDoor?: CreateDoor | undefined;
+}
+
+type RoleParts = Omit<CoordinatorRole, 'live' | 'monitor' | 'lifecycle'>;
+type PartDeps = RoleDeps & Omit<CoreDeps, 'onRenewed'>;
+
+export async function createRole(options: CoordinatorOptions, deps: RoleDeps): Promise<CoordinatorRole> {
+  const { folder, storeFolder, eventLoop, clock, log } = deps;
+  const isStandby = !deps.seat.isActive;
+  const lifecycle = new Lifecycle({ log });
+  const feeds = new StandbyFeeds(deps);
+  const opened = storeForRole(deps.opened, storeFolder, (ops) => feeds.record(ops));
+  lifecycle.add('use of the store', { stop: () => opened.close() });
+  const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
+  const monitor = lifecycle.add(
+    'monitor',
+    await Monitor.create({ program: 'coordinator', isStandby, clock, log, eventLoop }, options),
+  );
+  lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
+  if (monitor.metrics) declareBackups(monitor.metrics, folder.path);
+  const parts = await (isStandby ? standbyParts : activeParts)(
+    options,
+    { ...deps, live, lifecycle, feeds, opened },
+    monitor,
+  );
+  lifecycle.add('readiness', monitor.running);
+  lifecycle.add('options', live);
+  return {
+    ...parts,
+    live,
+    monitor,
+    lifecycle,
+    addresses: () => ({ ...parts.addresses(), metricsUrl: monitor.metricsUrl }),
+  };
+}
+
+async function activeParts(options: CoordinatorOptions, deps: PartDeps, monitor: Monitor): Promise<RoleParts> {
+  const { lifecycle, createDoor } = deps;
+  const core = await createCore(options, { ...deps, onRenewed: (): void => doors.registrations.welcomeAgain() });
+  if (monitor.metrics) {
+    lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
+    declareStandby(monitor.metrics, () => standbyStatusOf(core));
+  }
+  const doors = createDoors({ core, lifecycle, createDoor, monitor, reports: core.usage });
+  return {
+    active: { core, doors },
+    standbyStatus: undefined,
+    repository: core.repository,
+    status: () => statusOf(core, doors, 'operator'),
+    addresses: () => ({
+      http: doors.http.address ?? '',
+      networkUrl: doors.networkUrl(),
+      lobby: core.lobby.addresses(),
+      network: core.host.addresses(),
+    }),
+  };
+}
+
+async function standbyParts(options: CoordinatorOptions, deps: PartDeps, monitor: Monitor): Promise<RoleParts> {
+  // A program that supplies its own HTTP adapter does not want a port opened for it.
+  const standby = await createStandbyRole(
+    options,
+    { ...deps, onRenewed: () => {} },
+    monitor,
+    deps.createDoor === undefined,
+  );
+  return { ...standby, active: undefined };
+}

@@ -1,0 +1,108 @@
+/** What the active coordinator runs for its standby, and reports about it. Part of the composition root. */
+import type { Cancel } from '../../protocol/runtime/clock.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { SOLE_SEAT } from '../../protocol/trust/roster.js';
+import { allowsUpgrade, isUpgradedVersion } from '../../protocol/wire/versions.js';
+import type { RegistrationsDeps } from '../peers/registration.js';
+import { requireUpgraded } from '../standby/authority.js';
+import { PARTNER_SILENT_MS } from '../standby/feed.js';
+import type { StandbyStatus } from '../standby/status.js';
+import { surveyRosters } from '../standby/survey.js';
+import type { CoordinatorCore } from './core.js';
+
+/** Starts before the adapters, so that a promoted coordinator has the members' deposits before it answers anybody. */
+export function standbyPreparation(core: CoordinatorCore): Part {
+  const { seat, feeds, repository, store, members, counters, authority, secondMachine } = core;
+  const releases: Cancel[] = [];
+  const noteNumbers = () => {
+    if (!seat.isSole) counters.noteGiven('nodeNumber', members.list().at(-1)?.nodeNumber ?? 0);
+  };
+  return {
+    async start() {
+      releases.push(
+        repository.accounts.onApplied(({ account }) => feeds.repository.add({ kind: 'log', id: account })),
+        repository.blobs.onAdded(({ blob }) => feeds.repository.add({ kind: 'file', id: blob })),
+        // A failed batch may be on the disk without being in the feed.
+        store.onFailure(() => feeds.reset()),
+        members.onChange(noteNumbers),
+      );
+      noteNumbers();
+      if (seat.partner === undefined || seat.isTermAccepted) return;
+      const voters = authority.voters().map(({ record }) => record);
+      await surveyRosters(core, voters, undefined, (...member) => secondMachine.collect(...member));
+    },
+    async stop() {
+      for (const release of releases.splice(0)) release();
+    },
+  };
+}
+
+/** The part of a registration that compares terms, and collects the member's deposits. */
+export function rosterKeeping({
+  seat,
+  terms,
+  host,
+  secondMachine,
+}: CoordinatorCore): NonNullable<RegistrationsDeps['rosters']> {
+  return {
+    current: () => (seat.isActive ? seat.roster?.token : undefined),
+    async hear(peer, name, { roster: token, witness, version }, signal) {
+      const roster = token === undefined ? undefined : seat.check(token);
+      if (token !== undefined) await seat.hear(token);
+      seat.requireActive();
+      if (witness !== undefined) await terms.hear(witness, name, roster);
+      const mayHoldDeposits = !seat.isSole || (roster !== undefined && roster.active !== SOLE_SEAT);
+      if (mayHoldDeposits && isUpgradedVersion(version)) await secondMachine.collect(host, peer, signal);
+    },
+  };
+}
+
+/** Null in a network without a standby. */
+export function standbyStatusOf({
+  seat,
+  feeds,
+  authority,
+  placement,
+  election,
+}: CoordinatorCore): StandbyStatus | null {
+  if (seat.partner === undefined) return null;
+  const { institution = null } = seat.partner;
+  const voters = authority.voters().map(({ record }) => record);
+  const withholds = (name: string) =>
+    institution !== null && name !== institution && placement.maySendTo(name)?.includes(institution) === false;
+  return {
+    role: 'active',
+    term: seat.term,
+    institution,
+    isConnected: (feeds.directory.silentMs ?? Number.POSITIVE_INFINITY) < PARTNER_SILENT_MS,
+    directoryLagMs: feeds.directory.lag?.ms ?? null,
+    repositoryLagMs: feeds.repository.lag?.ms ?? null,
+    hasAuthority: authority.isHeld,
+    etcd: election?.status() ?? null,
+    olderMembers: voters.filter((record) => !allowsUpgrade(record)).map(({ name }) => name),
+    withheldBy: [...new Set(voters.map(({ name }) => name))].filter(withholds),
+    problem: null,
+  };
+}
+
+/** Returns the roster that assigns the standby its seat. */
+export async function addStandby(
+  { seat, counters, store, authority }: CoordinatorCore,
+  institution: string,
+): Promise<string> {
+  counters.assertHeard();
+  requireUpgraded(authority.voters().map(({ record }) => record));
+  // A coordinator that has given no number yet has no counters for the standby to copy.
+  await store.commit([counters.sameTerm()]);
+  await seat.addStandby(institution);
+  return seat.token;
+}
+
+export async function removeStandby({ seat, authority, feeds, host }: CoordinatorCore): Promise<void> {
+  // Otherwise both sides of a partition could remove each other.
+  await authority.require();
+  const standby = seat.partner?.peerId;
+  await seat.removeStandby();
+  feeds.reset();
+  if (standby !== undefined) await host.disconnect(standby);
+}

@@ -1,0 +1,266 @@
+/**
+ * This machine's seat, its role, and the newest roster that it knows (docs/decisions/081-standby.md).
+ *
+ *   active  → standby   when it sees a higher term, or starts from a backup
+ *   standby → active    only by `promote`
+ *
+ * A coordinator in the sole seat is always active. For it, a higher term means that it was restored (terms.ts).
+ */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import { standbyErrors } from '../../protocol/calls/standby.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import { randomHex } from '../../protocol/runtime/random.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { readJson } from '../../protocol/runtime/store/store.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { NodeKey } from '../../protocol/trust/identity.js';
+import type { Roster, RosterContent, RosterSeat } from '../../protocol/trust/roster.js';
+import {
+  checkRoster,
+  isNewerRoster,
+  issueRoster,
+  REMOVED_SEATS_MAX,
+  SOLE_SEAT,
+  standbySeatOf,
+} from '../../protocol/trust/roster.js';
+import { NAMESPACES } from '../namespaces.js';
+import { nextOfSeat, remainderOfSeat } from './counters.js';
+
+const KEY = 'seat';
+
+const storedSeat = z.object({
+  seat: z.number(),
+  machine: z.string().optional(),
+  isActive: z.boolean(),
+  /** Whether the store has ever held a whole directory. */
+  hasCopy: z.boolean(),
+  /** The data folder's storeId, which changes with a restore. */
+  storeId: z.string(),
+  /** The latest term of this machine that at least half of the members have stored. */
+  acceptedTerm: z.number().optional(),
+  roster: z.string().optional(),
+});
+type StoredSeat = z.output<typeof storedSeat>;
+export type SeatAddresses = Pick<RosterSeat, 'addresses' | 'lobby'>;
+
+export interface SeatDeps {
+  store: Pick<Store, 'get' | 'commit'>;
+  signer: Signer;
+  clock: Clock;
+  random: Random;
+}
+
+export class Seat {
+  roster: Roster | undefined;
+  private readonly turn = new Limit(1);
+  private readonly listeners = new Listeners();
+
+  private constructor(
+    private readonly deps: SeatDeps,
+    private state: StoredSeat,
+  ) {
+    this.roster = state.roster === undefined ? undefined : this.check(state.roster);
+  }
+
+  static async open(deps: SeatDeps, { storeId, enrolment }: Pick<FolderInfo, 'storeId' | 'enrolment'>): Promise<Seat> {
+    const found = storedSeat.optional().parse(readJson(await deps.store.get(NAMESPACES.meta, KEY)));
+    const seat = new Seat(deps, found ?? { seat: SOLE_SEAT, isActive: true, hasCopy: true, storeId });
+    if (found === undefined && enrolment !== undefined) {
+      const roster = seat.check(enrolment);
+      const machine = randomHex(deps.random, 16);
+      await seat.save({ seat: roster.lastSeat, machine, isActive: false, hasCopy: false }, roster);
+    } else if (seat.state.storeId !== storeId) {
+      // The other machine has newer data than a backup.
+      await seat.save({ storeId, isActive: seat.isActive && seat.partner === undefined });
+    }
+    return seat;
+  }
+
+  get number(): number {
+    return this.state.seat;
+  }
+
+  get isSole(): boolean {
+    return this.number === SOLE_SEAT;
+  }
+
+  get isActive(): boolean {
+    return this.state.isActive;
+  }
+
+  get hasCopy(): boolean {
+    return this.state.hasCopy;
+  }
+
+  get machine(): string {
+    return this.state.machine ?? '';
+  }
+
+  get term(): number {
+    return this.roster?.term ?? 1;
+  }
+
+  get isTermAccepted(): boolean {
+    return this.state.acceptedTerm === this.term;
+  }
+
+  /** Undefined if this machine was removed, or another one has taken its seat. */
+  get own(): RosterSeat | undefined {
+    return this.roster?.seats.find(
+      ({ seat, machine = this.machine }) => seat === this.number && machine === this.machine,
+    );
+  }
+
+  /** The coordinator's other machine. */
+  get partner(): RosterSeat | undefined {
+    return this.roster?.seats.find(({ seat }) => seat !== this.number);
+  }
+
+  /** The signed roster. A coordinator has one from its first start on. */
+  get token(): string {
+    return this.current.token;
+  }
+
+  /** The roster as proof of this machine's term. It must never show its successor's. Error: `standby/superseded`. */
+  activeToken(): string {
+    this.requireActive();
+    return this.token;
+  }
+
+  /** A seat's key derives from the coordinator's, so there is no second secret to back up. */
+  key(seat = this.number): Promise<NodeKey> {
+    const signature = this.deps.signer.sign(Buffer.from(`derives the key of seat ${seat}`));
+    return NodeKey.fromSeed(createHash('sha256').update(signature).digest());
+  }
+
+  onChange(listener: () => void): Cancel {
+    return this.listeners.add(listener);
+  }
+
+  /** Errors: those of `checkRoster`. */
+  check(token: string): Roster {
+    if (token === this.roster?.token) return this.roster;
+    return checkRoster(token, { network: this.roster?.network, coordinator: this.deps.signer.peerId });
+  }
+
+  /** Takes note of a roster that somebody else has. Errors: those of `checkRoster`. */
+  hear(token: string): Promise<void> {
+    return this.turn.run(async () => {
+      const heard = this.check(token);
+      if (!isNewerRoster(heard, this.roster)) return;
+      // A sole coordinator was put back to an earlier state, and its present addresses must win.
+      if (this.isSole) return heard.term === this.term ? this.issue({ serial: heard.serial }) : undefined;
+      await this.save({ isActive: this.isActive && heard.term === this.term }, heard);
+    });
+  }
+
+  /** Signs a new roster if the active coordinator's term or addresses have changed. */
+  publish(network: string, term: number, where?: SeatAddresses): Promise<void> {
+    return this.turn.run(async () => {
+      if (!this.isActive) return;
+      if (this.roster !== undefined) return this.update(this.number, where ?? {}, Math.max(term, this.term));
+      const seats = [{ seat: SOLE_SEAT, addresses: [], lobby: [], ...where }];
+      const serial = Math.floor(this.deps.clock.now());
+      await this.save(
+        {},
+        issueRoster(this.deps.signer, { network, term, serial, active: SOLE_SEAT, lastSeat: 0, seats }),
+      );
+    });
+  }
+
+  /** Error: `standby/exists`. */
+  addStandby(institution: string): Promise<void> {
+    return this.turn.run(async () => {
+      this.requireActive();
+      if (this.partner !== undefined) throw standbyErrors('exists');
+      const active = this.isSole ? 1 : this.number;
+      let seat = Math.max(active, this.current.lastSeat) + 1;
+      if (remainderOfSeat(seat) === remainderOfSeat(active)) seat += 1;
+      const machine = this.state.machine ?? randomHex(this.deps.random, 16);
+      const nowhere = { addresses: [], lobby: [] };
+      const seats = [
+        { ...nowhere, ...this.own, seat: active, machine, peerId: (await this.key(active)).peerId },
+        { ...nowhere, seat, institution, peerId: (await this.key(seat)).peerId },
+      ];
+      await this.issue({ active, lastSeat: seat, seats }, { seat: active, machine, acceptedTerm: this.term });
+    });
+  }
+
+  /** Error: `standby/none`. */
+  removeStandby(): Promise<void> {
+    return this.turn.run(async () => {
+      this.requireActive();
+      const peerId = this.partner?.peerId;
+      if (peerId === undefined) throw standbyErrors('none');
+      const removed = [...(this.current.removed ?? []), peerId].slice(-REMOVED_SEATS_MAX);
+      await this.issue({ removed, seats: this.current.seats.filter(({ seat }) => seat === this.number) });
+    });
+  }
+
+  /** Records where the standby is. The first machine that comes gets the seat. Error: `standby/not-enrolled`. */
+  attach(standby: SeatAddresses & { machine: string }): Promise<void> {
+    return this.turn.run(async () => {
+      this.requireActive();
+      const { partner } = this;
+      if (!partner || (partner.machine ?? standby.machine) !== standby.machine) throw standbyErrors('not-enrolled');
+      await this.update(partner.seat, standby, this.term);
+    });
+  }
+
+  /** Makes this machine active, in a term of its own above `highestTerm` and above every roster that it knows. */
+  promote(highestTerm: number): Promise<void> {
+    return this.turn.run(() => {
+      const term = nextOfSeat(Math.max(highestTerm, this.term), this.number);
+      return this.issue({ term, active: this.number }, { isActive: true });
+    });
+  }
+
+  note(change: Partial<Pick<StoredSeat, 'hasCopy' | 'acceptedTerm'>>): Promise<void> {
+    return this.turn.run(() => this.save(change));
+  }
+
+  /** Error: `standby/superseded`. */
+  requireActive(): void {
+    if (!this.isActive) throw standbyErrors('superseded', { term: this.term });
+  }
+
+  private get current(): Roster {
+    if (this.roster === undefined) throw new Error('the coordinator has not started');
+    return this.roster;
+  }
+
+  private async update(seat: number, change: Partial<RosterSeat>, term: number): Promise<void> {
+    const seats = this.current.seats.map((one) => (one.seat === seat ? { ...one, ...change } : one));
+    if (term !== this.term || JSON.stringify(seats) !== JSON.stringify(this.current.seats))
+      await this.issue({ term, seats });
+  }
+
+  private issue(change: Partial<RosterContent>, state: Partial<StoredSeat> = {}): Promise<void> {
+    const next = { ...this.current, ...change };
+    const serial = Math.max(next.serial + 1, Math.floor(this.deps.clock.now()));
+    return this.save(state, issueRoster(this.deps.signer, { ...next, serial }));
+  }
+
+  private async save(change: Partial<StoredSeat>, roster = this.roster): Promise<void> {
+    const state = { ...this.state, ...change, roster: roster?.token };
+    await this.deps.store.commit([{ ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(state) }]);
+    this.state = state;
+    this.roster = roster;
+    this.listeners.tell();
+  }
+}
+
+/** Version 0.2.0 would start as the active coordinator, whatever the other machine does. */
+export async function seatObstacles(store: Store): Promise<string[]> {
+  const found = storedSeat.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
+  if (found?.roster === undefined) return [];
+  if (!found.isActive) return ['it is a standby, which the older version would run as a second coordinator'];
+  const coordinator = Buffer.from((await store.get(NAMESPACES.meta, 'peerId')) ?? []).toString('utf8');
+  const hasStandby = standbySeatOf(checkRoster(found.roster, { coordinator })) !== undefined;
+  return hasStandby ? ['it has a standby (start it, and run `galaxy-coordinator standby remove`)'] : [];
+}

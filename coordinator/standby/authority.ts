@@ -1,0 +1,76 @@
+/**
+ * Whether the active coordinator may decide what cannot be merged afterwards: new names, invitations, receipts and deletions.
+ * See docs/decisions/082-election.md.
+ */
+
+import { standbyErrors } from '../../protocol/calls/standby.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { sleep } from '../../protocol/runtime/clock.js';
+import { allowsUpgrade } from '../../protocol/wire/versions.js';
+import type { Seat } from '../directory/seat.js';
+import type { Peer, PeerRecord } from '../members/peer.js';
+import type { Registry } from '../members/registry.js';
+
+const FRESH_MS = 5000;
+/** Members need a moment to register after a start or a takeover. */
+const WAIT_MS = 3000;
+const LOOK_MS = 100;
+
+/** A node that has never registered, or has left, counts for no majority. */
+export function isVoter({ state }: Pick<PeerRecord, 'state'>): boolean {
+  return state === 'joining' || state === 'serving' || state === 'draining';
+}
+
+export function majorityOf(members: number): number {
+  return members === 0 ? 0 : Math.floor(members / 2) + 1;
+}
+
+export interface AuthorityDeps {
+  seat: Seat;
+  registry: Pick<Registry, 'list'>;
+  holdsLease(): boolean;
+  clock: Clock;
+}
+
+export class Authority {
+  constructor(private readonly deps: AuthorityDeps) {}
+
+  get isHeld(): boolean {
+    const { seat } = this.deps;
+    if (!seat.isActive) return false;
+    if (seat.partner === undefined || this.isLeased) return true;
+    const { heard, members } = this.contact();
+    return heard >= majorityOf(members);
+  }
+
+  get isLeased(): boolean {
+    return this.deps.seat.isTermAccepted && this.deps.holdsLease();
+  }
+
+  voters(): Peer[] {
+    return this.deps.registry.list().filter(({ record }) => isVoter(record));
+  }
+
+  /** Errors: `standby/no-authority`, `standby/superseded`. */
+  async require(): Promise<void> {
+    for (let waitedMs = 0; !this.isHeld; waitedMs += LOOK_MS) {
+      this.deps.seat.requireActive();
+      if (waitedMs >= WAIT_MS) throw standbyErrors('no-authority', this.contact());
+      await sleep(this.deps.clock, LOOK_MS);
+    }
+  }
+
+  /** Presence alone would not do, because a coordinator that was paused gives its members the benefit of the doubt. */
+  private contact(): { heard: number; members: number } {
+    const voters = this.voters();
+    const since = this.deps.clock.now() - FRESH_MS;
+    const heard = voters.filter(({ presence, lastHeardAt = 0 }) => presence === 'alive' && lastHeardAt > since);
+    return { heard: heard.length, members: voters.length };
+  }
+}
+
+/** Older members neither store terms nor hold deposits. Error: `standby/older-members`. */
+export function requireUpgraded(members: readonly PeerRecord[]): void {
+  const older = members.filter((record) => !allowsUpgrade(record)).map(({ name }) => name);
+  if (older.length > 0) throw standbyErrors('older-members', { names: older.join(', ') });
+}

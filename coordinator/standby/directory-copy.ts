@@ -1,0 +1,124 @@
+/**
+ * Keeps the standby's copy of the directory current. Changes are saved in one batch each time the copy has caught up, so the
+ * store always holds a state that the active coordinator once had, and can be promoted at any moment.
+ */
+
+import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll } from '../../protocol/calls/standby.js';
+import { followCalls, inStandbyPages, standbyErrors } from '../../protocol/calls/standby.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Range, Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { call } from '../../protocol/wire/rpc.js';
+import { givesNumber, mergedCounters } from '../directory/counters.js';
+import type { Seat } from '../directory/seat.js';
+import type { SignedRowDeps } from './rows.js';
+import { COPIED_NAMESPACES, copiedRows, isCopiedRow, MERGED_NAMESPACES, mergeSignedRow } from './rows.js';
+
+export interface DirectoryCopyDeps extends SignedRowDeps {
+  host: Pick<Host, 'openStream'>;
+  seat: Seat;
+  store: Store;
+  clock: Clock;
+}
+
+/** A page of changes may need longer on a slow line than a heartbeat. */
+const ANSWER_MS = 10_000;
+
+export class DirectoryCopy {
+  /** What the active coordinator said last. */
+  heard: { atMs: number; hasAuthority: boolean; repositoryLag: FeedLag } | undefined;
+  /** When the copy last had everything. */
+  caughtUpAtMs: number | undefined;
+  private cursor: FeedCursor | undefined;
+
+  constructor(private readonly deps: DirectoryCopyDeps) {}
+
+  /** Confirms what is stored, waits briefly for changes, and saves them. */
+  async advance(signal: AbortSignal): Promise<void> {
+    const { host, key, seat, clock } = this.deps;
+    let pending: DirectoryRow[] = [];
+    let poll: FeedPoll = { after: this.cursor, isStored: true };
+    for (let more = true; more; ) {
+      const page = await within(clock, ANSWER_MS, signal, (limit) =>
+        call(host, key.peerId, followCalls.directory, poll, limit),
+      );
+      await seat.hear(page.roster);
+      if (seat.check(page.roster).term < seat.term) throw standbyErrors('superseded', { term: seat.term });
+      this.heard = { atMs: clock.monotonic(), hasAuthority: page.hasAuthority, repositoryLag: page.repositoryLag };
+      if (page.items === null) pending = await this.compareAll(signal);
+      else pending.push(...page.items);
+      poll = { after: page.next, isStored: false };
+      more = page.more;
+    }
+    await this.save(pending);
+    if (!seat.hasCopy) await seat.note({ hasCopy: true });
+    this.cursor = poll.after;
+    this.caughtUpAtMs = clock.monotonic();
+  }
+
+  /** Returns the rows that differ. What changes during the comparison follows in the feed, including what was merged. */
+  private async compareAll(signal: AbortSignal): Promise<DirectoryRow[]> {
+    const { host, key, seat, clock } = this.deps;
+    const pending: DirectoryRow[] = [];
+    this.caughtUpAtMs = undefined;
+    for (const ns of COPIED_NAMESPACES) {
+      for (let after: string | undefined = ''; after !== undefined; ) {
+        const { rows }: { rows: DirectoryRow[] } = await call(
+          host,
+          key.peerId,
+          followCalls.rows,
+          { ns, after },
+          signal,
+        );
+        if (this.heard) this.heard.atMs = clock.monotonic();
+        const last: string | undefined = rows.at(-1)?.key;
+        for (const row of await this.compare(ns, { gt: after, lte: last }, rows, signal)) pending.push(row);
+        // A first copy cannot be promoted before it is whole, so it need not be kept in memory.
+        if (!seat.hasCopy) await this.save(pending.splice(0));
+        after = last;
+      }
+    }
+    return pending;
+  }
+
+  /** Offers this machine's version of each row that is about to be replaced, because it may be the only one. */
+  private async compare(
+    ns: string,
+    range: Range,
+    theirs: DirectoryRow[],
+    signal: AbortSignal,
+  ): Promise<Iterable<DirectoryRow>> {
+    const { host, key, store } = this.deps;
+    const changes = new Map(theirs.map((row) => [row.key, row]));
+    const replaced: DirectoryRow[] = [];
+    for await (const own of copiedRows(store, ns, range)) {
+      const other = changes.get(own.key) ?? { ...own, value: null };
+      if (other.value === own.value) changes.delete(own.key);
+      else {
+        changes.set(own.key, other);
+        if (MERGED_NAMESPACES.includes(ns)) replaced.push(own);
+      }
+    }
+    for await (const rows of inStandbyPages(replaced))
+      await call(host, key.peerId, followCalls.merge, { rows }, signal);
+    return changes.values();
+  }
+
+  private async save(rows: readonly DirectoryRow[]): Promise<void> {
+    const { store } = this.deps;
+    const ops: StoreOp[] = [];
+    for (const row of new Map(rows.map((one) => [`${one.ns}/${one.key}`, one])).values()) {
+      if (!isCopiedRow(row) || (await mergeSignedRow(this.deps, row))) continue;
+      const { ns, key, value } = row;
+      if (value === null) ops.push({ ns, key, delete: true });
+      else
+        ops.push({
+          ns,
+          key,
+          value: givesNumber({ ns, key, value }) ? mergedCounters(await store.get(ns, key), value) : value,
+        });
+    }
+    await store.commit(ops);
+  }
+}

@@ -1,0 +1,113 @@
+/** Automatic failover through a leader key with a lease. See docs/decisions/082-election.md. */
+
+import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { sleep } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Seat } from '../directory/seat.js';
+
+export interface LeaderRecord {
+  value: string;
+  revision: string;
+}
+
+/** Both methods have a deadline of their own. Error: `standby/etcd`. */
+export interface LeaderKey {
+  read(signal: AbortSignal): Promise<LeaderRecord | undefined>;
+  /** Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was `seen`. */
+  hold(value: string, seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean>;
+}
+
+export interface ElectionStatus {
+  holdsLease: boolean;
+  problem: string | null;
+}
+
+export interface ElectionDeps {
+  seat: Seat;
+  leaderKey: LeaderKey;
+  /** Asked at the standby while nobody holds the key. */
+  shouldTakeOver(signal: AbortSignal): Promise<boolean>;
+  takeOver(): Promise<void>;
+  clock: Clock;
+  log: Logger;
+}
+
+const ROUND_MS = 1000;
+/** The lease ends here earlier than in etcd, whose clock may run faster. */
+const MARGIN_MS = 1000;
+/** A coordinator that the members have not accepted in this time lets the key expire, so the other machine can try. */
+const ACCEPTANCE_MS = 30_000;
+
+const leaderValue = z.object({ seat: z.number(), roster: z.string() });
+
+export class Election implements Part {
+  private readonly background: Background;
+  private lease = { term: 0, untilMs: 0 };
+  private unacceptedSinceMs: number | undefined;
+  private problem: string | null = null;
+
+  constructor(
+    private readonly deps: ElectionDeps,
+    private readonly options: { leaseMs: number },
+  ) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    const { seat, clock, log } = this.deps;
+    this.background.run('take part in the election', async (signal) => {
+      while (!signal.aborted) {
+        try {
+          // The key stays held after a removal, which the removed standby may not know of.
+          if (!seat.isSole) await this.round(signal);
+          this.problem = null;
+        } catch (error) {
+          if (signal.aborted) return;
+          if (this.problem === null) log.warn({ reason: describeError(error) }, 'automatic failover is not available');
+          this.problem = describeError(error);
+        }
+        await sleep(clock, ROUND_MS, signal);
+      }
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  status(): ElectionStatus {
+    const { seat, clock } = this.deps;
+    const holdsLease = seat.isActive && this.lease.term === seat.term && clock.monotonic() < this.lease.untilMs;
+    return { holdsLease, problem: this.problem };
+  }
+
+  private async round(signal: AbortSignal): Promise<void> {
+    const { seat, leaderKey, clock } = this.deps;
+    const seen = await leaderKey.read(signal);
+    const leader = seen && leaderValue.parse(JSON.parse(seen.value));
+    if (leader !== undefined) await seat.hear(leader.roster);
+    this.unacceptedSinceMs =
+      seat.isActive && !seat.isTermAccepted ? (this.unacceptedSinceMs ?? clock.monotonic()) : undefined;
+    if (!seat.isActive) {
+      if (seen !== undefined || !(await this.deps.shouldTakeOver(signal)) || !(await this.hold(seen, signal))) return;
+      // The rounds go on meanwhile, because a start may take longer than the lease lasts.
+      return this.background.run('take over', () => this.deps.takeOver());
+    }
+    // A coordinator that was promoted by hand takes the key from its predecessor.
+    const mayHold = leader === undefined || leader.seat === seat.number || seat.check(leader.roster).term < seat.term;
+    const isRejected = clock.monotonic() - (this.unacceptedSinceMs ?? Number.POSITIVE_INFINITY) > ACCEPTANCE_MS;
+    if (!mayHold || isRejected || !(await this.hold(seen, signal))) this.lease.untilMs = 0;
+  }
+
+  private async hold(seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean> {
+    const { seat, leaderKey, clock } = this.deps;
+    const lease = { term: seat.term, untilMs: clock.monotonic() + this.options.leaseMs - MARGIN_MS };
+    const isHeld = await leaderKey.hold(JSON.stringify({ seat: seat.number, roster: seat.token }), seen, signal);
+    if (isHeld) this.lease = lease;
+    return isHeld;
+  }
+}

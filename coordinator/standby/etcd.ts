@@ -1,0 +1,118 @@
+/** The leader key in etcd, through the JSON gateway of its v3 API. The gateway writes 64-bit numbers as text and omits zeros. */
+import { readFile } from 'node:fs/promises';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { z } from 'zod';
+import { standbyErrors } from '../../protocol/calls/standby.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { printable, reasonText } from '../../protocol/runtime/errors.js';
+import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
+import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import type { CoordinatorOptions } from '../options.js';
+import type { LeaderKey, LeaderRecord } from './election.js';
+
+const REQUEST_MS = 2000;
+const ANSWER_CHARS_MAX = 256 * 1024;
+
+const rangeAnswer = z.object({
+  header: z.object({}),
+  kvs: z.array(z.object({ value: z.string(), mod_revision: z.string() })).default([]),
+});
+const grantAnswer = z.object({ ID: z.string() });
+const keepAliveAnswer = z.object({ result: z.object({ TTL: z.string().default('0') }) });
+const txnAnswer = z.object({ header: z.object({ revision: z.string() }), succeeded: z.boolean().default(false) });
+
+export type EtcdOptions = Pick<CoordinatorOptions, Extract<keyof CoordinatorOptions, `etcd.${string}`>>;
+
+export class EtcdLeaderKey implements LeaderKey {
+  private readonly key: string;
+  private lease: string | undefined;
+  /** The revision at which the key was written under the present lease. */
+  private written: string | undefined;
+  private endpoint = 0;
+
+  constructor(
+    private readonly deps: { coordinator: string; clock: Clock },
+    private readonly options: EtcdOptions,
+  ) {
+    this.key = base64(`/distributed-galaxy/${deps.coordinator}/leader`);
+  }
+
+  async read(signal: AbortSignal): Promise<LeaderRecord | undefined> {
+    const [found] = (await this.ask('kv/range', { key: this.key }, rangeAnswer, signal)).kvs;
+    return found && { value: Buffer.from(found.value, 'base64').toString('utf8'), revision: found.mod_revision };
+  }
+
+  async hold(value: string, seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean> {
+    await this.renewLease(signal);
+    // Each write would add to etcd's history.
+    if (seen?.value === value && seen.revision === this.written) return true;
+    const { key, lease } = this;
+    const transaction = {
+      compare: [{ key, target: 'MOD', result: 'EQUAL', mod_revision: seen?.revision ?? '0' }],
+      success: [{ request_put: { key, value: base64(value), lease } }],
+    };
+    const { succeeded, header } = await this.ask('kv/txn', transaction, txnAnswer, signal);
+    this.written = succeeded ? header.revision : undefined;
+    return succeeded;
+  }
+
+  private async renewLease(signal: AbortSignal): Promise<void> {
+    if (this.lease !== undefined) {
+      const { result } = await this.ask('lease/keepalive', { ID: this.lease }, keepAliveAnswer, signal);
+      if (Number(result.TTL) > 0) return;
+    }
+    this.written = undefined;
+    this.lease = (await this.ask('lease/grant', { TTL: this.options['etcd.leaseSeconds'] }, grantAnswer, signal)).ID;
+  }
+
+  /** Tries each endpoint, beginning with the one that answered last. */
+  private async ask<S extends z.ZodType>(
+    path: string,
+    body: object,
+    schema: S,
+    signal: AbortSignal,
+  ): Promise<z.output<S>> {
+    const endpoints = this.options['etcd.endpoints'];
+    const reasons: string[] = [];
+    while (reasons.length < endpoints.length) {
+      const url = new URL(`/v3/${path}`, endpoints[this.endpoint]);
+      try {
+        const text = await within(this.deps.clock, REQUEST_MS, signal, (limit) =>
+          orAborted(this.post(url, body, limit), limit),
+        );
+        const { data, problem } = check(schema, JSON.parse(text));
+        if (problem !== undefined) throw new Error(`unexpected answer (${sentenceOf(problem)})`);
+        return data;
+      } catch (error) {
+        signal.throwIfAborted();
+        reasons.push(`${url.host}: ${printable(reasonText(error))}`);
+        this.endpoint = (this.endpoint + 1) % endpoints.length;
+      }
+    }
+    throw standbyErrors('etcd', { reason: reasons.join('; ') });
+  }
+
+  private async post(url: URL, body: object, signal: AbortSignal): Promise<string> {
+    // The files are read each time, so a renewed certificate needs no restart.
+    const files = [this.options['etcd.caFile'], this.options['etcd.certFile'], this.options['etcd.keyFile']];
+    const [ca, cert, key] = await Promise.all(files.map((file) => (file === null ? undefined : readFile(file))));
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      (url.protocol === 'https:' ? https : http)
+        .request(url, { method: 'POST', ca, cert, key, signal }, resolve)
+        .on('error', reject)
+        .end(JSON.stringify(body));
+    });
+    let text = '';
+    for await (const part of response.setEncoding('utf8')) {
+      text += part;
+      if (text.length > ANSWER_CHARS_MAX) throw new Error('the answer is too large');
+    }
+    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}, ${text.slice(0, 200)}`);
+    return text;
+  }
+}
+
+function base64(text: string): string {
+  return Buffer.from(text).toString('base64');
+}

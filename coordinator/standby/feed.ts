@@ -1,0 +1,141 @@
+/**
+ * The changes that the standby has not confirmed. They are kept in memory only: after a restart or an overflow the feed begins
+ * anew under another name, and the standby compares everything.
+ */
+
+import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll, RepositoryChange } from '../../protocol/calls/standby.js';
+import { firstStandbyPage, STANDBY_PAGE_ITEMS } from '../../protocol/calls/standby.js';
+import { EVICTED_NAMESPACE } from '../../protocol/placement/eviction.js';
+import { RULES_NAMESPACE } from '../../protocol/placement/rules.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import { randomHex } from '../../protocol/runtime/random.js';
+import type { StoreOp } from '../../protocol/runtime/store/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { directoryRow, isCopiedRow } from './rows.js';
+
+const ITEMS_MAX = 100_000;
+/** An idle poll is answered after this time, which makes it the heartbeat of both machines. */
+const POLL_MS = 2000;
+/** A machine that was silent for this long counts as away. */
+export const PARTNER_SILENT_MS = 5000;
+
+export class ChangeFeed<T> {
+  private name: string | undefined;
+  private items: { item: T; atMs: number }[] = [];
+  /** Positions keep rising when the feed begins anew. `base` is the one before the first item. */
+  private base = 1;
+  private confirmed = 0;
+  private polledAtMs: number | undefined;
+  private readonly changes = new Listeners();
+
+  constructor(private readonly deps: { clock: Clock; random: Random }) {}
+
+  /** Changes need to be recorded only once a standby has asked. */
+  get isOpen(): boolean {
+    return this.name !== undefined;
+  }
+
+  /** Undefined if the standby has not asked since this process started. */
+  get silentMs(): number | undefined {
+    return this.polledAtMs === undefined ? undefined : this.deps.clock.monotonic() - this.polledAtMs;
+  }
+
+  get lag(): FeedLag {
+    if (this.confirmed < this.base) return null;
+    const now = this.deps.clock.monotonic();
+    return { changes: this.items.length, ms: Math.round(now - (this.items[0]?.atMs ?? now)) };
+  }
+
+  add(item: T): void {
+    if (!this.isOpen) return;
+    if (this.items.push({ item, atMs: this.deps.clock.monotonic() }) > ITEMS_MAX) this.reset();
+    this.changes.tell();
+  }
+
+  reset(): void {
+    this.base = this.head + 1;
+    this.items = [];
+    this.name = undefined;
+    this.changes.tell();
+  }
+
+  async poll(
+    { after, isStored }: FeedPoll,
+    signal: AbortSignal,
+  ): Promise<{ items: T[] | null; next: FeedCursor; more: boolean }> {
+    this.polledAtMs = this.deps.clock.monotonic();
+    if (this.knows(after) && isStored) {
+      this.items.splice(0, after.position - this.base);
+      this.base = after.position;
+      this.confirmed = after.position;
+      this.changes.tell();
+      await this.until(() => this.head > after.position, POLL_MS, signal);
+    }
+    signal.throwIfAborted();
+    if (!this.knows(after)) {
+      this.reset();
+      this.name = randomHex(this.deps.random, 16);
+      return { items: null, next: { feed: this.name, position: this.head }, more: true };
+    }
+    const from = after.position - this.base;
+    const items = await firstStandbyPage(this.items.slice(from, from + STANDBY_PAGE_ITEMS).map(({ item }) => item));
+    const position = after.position + items.length;
+    return { items, next: { feed: after.feed, position }, more: position < this.head };
+  }
+
+  /** Whether the standby confirms, within the time, everything that has happened until now. */
+  isConfirmedWithin(ms: number, signal?: AbortSignal): Promise<boolean> {
+    const { head } = this;
+    return this.until(() => this.confirmed >= head, ms, signal);
+  }
+
+  private get head(): number {
+    return this.base + this.items.length;
+  }
+
+  private knows(cursor: FeedCursor | undefined): cursor is FeedCursor {
+    return (
+      cursor !== undefined && cursor.feed === this.name && cursor.position >= this.base && cursor.position <= this.head
+    );
+  }
+
+  private async until(holds: () => boolean, ms: number, signal: AbortSignal | undefined): Promise<boolean> {
+    await within(this.deps.clock, ms, signal, async (limit) => {
+      while (!holds() && !limit.aborted) await this.changes.next(limit).catch(() => {});
+    });
+    return holds();
+  }
+}
+
+/** The directory has a feed of its own, so that a large file never delays a sign-up. */
+export class StandbyFeeds {
+  readonly directory: ChangeFeed<DirectoryRow>;
+  readonly repository: ChangeFeed<RepositoryChange>;
+
+  constructor(deps: { clock: Clock; random: Random }) {
+    this.directory = new ChangeFeed(deps);
+    this.repository = new ChangeFeed(deps);
+  }
+
+  reset(): void {
+    this.directory.reset();
+    this.repository.reset();
+  }
+
+  /** Called with each saved batch of the store. */
+  record(ops: readonly StoreOp[]): void {
+    if (!this.directory.isOpen && !this.repository.isOpen) return;
+    for (const op of ops) {
+      const { ns, key } = op;
+      if (isCopiedRow(op)) this.directory.add(directoryRow(ns, key, 'value' in op ? op.value : undefined));
+      if (ns === EVICTED_NAMESPACE) this.repository.add({ kind: 'log', id: key });
+      if (ns !== RULES_NAMESPACE) continue;
+      // A node's rule may concern any account.
+      const [, account] = key.split('/');
+      if (account) this.repository.add({ kind: 'log', id: account });
+      else this.repository.reset();
+    }
+  }
+}

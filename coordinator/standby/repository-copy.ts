@@ -1,0 +1,148 @@
+/**
+ * Keeps the standby's logs and files in line with the repository's, in both directions: a former coordinator may have entries
+ * and files that nobody else has. Only files that a log here needs are fetched, so files follow the rules of their logs.
+ */
+import { hash } from 'node:crypto';
+import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { PushOutcome } from '../../protocol/blobs/push.js';
+import { pushBlobs } from '../../protocol/blobs/push.js';
+import type { FeedCursor, RepositoryChange } from '../../protocol/calls/standby.js';
+import { followCalls, inStandbyPages } from '../../protocol/calls/standby.js';
+import type { Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import type { Eviction } from '../../protocol/placement/eviction.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { call } from '../../protocol/wire/rpc.js';
+import type { Sources } from '../repository/rebuild.js';
+import type { Repository } from '../repository/repository.js';
+
+const TRANSFERS_AT_ONCE = 16;
+
+export async function logDigest(log: Pick<AccountLog, 'vector'>, account: string): Promise<string> {
+  const segments = Object.entries(await log.vector(account)).map(([name, { seq }]) => `${name} ${seq}`);
+  return hash('sha256', segments.sort().join());
+}
+
+export interface RepositoryCopyDeps {
+  host: Pick<Host, 'openStream'>;
+  fastLane: Pick<FastLane, 'open'>;
+  key: Pick<Signer, 'peerId'>;
+  repository: Pick<Repository, 'accounts' | 'blobs'>;
+  sources: Sources & { offer(peer: string, account: string, signal: AbortSignal): Promise<number> };
+  tombstones: Pick<Tombstones, 'has'>;
+  placement: Pick<PlacementPolicy, 'isLocalOnly'>;
+  eviction: Pick<Eviction, 'follow'>;
+  clock: Clock;
+  log: Logger;
+}
+
+export class RepositoryCopy {
+  private cursor: FeedCursor | undefined;
+  /** The files of the present page of changes. They stay here if it fails, because its entries will not arrive again. */
+  private readonly files = new Set<string>();
+
+  constructor(private readonly deps: RepositoryCopyDeps) {}
+
+  /** Confirms what is stored, waits briefly for changes, and copies them. */
+  async advance(signal: AbortSignal): Promise<void> {
+    const { host, key } = this.deps;
+    const { items, next } = await call(
+      host,
+      key.peerId,
+      followCalls.repository,
+      { after: this.cursor, isStored: true },
+      signal,
+    );
+    await (items === null ? this.compareAll(signal) : this.copyChanges(items, signal));
+    this.files.clear();
+    this.cursor = next;
+  }
+
+  private async compareAll(signal: AbortSignal): Promise<void> {
+    const { repository, sources, key } = this.deps;
+    await this.copyLogs(repository.accounts.accounts(), signal);
+    await this.copyLogs(sources.accounts(key.peerId, signal), signal);
+    for await (const page of inStandbyPages(repository.accounts.needs.all())) {
+      await this.copyFiles(
+        page.map(({ blob }) => blob),
+        signal,
+      );
+    }
+  }
+
+  private async copyChanges(items: readonly RepositoryChange[], signal: AbortSignal): Promise<void> {
+    const logs = new Set<string>();
+    for (const { kind, id } of items) (kind === 'log' ? logs : this.files).add(id);
+    const release = this.deps.repository.accounts.needs.onNeeded((blobs) => {
+      for (const blob of blobs) this.files.add(blob);
+    });
+    await this.copyLogs(logs, signal).finally(release);
+    for await (const page of inStandbyPages(this.files)) await this.copyFiles(page, signal);
+  }
+
+  private async copyLogs(accounts: AsyncIterable<string> | Iterable<string>, signal: AbortSignal): Promise<void> {
+    const { host, key, repository, sources, eviction, tombstones } = this.deps;
+    for await (const page of inStandbyPages(accounts)) {
+      const logs = [];
+      for (const account of page) logs.push({ account, digest: await logDigest(repository.accounts, account) });
+      const { states } = await call(host, key.peerId, followCalls.logs, { logs }, signal);
+      for (const account of page.filter((_, index) => states[index] === 'evicted')) await eviction.follow(account);
+      await forEach(page, async (account, index) => {
+        if (states[index] === 'same' || states[index] === 'evicted' || tombstones.has(account)) return;
+        if (states[index] === 'different') await this.unlessRefused(account, sources.pull(key.peerId, account, signal));
+        if (this.mayCopy(account)) await this.unlessRefused(account, sources.offer(key.peerId, account, signal));
+      });
+    }
+  }
+
+  /** A segment that is refused permanently must not hold up all other accounts. */
+  private async unlessRefused(account: string, transfer: Promise<unknown>): Promise<void> {
+    try {
+      await transfer;
+    } catch (error) {
+      if (!isDomainError(error, 'log/untrusted') && !isDomainError(error, 'log/chain-broken')) throw error;
+      this.deps.log.error(
+        { account, reason: describeError(error) },
+        'a log differs between the coordinator and its standby',
+      );
+    }
+  }
+
+  private async copyFiles(blobs: string[], signal: AbortSignal): Promise<void> {
+    const { host, key, repository, sources } = this.deps;
+    const { states } = await call(host, key.peerId, followCalls.files, { blobs }, signal);
+    const onlyHere: string[] = [];
+    await forEach(blobs, async (blob, index) => {
+      const isHere = repository.blobs.has(blob);
+      if (states[index] !== (isHere ? 'missing' : 'held')) return;
+      const { neededBy } = await repository.accounts.needs.of(blob);
+      if (![...neededBy].some((account) => this.mayCopy(account))) return;
+      if (isHere) onlyHere.push(blob);
+      else await sources.fetch(blob, [key.peerId], signal);
+    });
+    let refusal: Error | undefined;
+    const onOutcome = (outcome: PushOutcome) => {
+      if (!outcome.held) refusal ??= new Error(`the repository did not take a file: ${outcome.reason}`);
+    };
+    await pushBlobs({ ...this.deps, blobs: repository.blobs }, { peer: key.peerId, ids: onlyHere, onOutcome }, signal);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  private mayCopy(account: string): boolean {
+    return !this.deps.tombstones.has(account) && !this.deps.placement.isLocalOnly(account);
+  }
+}
+
+/** Rejects only after all work has ended, so that nothing runs beside the next attempt. */
+async function forEach<T>(items: readonly T[], work: (item: T, index: number) => Promise<void>): Promise<void> {
+  const places = new Limit(TRANSFERS_AT_ONCE);
+  for (const result of await Promise.allSettled(items.map((item, index) => places.run(() => work(item, index))))) {
+    if (result.status === 'rejected') throw result.reason;
+  }
+}

@@ -1,0 +1,129 @@
+/** The rows of the store that a standby copies, and how the active coordinator merges rows that its other machine wrote. */
+
+import { z } from 'zod';
+import type { DirectoryRow } from '../../protocol/calls/standby.js';
+import { ERASED_FILES_NAMESPACE } from '../../protocol/erasure/erased-files.js';
+import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { RULES_NAMESPACE } from '../../protocol/placement/rules.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import type { Range, Store } from '../../protocol/runtime/store/store.js';
+import { checkTombstone } from '../../protocol/trust/erasure.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import { storedAccount, storedKey } from '../directory/account-rows.js';
+import type { Counters } from '../directory/counters.js';
+import type { Directory } from '../directory/directory.js';
+import { verifyReceipt } from '../drains/receipts.js';
+import type { Registry } from '../members/registry.js';
+import { NAMESPACES } from '../namespaces.js';
+import { isVoter } from './authority.js';
+
+/** Rows that may exist only at the other machine. Tombstones come first, so that no erased account returns. */
+export const MERGED_NAMESPACES: readonly string[] = [
+  TOMBSTONES_NAMESPACE,
+  ERASED_FILES_NAMESPACE,
+  NAMESPACES.members,
+  RULES_NAMESPACE,
+  NAMESPACES.accounts,
+  NAMESPACES.keys,
+  NAMESPACES.receipts,
+];
+
+export const COPIED_NAMESPACES: readonly string[] = [
+  ...MERGED_NAMESPACES,
+  NAMESPACES.emails,
+  NAMESPACES.usernames,
+  NAMESPACES.homes,
+  NAMESPACES.peers,
+  NAMESPACES.invitations,
+  NAMESPACES.demands,
+  NAMESPACES.spent,
+  NAMESPACES.erasures,
+  NAMESPACES.events,
+  NAMESPACES.operators,
+  NAMESPACES.meta,
+];
+
+/** The other rows of `meta` describe one machine. `rebuild` names the former store, so a takeover starts a rebuild. */
+const COPIED_META = ['counters', 'networkKey', 'rebuild'];
+
+export type RowName = Pick<DirectoryRow, 'ns' | 'key'>;
+
+export function isCopiedRow({ ns, key }: RowName): boolean {
+  return ns === NAMESPACES.meta ? COPIED_META.includes(key) : COPIED_NAMESPACES.includes(ns);
+}
+
+export function directoryRow(ns: string, key: string, value: Uint8Array | string | undefined): DirectoryRow {
+  return { ns, key, value: value instanceof Uint8Array ? Buffer.from(value).toString('utf8') : (value ?? null) };
+}
+
+export async function* copiedRows(
+  store: Pick<Store, 'iterate'>,
+  ns: string,
+  range: Range,
+): AsyncIterable<DirectoryRow> {
+  for await (const [key, value] of store.iterate(ns, range))
+    if (isCopiedRow({ ns, key })) yield directoryRow(ns, key, value);
+}
+
+export interface SignedRowDeps {
+  tombstones: Tombstones;
+  placement: Pick<PlacementPolicy, 'rules'>;
+  key: Pick<Signer, 'peerId'>;
+}
+
+/** Tombstones and rules are merged at both machines, because each acts on them itself. False for any other row. */
+export async function mergeSignedRow(deps: SignedRowDeps, { ns, value }: DirectoryRow): Promise<boolean> {
+  if (ns !== TOMBSTONES_NAMESPACE && ns !== RULES_NAMESPACE) return false;
+  if (value === null) return true;
+  if (ns === RULES_NAMESPACE) await deps.placement.rules.merge([value]);
+  else {
+    const { token } = z.object({ token: z.string() }).parse(JSON.parse(value));
+    await deps.tombstones.add([checkTombstone(token, deps.key.peerId)]);
+  }
+  return true;
+}
+
+export interface RowMergeDeps extends SignedRowDeps {
+  store: Store;
+  directory: Directory;
+  members: Pick<MemberList, 'merge'>;
+  registry: Registry;
+  counters: Counters;
+}
+
+/** Merging is idempotent, and an outdated row changes nothing. */
+export async function mergeRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
+  for (const row of rows) {
+    const { ns, key, value } = row;
+    if (value === null || (await mergeSignedRow(deps, row))) continue;
+    if (ns === NAMESPACES.accounts) await deps.directory.merge(storedAccount.parse(JSON.parse(value)));
+    else if (ns === NAMESPACES.keys) await mergeKey(deps, key, value);
+    else if (ns === NAMESPACES.members) await deps.members.merge([value]);
+    else if (ns === NAMESPACES.receipts) await mergeReceipt(deps, value);
+    else if (ns === ERASED_FILES_NAMESPACE) await deps.store.commit([{ ns, key, value }]);
+  }
+}
+
+async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, value: string): Promise<void> {
+  const key = storedKey.parse(JSON.parse(value));
+  if (tombstones.has(key.account)) return;
+  await directory.putKey({ ...key, hash }).catch((error: unknown) => {
+    if (!isDomainError(error, 'directory/key-revoked')) throw error;
+  });
+}
+
+/** Without its receipt, a node that has left would count as a missing member for ever. */
+async function mergeReceipt({ store, registry, counters, key: signer }: RowMergeDeps, value: string): Promise<void> {
+  const { number, node, boot } = verifyReceipt(value, signer.peerId).receipt;
+  const key = String(number);
+  if ((await store.get(NAMESPACES.receipts, key)) !== undefined) return;
+  counters.noteGiven('receipt', number);
+  const peer = registry.get(node);
+  const hasLeft = peer !== undefined && isVoter(peer.record) && !peer.routable && (peer.record.last?.boot ?? 0) <= boot;
+  if (hasLeft) registry.draining(node);
+  const drained = hasLeft ? registry.drainedOp(node, key) : undefined;
+  await store.commit([counters.sameTerm(), { ns: NAMESPACES.receipts, key, value }, ...(drained ? [drained.op] : [])]);
+  drained?.done();
+}

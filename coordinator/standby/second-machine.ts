@@ -1,0 +1,172 @@
+/**
+ * Puts a change of the directory on a second machine before it is acknowledged. That is the standby or, while the standby is away,
+ * the members. They keep the change as an encrypted deposit until the standby has it.
+ */
+
+import type { Deposit } from '../../protocol/calls/standby.js';
+import { depositCalls, directoryRows, standbyErrors } from '../../protocol/calls/standby.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { readJson } from '../../protocol/runtime/store/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { call } from '../../protocol/wire/rpc.js';
+import { allowsUpgrade } from '../../protocol/wire/versions.js';
+import { openSealed, sealFor } from '../directory/sealing.js';
+import type { Seat } from '../directory/seat.js';
+import { type Authority, majorityOf } from './authority.js';
+import type { StandbyFeeds } from './feed.js';
+import type { RowMergeDeps, RowName } from './rows.js';
+import { directoryRow, mergeRows } from './rows.js';
+
+/** The waits of one request must fit the deadline of a directory call. */
+const STANDBY_MS = 1500;
+const DEPOSIT_MS = 4000;
+const RELEASE_MS = 10_000;
+const MERGED_MAX = 500_000;
+
+export interface SecondMachineDeps extends RowMergeDeps {
+  seat: Seat;
+  authority: Authority;
+  feeds: StandbyFeeds;
+  host: Pick<Host, 'openStream' | 'isConnected'>;
+  key: Signer;
+  clock: Clock;
+  log: Logger;
+}
+
+export class SecondMachine implements Part {
+  /** The members that have stored this term, and whose deposits are merged. */
+  private readonly collected = new Set<string>();
+  /** For each member, the highest deposit that it holds. This coordinator has merged all up to that one. */
+  private readonly holders = new Map<string, number>();
+  /** Most members hold the same deposits, which need merging once. */
+  private readonly merged = new Set<number>();
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+
+  constructor(private readonly deps: SecondMachineDeps) {
+    this.background = new Background(deps);
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    this.background.run('release deposits', async (signal) => {
+      while (!signal.aborted) {
+        await this.wakeup.wait(signal, this.holders.size > 0 ? RELEASE_MS : undefined);
+        await this.release(signal);
+      }
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  /**
+   * Resolves when a second machine has the rows as they are now. An `exclusive` change needs the standby, the lease or a majority,
+   * so that the next coordinator is sure to learn of it. Errors: `standby/no-second-machine`, `standby/superseded`.
+   */
+  async secure(names: readonly RowName[], kind: 'exclusive' | 'mergeable'): Promise<void> {
+    const { seat, feeds, authority } = this.deps;
+    if (seat.partner === undefined) return;
+    const waitMs = STANDBY_MS - (feeds.directory.lag?.ms ?? STANDBY_MS);
+    if (waitMs > 0 && (await feeds.directory.isConfirmedWithin(waitMs, this.background.signal))) return;
+    seat.requireActive();
+    // Older members cannot hold deposits, and nobody is promoted while there are any.
+    const voters = authority.voters().filter(({ record }) => allowsUpgrade(record));
+    const majority = Math.max(1, majorityOf(voters.length));
+    const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
+    const holding = await this.deposit(await this.seal(names), peers, majority);
+    if (holding < (kind === 'exclusive' && !authority.isLeased ? majority : 1))
+      throw standbyErrors('no-second-machine');
+  }
+
+  /** Tells the member this term, and merges its deposits. An interrupted collection continues where it stopped. */
+  async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
+    const { seat, authority } = this.deps;
+    for (let after = this.holders.get(peer) ?? 0; ; ) {
+      const { deposits } = await call(host, peer, depositCalls.collect, { roster: seat.activeToken(), after }, signal);
+      const last = deposits.at(-1)?.number ?? 0;
+      if (last <= after) break;
+      for (const deposit of deposits) await this.merge(deposit, peer);
+      after = last;
+      this.noteHolder(peer, last);
+    }
+    this.collected.add(peer);
+    if (seat.isTermAccepted) return;
+    const voters = authority.voters();
+    const accepting = voters.filter(({ record }) => this.collected.has(record.peerId));
+    if (2 * accepting.length >= voters.length) await seat.note({ acceptedTerm: this.deps.counters.term });
+  }
+
+  private async seal(names: readonly RowName[]): Promise<Deposit> {
+    const { store, counters, key: signer } = this.deps;
+    const rows = await Promise.all(names.map(async ({ ns, key }) => directoryRow(ns, key, await store.get(ns, key))));
+    // Epochs rise across restarts and takeovers, which puts all deposits in one order.
+    const { number, op } = counters.nextEpoch();
+    await store.commit([op]);
+    return { number, sealed: sealFor(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
+  }
+
+  private async merge({ number, sealed }: Deposit, peer: string): Promise<void> {
+    if (this.merged.has(number)) return;
+    const plain = openSealed(this.deps.key, purposeOf(number), sealed);
+    if (plain === undefined) return this.deps.log.warn({ peer, number }, 'a member returned a damaged deposit');
+    await mergeRows(this.deps, directoryRows.parse(readJson(plain)));
+    if (this.merged.size >= MERGED_MAX) this.merged.clear();
+    this.merged.add(number);
+  }
+
+  /** Resolves with the number of holders, as soon as there are `enough` or all have answered. */
+  private deposit(deposit: Deposit, peers: readonly string[], enough: number): Promise<number> {
+    const { host, seat, clock, log } = this.deps;
+    const request = { ...deposit, roster: seat.activeToken() };
+    let holding = 0;
+    return new Promise((resolve) => {
+      const sent = peers.map(async (peer) => {
+        try {
+          await within(clock, DEPOSIT_MS, this.background.signal, (limit) =>
+            call(host, peer, depositCalls.put, request, limit),
+          );
+          if (++holding >= enough) resolve(holding);
+        } catch (error) {
+          log.warn({ peer, reason: describeError(error) }, 'a member did not take a change for the standby');
+        }
+        // A call that failed may have arrived.
+        this.noteHolder(peer, deposit.number);
+      });
+      void Promise.all(sent).then(() => resolve(holding));
+    });
+  }
+
+  private noteHolder(peer: string, number: number): void {
+    this.holders.set(peer, Math.max(number, this.holders.get(peer) ?? 0));
+    this.wakeup.wake();
+  }
+
+  private async release(signal: AbortSignal): Promise<void> {
+    const { host, seat, feeds, log } = this.deps;
+    const holders = [...this.holders].filter(([peer]) => host.isConnected(peer));
+    if (holders.length === 0) return;
+    if (seat.partner !== undefined && !(await feeds.directory.isConfirmedWithin(RELEASE_MS, signal))) return;
+    const releasing = holders.map(async ([peer, through]) => {
+      try {
+        await call(host, peer, depositCalls.release, { roster: seat.activeToken(), through }, signal);
+        if (this.holders.get(peer) === through) this.holders.delete(peer);
+      } catch (error) {
+        log.debug({ peer, reason: describeError(error) }, 'deposits could not be released yet');
+      }
+    });
+    await Promise.all(releasing);
+  }
+}
+
+function purposeOf(deposit: number): string {
+  return `seals deposit ${deposit}`;
+}

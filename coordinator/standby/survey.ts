@@ -1,0 +1,87 @@
+/**
+ * Compares rosters with the other machine and with members. It runs under the seat's own PeerId, so a machine that wrongly
+ * believes that it is active finds out without disturbing anybody's connection to the real coordinator.
+ */
+
+import { rosterCall } from '../../protocol/calls/standby.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { readJson } from '../../protocol/runtime/store/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { openGate } from '../../protocol/trust/gater.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { call } from '../../protocol/wire/rpc.js';
+import type { Seat } from '../directory/seat.js';
+import type { PeerRecord } from '../members/peer.js';
+import { storedPeer } from '../members/peer.js';
+import { NAMESPACES } from '../namespaces.js';
+import { isVoter } from './authority.js';
+
+/** A connection and a call take about twelve round trips. */
+const SURVEY_MS = 3000;
+const DIALS_AT_ONCE = 64;
+
+export interface SurveyDeps {
+  seat: Seat;
+  key: Pick<Signer, 'peerId'>;
+  createHost: CreateHost;
+  clock: Clock;
+  log: Logger;
+}
+
+export async function storedVoters(store: Pick<Store, 'iterate'>): Promise<PeerRecord[]> {
+  const records: PeerRecord[] = [];
+  for await (const [, bytes] of store.iterate(NAMESPACES.peers)) records.push(storedPeer.parse(readJson(bytes)));
+  return records.filter(isVoter);
+}
+
+/** Returns who answered. The other machine answers only while it is active, and then under the coordinator's PeerId. */
+export async function surveyRosters(
+  { seat, key, createHost, clock, log }: SurveyDeps,
+  members: readonly Pick<PeerRecord, 'peerId' | 'addresses'>[],
+  signal?: AbortSignal,
+  visitMember?: (host: Host, peer: string, signal: AbortSignal) => Promise<void>,
+): Promise<Set<string>> {
+  const targets = [{ peerId: key.peerId, addresses: seat.partner?.addresses ?? [] }, ...members];
+  const answered = new Set<string>();
+  const places = new Limit(DIALS_AT_ONCE);
+  const host = await createHost(
+    { key: await seat.key(), gate: openGate, log, clock },
+    { listen: [], announce: [], gossip: false, dht: false },
+  );
+  const ask = async ({ peerId: peer, addresses }: (typeof targets)[number], limit: AbortSignal) => {
+    if (limit.aborted || addresses.length === 0) return;
+    try {
+      await host.connect(peer, addresses, limit);
+      await exchangeRosters(host, peer, seat, limit);
+      answered.add(peer);
+      if (peer !== key.peerId) await visitMember?.(host, peer, limit);
+    } catch (error) {
+      log.debug({ peer, reason: describeError(error) }, 'a machine could not be asked for its roster');
+    }
+  };
+  try {
+    await host.start();
+    await within(clock, SURVEY_MS, signal, (limit) =>
+      Promise.all(targets.map((one) => places.run(() => ask(one, limit)))),
+    );
+  } finally {
+    await host.stop();
+  }
+  return answered;
+}
+
+export async function exchangeRosters(
+  host: Pick<Host, 'openStream'>,
+  peer: string,
+  seat: Seat,
+  signal: AbortSignal,
+): Promise<void> {
+  const { roster } = await call(host, peer, rosterCall, { roster: seat.token }, signal);
+  if (roster !== undefined) await seat.hear(roster);
+}

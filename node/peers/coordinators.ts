@@ -1,0 +1,173 @@
+/**
+ * What a member knows of the coordinator's machines. It stores the newest roster, passes it on, and refuses a coordinator of an
+ * earlier term. See docs/protocol/standby.md.
+ */
+
+import { depositCalls, firstStandbyPage, rosterCall, standbyErrors } from '../../protocol/calls/standby.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { Background } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import type { Roster } from '../../protocol/trust/roster.js';
+import {
+  activeSeatOf,
+  checkRoster,
+  isNewerRoster,
+  isOrWasSeat,
+  SOLE_SEAT,
+  standbySeatOf,
+} from '../../protocol/trust/roster.js';
+import type { AnsweredCall } from '../../protocol/wire/rpc.js';
+import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+import { HeldDeposits } from './deposits.js';
+
+const KEY = 'newest';
+
+export interface CoordinatorsDeps {
+  host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
+  members: Pick<MemberList, 'network' | 'coordinator' | 'get'>;
+  store: Store;
+  /** Called when a newer roster has been stored, or the coordinator has called. */
+  onFound(): void;
+  clock: Clock;
+  log: Logger;
+}
+
+export class Coordinators implements Part {
+  roster: Roster | undefined;
+  /** Rosters and deposits take turns, so no deposit of an old term is stored after a new term has collected them. */
+  private readonly turn = new Limit(1);
+  private readonly deposits: HeldDeposits;
+  private readonly background: Background;
+  private failures = 0;
+  private release: Cancel | undefined;
+
+  constructor(private readonly deps: CoordinatorsDeps) {
+    this.deposits = new HeldDeposits(deps.store);
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    const { store, members, host } = this.deps;
+    const stored = await store.get(NODE_NAMESPACE.roster, KEY);
+    this.roster = stored && checkRoster(Buffer.from(stored).toString('utf8'), members);
+    await this.deposits.start();
+    await serveCalls(this.deps, 'standby', this.answers());
+    this.release = host.onPeer(({ peer, connected }) => {
+      if (connected && this.hasSeats && members.get(peer) !== undefined) this.exchange(peer);
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.release?.();
+    await this.background.stop();
+  }
+
+  /** Whether the network has or had a standby, so that two machines may use the coordinator's PeerId. */
+  get hasSeats(): boolean {
+    return this.roster !== undefined && this.roster.active !== SOLE_SEAT;
+  }
+
+  isSeat(peer: string): boolean {
+    return isOrWasSeat(this.roster, peer);
+  }
+
+  /** Where to look for the coordinator. The machines take turns, so one that answers wrongly cannot hide the other. */
+  addresses(kind: 'addresses' | 'lobby', lastUsed: readonly string[] = []): string[] {
+    const active = activeSeatOf(this.roster)?.[kind] ?? [];
+    const standby = standbySeatOf(this.roster)?.[kind] ?? [];
+    // A standby has no lobby, so all lobby addresses can be tried together.
+    if (kind === 'lobby') return [...new Set([...active, ...standby, ...lastUsed])];
+    const other = standby.length > 0 ? standby : lastUsed;
+    return [...(this.failures % 2 === 0 && active.length > 0 ? active : other)];
+  }
+
+  /** Called after each failed registration. Another member may know where the coordinator is now. */
+  search(): void {
+    const peers = this.connectedMembers();
+    const peer = peers[this.failures++ % peers.length];
+    if (peer !== undefined) this.exchange(peer);
+  }
+
+  /** Checks a welcome or a beat, and stores its roster. Error: `standby/superseded`. */
+  accept({ roster, term }: { roster?: string | undefined; term?: number | undefined }): Promise<void> {
+    return this.turn.run(async () => {
+      this.requireTerm(roster === undefined ? (term ?? 1) : await this.take(roster, this.deps.members.coordinator));
+      this.failures = 0;
+    });
+  }
+
+  private answers(): AnsweredCall[] {
+    const { deposits } = this;
+    const fenced = <T>(roster: string, peer: string, work: () => Promise<T>) =>
+      this.turn.run(async () => {
+        this.requireTerm(await this.take(roster, peer));
+        if (peer !== this.deps.members.coordinator && !this.isSeat(peer)) throw standbyErrors('not-enrolled');
+        return work();
+      });
+    return [
+      answer(rosterCall, async ({ roster }, { peer }) => {
+        if (roster !== undefined) await this.turn.run(() => this.take(roster, peer));
+        if (peer === this.deps.members.coordinator) this.deps.onFound();
+        return { roster: this.roster?.token };
+      }),
+      answer(depositCalls.put, async ({ roster, ...deposit }, { peer }) => {
+        await fenced(roster, peer, () => deposits.put(deposit));
+        return {};
+      }),
+      answer(depositCalls.collect, async ({ roster, after }, { peer }) => ({
+        deposits: await fenced(roster, peer, () => firstStandbyPage(deposits.after(after))),
+      })),
+      answer(depositCalls.release, async ({ roster, through }, { peer }) => {
+        await fenced(roster, peer, () => deposits.release(through));
+        return {};
+      }),
+    ];
+  }
+
+  private requireTerm(term: number): void {
+    const highest = this.roster?.term ?? 1;
+    if (this.hasSeats && term < highest) throw standbyErrors('superseded', { term: highest });
+  }
+
+  /** Stores the roster if it is newer, and returns its term. */
+  private async take(token: string, from: string): Promise<number> {
+    const { store, members, host, log } = this.deps;
+    const before = this.roster;
+    const roster = token === before?.token ? before : checkRoster(token, members);
+    if (!isNewerRoster(roster, before)) return roster.term;
+    await store.commit([{ ns: NODE_NAMESPACE.roster, key: KEY, value: token }]);
+    this.roster = roster;
+    this.failures = 0;
+    log.info({ term: roster.term, seat: roster.active }, "stored a newer list of the coordinator's addresses");
+    const isTakeover =
+      before !== undefined && roster.term > before.term && (this.hasSeats || before.active !== SOLE_SEAT);
+    if (isTakeover && from !== members.coordinator) await host.disconnect(members.coordinator);
+    // Members that are registered with the former machine have no reason to ask.
+    if (isTakeover) for (const peer of this.connectedMembers()) if (peer !== from) this.exchange(peer);
+    if (from !== members.coordinator) this.deps.onFound();
+    return roster.term;
+  }
+
+  private connectedMembers(): string[] {
+    return this.deps.host.connectedPeers().filter((peer) => this.deps.members.get(peer) !== undefined);
+  }
+
+  private exchange(peer: string): void {
+    const { host, log } = this.deps;
+    this.background.run('compare rosters', async (signal) => {
+      try {
+        const { roster } = await call(host, peer, rosterCall, { roster: this.roster?.token }, signal);
+        if (roster !== undefined) await this.turn.run(() => this.take(roster, peer));
+      } catch (error) {
+        log.debug({ peer, reason: describeError(error) }, 'rosters could not be compared');
+      }
+    });
+  }
+}

@@ -1,0 +1,51 @@
+/** The encrypted directory changes that a member keeps for the coordinator while its standby is away. */
+
+import type { Deposit } from '../../protocol/calls/standby.js';
+import { standbyErrors } from '../../protocol/calls/standby.js';
+import { numberKey } from '../../protocol/log/namespaces.js';
+import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+
+const NS = NODE_NAMESPACE.deposits;
+const CHARS_MAX = 128 * 2 ** 20;
+
+/** The caller runs one method at a time. */
+export class HeldDeposits {
+  private chars = 0;
+
+  constructor(private readonly store: Store) {}
+
+  async start(): Promise<void> {
+    this.chars = 0;
+    for await (const { sealed } of this.after(0)) this.chars += sealed.length;
+  }
+
+  /** Error: `standby/deposits-full`. */
+  async put({ number, sealed }: Deposit): Promise<void> {
+    if (this.chars + sealed.length > CHARS_MAX) throw standbyErrors('deposits-full');
+    await this.store.commit([{ ns: NS, key: numberKey(number), value: sealed }]);
+    this.chars += sealed.length;
+  }
+
+  async *after(number: number): AsyncIterable<Deposit> {
+    for await (const [key, value] of this.store.iterate(NS, { gt: numberKey(number) })) {
+      yield { number: Number(key), sealed: Buffer.from(value).toString('utf8') };
+    }
+  }
+
+  async release(through: number): Promise<void> {
+    await deleteRows(this.store, NS, { lte: numberKey(through) });
+    await this.start();
+  }
+}
+
+/** Version 0.2.0 would not return deposits after a takeover. */
+export async function depositObstacles(store: Store): Promise<string[]> {
+  for await (const _ of store.iterate(NS, { limit: 1 })) {
+    return [
+      "it keeps changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",
+    ];
+  }
+  return [];
+}

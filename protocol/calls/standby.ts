@@ -1,0 +1,184 @@
+/** `/galaxy/standby/1`: the calls of members and of the coordinator's two machines. See docs/protocol/standby.md. */
+
+import { z } from 'zod';
+import { defineErrors } from '../runtime/errors.js';
+import { rosterToken } from '../trust/roster.js';
+import { defineCall } from '../wire/rpc.js';
+import { entityId, multiaddrs } from './shapes.js';
+
+export const standbyErrors = defineErrors('standby', {
+  superseded: {
+    kind: 'unavailable',
+    say: 'Another coordinator has taken over in term {term}.',
+    mend: 'Use that coordinator. The former one becomes its standby.',
+  },
+  'no-authority': {
+    kind: 'unavailable',
+    say: 'The coordinator hears only {heard} of {members} members, so its standby may have taken over; nothing was changed.',
+    mend: 'Bring more than half of the members back, or revoke those that are lost.',
+  },
+  'no-second-machine': {
+    kind: 'unavailable',
+    say: 'The change is in force at this coordinator, but neither its standby nor enough members have confirmed it.',
+    mend: 'Repeat it when the standby or a member is reachable.',
+  },
+  'deposits-full': {
+    kind: 'no-space',
+    say: 'This node keeps as many changes for the absent standby as it may.',
+    mend: 'Start the standby, or run `galaxy-coordinator standby remove`.',
+  },
+  'not-enrolled': {
+    kind: 'forbidden',
+    say: "This machine is not the network's standby: it was removed, or another machine has used its enrolment file.",
+    mend: 'Run `galaxy-coordinator standby add` at the active coordinator, and set the standby up in an empty folder.',
+  },
+  exists: {
+    kind: 'conflict',
+    say: 'The network already has a standby.',
+    mend: 'Run `galaxy-coordinator standby remove` first.',
+  },
+  none: {
+    kind: 'not-found',
+    say: 'The network has no standby.',
+    mend: '`galaxy-coordinator standby add` enrols one.',
+  },
+  passive: {
+    kind: 'unavailable',
+    say: 'This coordinator is the standby.',
+    mend: 'Use the active coordinator, or make this one active with `galaxy-coordinator promote`.',
+  },
+  'no-copy': {
+    kind: 'conflict',
+    say: 'This standby has not copied the directory yet; nothing was changed.',
+    mend: 'Let it reach the active coordinator. If that is lost, restore its backup.',
+  },
+  'older-members': {
+    kind: 'conflict',
+    say: 'A standby needs version 0.3.0 on every member, and these run an older one: {names}. Nothing was changed.',
+    mend: 'Upgrade them and start them.',
+  },
+  'bad-file': {
+    kind: 'bad-request',
+    say: 'The enrolment file {file} cannot be used: {reason}.',
+    mend: '`standby add` needs the path of a new file, and `--standby` needs an unchanged copy of that file.',
+  },
+  etcd: {
+    kind: 'unavailable',
+    say: 'etcd cannot be used: {reason}.',
+    mend: 'Check etcd and the etcd.* options. Until then a takeover needs `galaxy-coordinator promote`.',
+  },
+});
+
+export const STANDBY_PAGE_ITEMS = 1000;
+/** A page ends with the item that passes this size. */
+export const STANDBY_PAGE_CHARS = 512 * 1024;
+
+const protocol = 'standby';
+const count = z.number().int().nonnegative();
+const name = z.string().max(128);
+const empty = z.object({});
+const page = <T extends z.ZodType>(item: T) => z.array(item).max(STANDBY_PAGE_ITEMS);
+
+/** A row of the coordinator's store. A null value deletes it. */
+const row = z.object({ ns: name, key: z.string().max(1024), value: z.string().nullable() });
+export type DirectoryRow = z.output<typeof row>;
+export const directoryRows = page(row);
+
+const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_PAGE_CHARS) });
+export type Deposit = z.output<typeof deposit>;
+
+/** Members and the active coordinator answer it. Both sides end up with the newer roster. */
+export const rosterCall = defineCall({
+  protocol,
+  name: 'roster',
+  request: z.object({ roster: rosterToken.optional() }),
+  response: z.object({ roster: rosterToken.optional() }),
+});
+
+/** The coordinator calls a member, which stores the roster first. Error: `standby/superseded`. */
+export const depositCalls = {
+  put: defineCall({ protocol, name: 'deposit', request: deposit.extend({ roster: rosterToken }), response: empty }),
+  collect: defineCall({
+    protocol,
+    name: 'collect',
+    request: z.object({ roster: rosterToken, after: count }),
+    response: z.object({ deposits: page(deposit) }),
+  }),
+  release: defineCall({
+    protocol,
+    name: 'release',
+    request: z.object({ roster: rosterToken, through: count }),
+    response: empty,
+  }),
+} as const;
+
+/** A place in a list of changes. The list gets another name whenever it begins anew. */
+const cursor = z.object({ feed: name, position: count });
+export type FeedCursor = z.output<typeof cursor>;
+/** `isStored` confirms everything up to `after`. */
+const poll = z.object({ after: cursor.optional(), isStored: z.boolean() });
+export type FeedPoll = z.output<typeof poll>;
+/** Null `items`: the cursor is unknown, so the caller compares everything and continues from `next`. */
+const changes = <T extends z.ZodType>(item: T) =>
+  z.object({ items: page(item).nullable(), next: cursor, more: z.boolean() });
+
+const repositoryChange = z.object({ kind: z.enum(['log', 'file']), id: name });
+export type RepositoryChange = z.output<typeof repositoryChange>;
+
+const lag = z.object({ changes: count, ms: count }).nullable();
+/** Null while the standby compares everything. */
+export type FeedLag = z.output<typeof lag>;
+
+/** The standby calls the active coordinator. Error: `standby/not-enrolled`. */
+export const followCalls = {
+  attach: defineCall({
+    protocol,
+    name: 'attach',
+    request: z.object({ machine: z.string().max(64), addresses: multiaddrs, lobby: multiaddrs }),
+    response: empty,
+  }),
+  rows: defineCall({
+    protocol,
+    name: 'rows',
+    request: z.object({ ns: name, after: row.shape.key }),
+    response: z.object({ rows: directoryRows }),
+  }),
+  merge: defineCall({ protocol, name: 'merge', request: z.object({ rows: directoryRows }), response: empty }),
+  directory: defineCall({
+    protocol,
+    name: 'directory-changes',
+    request: poll,
+    response: changes(row).extend({ roster: rosterToken, hasAuthority: z.boolean(), repositoryLag: lag }),
+  }),
+  repository: defineCall({ protocol, name: 'repository-changes', request: poll, response: changes(repositoryChange) }),
+  logs: defineCall({
+    protocol,
+    name: 'compare-logs',
+    request: z.object({ logs: page(z.object({ account: entityId, digest: name })) }),
+    response: z.object({ states: page(z.enum(['same', 'different', 'withheld', 'evicted'])) }),
+  }),
+  files: defineCall({
+    protocol,
+    name: 'compare-files',
+    request: z.object({ blobs: page(name) }),
+    response: z.object({ states: page(z.enum(['held', 'missing', 'withheld'])) }),
+  }),
+} as const;
+
+/** Splits items into pages that fit a message. */
+export async function* inStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
+  const taken: T[] = [];
+  let chars = 0;
+  for await (const item of items) {
+    chars += JSON.stringify(item).length;
+    if (taken.push(item) < STANDBY_PAGE_ITEMS && chars < STANDBY_PAGE_CHARS) continue;
+    yield taken.splice(0);
+    chars = 0;
+  }
+  if (taken.length > 0) yield taken;
+}
+
+export async function firstStandbyPage<T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> {
+  for await (const first of inStandbyPages(items)) return first;
+  return [];
+}

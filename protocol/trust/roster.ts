@@ -1,0 +1,89 @@
+/**
+ * The roster is the coordinator's signed list of its machines and their addresses. It also names the term and the active
+ * machine, so whoever stores the newest roster can refuse a coordinator that was replaced. See docs/protocol/standby.md.
+ */
+
+import { z } from 'zod';
+import { nameSchema, networkSchema } from './credential.js';
+import { TERM_MAX } from './epoch.js';
+import { trustErrors } from './errors.js';
+import type { Signer } from './identity.js';
+import { peerIdSchema } from './identity.js';
+import { openToken, signToken, TOKEN_CHARS_MAX } from './signed.js';
+
+const KIND = 'roster';
+const ADDRESSES_MAX = 32;
+/** The seat of a coordinator that has never had a standby. */
+export const SOLE_SEAT = 0;
+export const REMOVED_SEATS_MAX = 8;
+
+const count = z.number().int().nonnegative();
+const addresses = z.array(z.string().min(1).max(512)).max(ADDRESSES_MAX);
+
+const seatSchema = z.object({
+  seat: count,
+  /** The machine's own PeerId. The sole seat has none. */
+  peerId: peerIdSchema.optional(),
+  /** Absent for the machine that had the repository first, which placement rules do not restrict. */
+  institution: nameSchema.optional(),
+  /** A random name of the data folder that took the seat, so that a second one cannot. */
+  machine: z.string().max(64).optional(),
+  addresses,
+  lobby: addresses,
+});
+export type RosterSeat = z.output<typeof seatSchema>;
+
+const rosterSchema = z.object({
+  network: networkSchema,
+  term: count.min(1).max(TERM_MAX),
+  /** Orders the rosters of one term. */
+  serial: count,
+  active: count,
+  /** The highest seat that was ever assigned. */
+  lastSeat: count,
+  seats: z.array(seatSchema).min(1).max(2),
+  /** The machines that were removed last. They may still connect, or they could not learn of their removal. */
+  removed: z.array(peerIdSchema).max(REMOVED_SEATS_MAX).optional(),
+});
+export type RosterContent = z.output<typeof rosterSchema>;
+export type Roster = RosterContent & { token: string };
+
+export const rosterToken = z.string().min(1).max(TOKEN_CHARS_MAX);
+
+export function issueRoster(signer: Signer, content: RosterContent): Roster {
+  const checked = rosterSchema.parse(content);
+  return { ...checked, token: signToken(signer, KIND, checked) };
+}
+
+/** Errors: those of `openToken`, `trust/wrong-signer`, `trust/wrong-network`. */
+export function checkRoster(token: string, expected: { network?: string; coordinator: string }): Roster {
+  const { payload, signer } = openToken(token, KIND, rosterSchema);
+  const { network = payload.network, coordinator } = expected;
+  if (signer !== coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
+  if (payload.network !== network) throw trustErrors('wrong-network', { kind: KIND, found: payload.network, network });
+  return { ...payload, token };
+}
+
+export function isNewerRoster(roster: Roster, known: Roster | undefined): boolean {
+  return known === undefined || (roster.term - known.term || roster.serial - known.serial) > 0;
+}
+
+export function isOrWasSeat(roster: Roster | undefined, peer: string): boolean {
+  return (
+    roster !== undefined &&
+    (roster.seats.some(({ peerId }) => peerId === peer) || roster.removed?.includes(peer) === true)
+  );
+}
+
+export function activeSeatOf(roster: Roster | undefined): RosterSeat | undefined {
+  return roster?.seats.find(({ seat }) => seat === roster.active);
+}
+
+export function standbySeatOf(roster: Roster | undefined): RosterSeat | undefined {
+  return roster?.seats.find(({ seat }) => seat !== roster.active);
+}
+
+/** A machine listens at the same addresses in both roles but under different PeerIds, so the roster leaves those out. */
+export function rosterAddresses(all: readonly string[]): string[] {
+  return all.slice(0, ADDRESSES_MAX).map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
+}
