@@ -1,11 +1,18 @@
 /**
  * A user's home is killed: how long until the network's address gives her her history again, and how long until the
- * download of a large dataset begins at a new home that has no byte of it.
+ * download of a large dataset begins at a new home that has no byte of it. Then the active coordinator is killed: how long
+ * until its standby, elected through etcd, lets somebody sign up.
  */
-import { stat } from 'node:fs/promises';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { blobFiles } from '../../bin/demo/hashes.js';
 import type { RunningNode } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
+import type { RunningEtcd } from '../support/etcd.js';
+import { startEtcd } from '../support/etcd.js';
+import { startStandby } from '../support/standby-process.js';
 import { Figures, type Row } from './rows.js';
 import { MiB, SmallNetwork, STEP_MS } from './small-network.js';
 import { until } from './transfer/programs.js';
@@ -28,6 +35,7 @@ export async function benchFailover(options: FailoverOptions): Promise<Row[]> {
     const setting = { signal: options.signal, homeArguments: ONE_COPY };
     const rows = await SmallNetwork.run(setting, (network, home) => failOver(network, home, options));
     for (const row of rows) figures.add(row);
+    figures.add(await takeOverWithEtcd(options));
   }
   return figures.medians();
 }
@@ -66,6 +74,40 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
     { case: 'ours', metric: 'first_byte', value: (firstByte - asked) / 1000, unit: 's' },
     { case: 'ours', metric: 'download', value: got.bytes / 1000 / (now() - asked), unit: 'MB/s' },
   ];
+}
+
+async function takeOverWithEtcd(options: FailoverOptions): Promise<Row> {
+  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-etcd-'));
+  let etcd: RunningEtcd | undefined;
+  try {
+    etcd = await startEtcd(folder);
+    const coordinatorArguments = ['--set', `etcd.endpoints=["${etcd.url}"]`];
+    return await SmallNetwork.run({ signal: options.signal, coordinatorArguments }, (small, home) =>
+      takeOver(small, home, options),
+    );
+  } finally {
+    await etcd?.stop();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }: FailoverOptions): Promise<Row> {
+  for (const name of ['Second', 'Third']) await small.addNode(name);
+  await startStandby(small.network);
+  say('the active coordinator is killed');
+  const killed = systemClock.monotonic();
+  await small.network.coordinator?.killGroup();
+  let count = 0;
+  const signsUp = () => {
+    signal.throwIfAborted();
+    const name = `user-${count++}`;
+    return new Visitor(node.ready.url).signUp(`${name}@example.org`, name, 'a password for the bench').then(
+      () => true,
+      () => false,
+    );
+  };
+  await until('a sign-up', signsUp, STEP_MS, 500);
+  return { case: 'standby', metric: 'first_sign_up', value: (systemClock.monotonic() - killed) / 1000, unit: 's' };
 }
 
 async function assertLacks(node: RunningNode, bytes: number): Promise<void> {

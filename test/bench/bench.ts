@@ -180,7 +180,9 @@ program
 
 program
   .command('failover')
-  .description('From the death of a home until its user is answered, and until a download begins at the new one.')
+  .description(
+    'From the death of a home until its user is served, and from that of the coordinator until a sign-up (needs etcd).',
+  )
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
   .option('--large-mib <size>', 'size of the dataset', whole, 1024)

@@ -16,7 +16,7 @@ const LOOK_MS = 250;
 export class SmallNetwork {
   readonly user = new Visitor('', { timeoutMs: STEP_MS });
   history = '';
-  private readonly network: DemoNetwork;
+  readonly network: DemoNetwork;
 
   private constructor(
     private readonly folder: string,
@@ -27,7 +27,11 @@ export class SmallNetwork {
 
   /** Gives `work` a network whose only node is the user's home, and leaves no process and no file behind. */
   static async run<T>(
-    { signal, homeArguments = [] }: { signal: AbortSignal; homeArguments?: string[] },
+    {
+      signal,
+      homeArguments = [],
+      coordinatorArguments = [],
+    }: { signal: AbortSignal; homeArguments?: string[]; coordinatorArguments?: string[] },
     work: (network: SmallNetwork, home: RunningNode) => Promise<T>,
   ): Promise<T> {
     signal.throwIfAborted();
@@ -36,7 +40,7 @@ export class SmallNetwork {
     signal.addEventListener('abort', interrupt);
     try {
       const small = new SmallNetwork(folder, signal);
-      await small.network.startCoordinator();
+      await small.network.startCoordinator(coordinatorArguments);
       const home = await small.addNode('Home', homeArguments);
       small.user.base = small.network.networkUrl;
       await small.user.signUp('ada@example.org', 'ada', 'a password for the bench');

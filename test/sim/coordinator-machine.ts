@@ -12,11 +12,13 @@ import type { NodeKey } from '../../protocol/trust/identity.js';
 import type { Chance } from './chance.js';
 import { Gone, Machine, type Surroundings } from './machine.js';
 import { initialise } from './node-machine.js';
+import type { SimulatedEtcd } from './standby/etcd.js';
 
 const DEFAULTS = loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
 export class CoordinatorMachine extends Machine {
   createDoor: NonNullable<CoordinatorDeps['createDoor']> = (_deps, { listen }) => ({ address: `http://${listen}` });
+  etcd: SimulatedEtcd | undefined;
   private coordinator: Coordinator | undefined;
 
   constructor(
@@ -26,9 +28,11 @@ export class CoordinatorMachine extends Machine {
     world: Surroundings,
     chance: Chance,
     private readonly options: Partial<CoordinatorOptions> = {},
+    /** Makes it a standby. */
+    enrolment?: string,
   ) {
     super(name, address, world, chance);
-    initialise(this.folder, 'coordinator', key, chance);
+    initialise(this.folder, 'coordinator', key, chance, enrolment === undefined ? {} : { fromKey: true, enrolment });
   }
 
   get parts(): CoordinatorParts {
@@ -64,6 +68,7 @@ export class CoordinatorMachine extends Machine {
         log,
         fetch: () => Promise.reject(new Error('nothing is fetched in a simulated world')),
         createDoor: this.createDoor,
+        leaderKey: this.etcd?.clientOf(this.name, process.clock, options['etcd.leaseSeconds'] * 1000),
       }),
     );
     await process.answer(coordinator.start());
@@ -76,9 +81,15 @@ export class CoordinatorMachine extends Machine {
   }
 
   ask<T>(work: (parts: CoordinatorParts) => Promise<T>): Promise<T> {
-    const { process } = this;
-    if (process === undefined) return Promise.reject(new Gone(`${this.name} does not run`));
-    return process.answer(work(this.parts));
+    return this.command(({ parts }) => work(parts));
+  }
+
+  /** Waits for a change of role to end, as the control socket does. */
+  command<T>(work: (coordinator: Coordinator) => Promise<T>): Promise<T> {
+    const { process, coordinator } = this;
+    if (process === undefined || coordinator === undefined)
+      return Promise.reject(new Gone(`${this.name} does not run`));
+    return process.answer(coordinator.settled().then(() => work(coordinator)));
   }
 
   protected override end(isTold: boolean): void {

@@ -124,6 +124,12 @@ export abstract class Machine {
     return this.rows.get(ns, key) !== undefined;
   }
 
+  rowsOf(ns: string): Record<string, string> {
+    return Object.fromEntries(
+      this.rows.range(ns, {}).map(([key, value]) => [key, Buffer.from(value).toString('latin1')]),
+    );
+  }
+
   hasRowsBelow(ns: string, parent: string): boolean {
     return this.rows.range(ns, below(parent)).length > 0;
   }

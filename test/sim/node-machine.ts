@@ -29,7 +29,7 @@ export function initialise(
   kind: 'node' | 'coordinator',
   key: NodeKey,
   chance: Chance,
-  more: { fromKey?: boolean } = {},
+  more: { fromKey?: boolean; enrolment?: string } = {},
 ): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, KEY_FILES[kind]), privateKeyToProtobuf(key.privateKey), { mode: 0o600 });

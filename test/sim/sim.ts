@@ -20,6 +20,7 @@ interface Options {
   minutes: number;
   nodes?: number;
   keepGoing?: boolean;
+  standby?: boolean;
   json?: boolean;
   trace?: string;
   logs?: boolean;
@@ -91,9 +92,14 @@ async function playMend(mend: Mend, { without, trace, logs = false, json }: Opti
   }
 }
 
-async function play(seed: number, { minutes, nodes, keepGoing, trace, logs = false }: Options): Promise<Ended> {
+async function play(
+  seed: number,
+  { minutes, nodes, keepGoing, standby, trace, logs = false }: Options,
+): Promise<Ended> {
   // Loaded here: the process that only hands out seeds needs none of it.
-  const { simulate } = await import('./simulation.js');
+  const simulate = standby
+    ? (await import('./standby/takeovers.js')).simulateTakeovers
+    : (await import('./simulation.js')).simulate;
   const file = trace === undefined ? undefined : createWriteStream(trace);
   const before = process.cpuUsage();
   const cpuMs = () => {
@@ -114,13 +120,13 @@ async function play(seed: number, { minutes, nodes, keepGoing, trace, logs = fal
   }
 }
 
-function tell({ seed, report, error, cpuMs }: Ended, { json, minutes, nodes }: Options): void {
+function tell({ seed, report, error, cpuMs }: Ended, { json, minutes, nodes, standby }: Options): void {
   if (json) {
     print(JSON.stringify({ seed, ...report, ...(error === undefined ? {} : { error }), cpuMs: Math.round(cpuMs) }));
     return;
   }
   const cpu = `${(cpuMs / 1000).toFixed(1)} s of CPU`;
-  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''} --logs --trace sim-${seed}.txt`;
+  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''} --logs --trace sim-${seed}.txt`;
   if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  see it again: ${again}`);
   else if (report !== undefined) {
     const { broken, digest, simulatedMs, steps } = report;
@@ -219,6 +225,7 @@ const program = new Command('sim')
   .option('--for <time>', 'how long, for example 8m', duration)
   .option('--minutes <number>', 'simulated minutes of each', whole, 10)
   .option('--nodes <number>', 'nodes of each; by default each seed draws four to eight', whole)
+  .option('--standby', 'plays two coordinators under partitions, crashes and mistaken promotions')
   .option('--keep-going', 'continues after a broken promise where possible, and lists all of them')
   .option('--workers <number>', 'processes', whole, availableParallelism())
   .option('--trace <file>', 'where every step is written')

@@ -63,7 +63,9 @@ export class World {
   readonly network: SimNetwork;
   readonly folder = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'galaxy-sim-'));
   readonly nodes: NodeMachine[] = [];
-  readonly coordinator: CoordinatorMachine;
+  /** The one that the network's address leads to. */
+  coordinator: CoordinatorMachine;
+  readonly coordinators: CoordinatorMachine[] = [];
   readonly watch = new Watch(this);
   /** A node's program has ended by itself. */
   onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
@@ -99,6 +101,7 @@ export class World {
       chance,
       options.coordinatorOptions,
     );
+    this.coordinators.push(this.coordinator);
     for (let count = 0; count < options.nodes; count++) this.addNode();
   }
 
@@ -134,7 +137,7 @@ export class World {
   }
 
   get machines(): Machine[] {
-    return [...this.nodes, this.coordinator];
+    return [...this.nodes, ...this.coordinators];
   }
 
   /** Another machine, with a copy of the node's folder. It is none of `machines`. */

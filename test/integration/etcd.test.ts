@@ -1,0 +1,49 @@
+/** The leader key against a real etcd that demands a client certificate. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { eventually } from '../../bin/demo/waits.js';
+import type { EtcdOptions } from '../../coordinator/standby/etcd.js';
+import { EtcdLeaderKey } from '../../coordinator/standby/etcd.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { startEtcd } from '../support/etcd.js';
+import { itWith } from '../support/programs.js';
+
+itWith('etcd', 'openssl')('one machine gets the key, and the other when its lease has ended', async ({ signal }) => {
+  const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
+  const request = 'req -x509 -newkey rsa:2048 -nodes -subj /O=test -addext subjectAltName=IP:127.0.6.1';
+  execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key], { stdio: 'ignore' });
+  const [etcd, stopped] = await Promise.all([startEtcd(folder, { cert, key }), startEtcd(folder)]);
+  onTestFinished(etcd.stop);
+  await stopped.stop();
+  const client = (more: Partial<EtcdOptions> = {}) =>
+    new EtcdLeaderKey(
+      { coordinator: 'test', clock: systemClock },
+      {
+        'etcd.endpoints': [stopped.url, etcd.url],
+        'etcd.leaseSeconds': 3,
+        'etcd.caFile': cert,
+        'etcd.certFile': cert,
+        'etcd.keyFile': key,
+        ...more,
+      },
+    );
+  const [first, second] = [client(), client({ 'etcd.leaseSeconds': 600 })];
+
+  expect(await first.hold('first', undefined, signal)).toBe(true);
+  await eventually('the lease ends', 30_000, async () => (await second.read(signal)) === undefined);
+  expect(await second.hold('second', undefined, signal)).toBe(true);
+  expect(await first.hold('first', undefined, signal)).toBe(false);
+
+  const seen = await first.read(signal);
+  expect(await second.hold('second', seen, signal)).toBe(true);
+  expect(await first.read(signal)).toEqual({ value: 'second', revision: seen?.revision });
+  expect(await first.hold('promoted by hand', seen, signal)).toBe(true);
+  await expect(client({ 'etcd.certFile': null, 'etcd.keyFile': null }).read(signal)).rejects.toMatchObject({
+    code: 'standby/etcd',
+  });
+});

@@ -1,0 +1,386 @@
+/** A coordinator that moves, and one with a standby, in directed worlds. docs/STANDBY.md states what is expected. */
+import { describe, expect, it, vi } from 'vitest';
+import { seatObstacles } from '../../../coordinator/directory/seat.js';
+import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { depositObstacles } from '../../../node/peers/deposits.js';
+import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { Chance } from '../../sim/chance.js';
+import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
+import { Scene } from '../../sim/mends/scene.js';
+import { SimHost } from '../../sim/network.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import { Acknowledgements, checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
+import type { SimulatedEtcd } from '../../sim/standby/etcd.js';
+import { CoordinatorPair } from '../../sim/standby/pair.js';
+import { simulateTakeovers } from '../../sim/standby/takeovers.js';
+import type { WorldOptions } from '../../sim/world.js';
+import { World } from '../../sim/world.js';
+import { MemoryStore } from '../../support/memory-store.js';
+import { localOnly, storeFile } from '../../support/placement-scene.js';
+
+interface Stage {
+  world: World;
+  scene: Scene;
+  pair: CoordinatorPair;
+  done: Acknowledgements;
+  first: CoordinatorMachine;
+  nodes: [NodeMachine, NodeMachine, NodeMachine, ...NodeMachine[]];
+}
+
+function staged(play: (stage: Stage) => Promise<void>, options: Partial<WorldOptions> & { etcd?: boolean } = {}) {
+  return async () => {
+    const world = await World.create({ seed: 'standby', nodes: 3, ...options });
+    try {
+      const pair = new CoordinatorPair(world, options.etcd);
+      const [scene, done] = [new Scene(world, undefined), new Acknowledgements(world)];
+      await world.found();
+      await play({ world, scene, pair, done, first: world.coordinator, nodes: [...world.nodes] as Stage['nodes'] });
+      await world.until(done.check());
+      await scene.check();
+    } finally {
+      vi.restoreAllMocks();
+      await world.end();
+    }
+  };
+}
+
+const statusOf = (machine: CoordinatorMachine) => machine.running.status().standby;
+const serving = (machine: CoordinatorMachine) => machine.running.status().serving;
+
+describe('a coordinator at a new address', () => {
+  async function startCopy({ world, first }: Stage): Promise<CoordinatorMachine> {
+    const copy = new CoordinatorMachine('moved', '10.0.9.1', first.key, world, new Chance('moved'));
+    copy.restore(first.backUp());
+    await world.until(copy.start());
+    return copy;
+  }
+
+  it(
+    'is found by the members that it dials, and they tell one that it cannot dial',
+    staged(async (stage) => {
+      const {
+        world,
+        scene,
+        first,
+        done,
+        nodes: [uppsala, , lyon],
+      } = stage;
+      await scene.user('ada', uppsala);
+      first.kill();
+      const { connect } = SimHost.prototype;
+      vi.spyOn(SimHost.prototype, 'connect').mockImplementation(function (this: SimHost, peer, ...rest) {
+        const isBlocked = this.machine === 'moved' && peer === lyon.key.peerId;
+        return isBlocked ? Promise.reject(new Error('a firewall')) : connect.call(this, peer, ...rest);
+      });
+      world.coordinator = await startCopy(stage);
+      world.coordinators.push(world.coordinator);
+      await world.pass(20_000);
+      expect(serving(world.coordinator)).toBe(3);
+      scene.cutOff(lyon, world.nodes);
+      await scene.restart(lyon);
+      await world.pass(5000);
+      await world.until(done.signUp('ben', lyon));
+    }),
+  );
+
+  it(
+    'takes no member from the original, if it is a copy that runs beside it',
+    staged(async (stage) => {
+      const copy = await startCopy(stage);
+      await stage.world.pass(40_000);
+      expect([serving(stage.first), serving(copy)]).toEqual([3, 0]);
+      expect(stage.world.network.at('/ip4/10.0.9.1/tcp/4070')?.connectedPeers()).toEqual([]);
+      copy.kill();
+    }),
+  );
+});
+
+describe('a standby', () => {
+  it(
+    'takes over at 150 ms of round trip, and then signs up, admits and drains',
+    staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg] }) => {
+      vi.spyOn(world.network, 'delay').mockReturnValue(75);
+      const ada = await scene.user('ada', uppsala);
+      await storeFile(scene, ada, 'before the standby\n');
+      const second = await pair.enrol();
+      await storeFile(scene, ada, 'beside the standby\n');
+      await pair.untilFollowing();
+      checkStandbyCopy(world, second);
+      pair.lose(first);
+      expect(await world.until(pair.promote())).toEqual({ promoted: true, term: 2 });
+      await world.pass(20_000);
+      await world.until(done.signUp('ben', freiburg));
+      await world.until(world.join(world.addNode()));
+      await scene.drain(uppsala);
+      expect(second.parts.registry.rows().map(({ nodeNumber, receipt }) => [nodeNumber, receipt])).toEqual([
+        [1, '2'],
+        [2, null],
+        [3, null],
+        [10, null],
+      ]);
+    }),
+  );
+
+  it(
+    'collects what was acknowledged while it was down, even if the home is lost too',
+    staged(
+      async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+        const second = await pair.enrol();
+        const ada = await world.until(done.signUp('ada', uppsala));
+        second.cutPower();
+        await world.until(done.signUp('ben', uppsala));
+        await world.until(done.changePassword(ada));
+        await world.until(done.revokeKey(ada));
+        await world.until(done.revokeNode(scene.node('Delft')));
+        await scene.drain(scene.node('Porto'));
+        const deposits = Object.values(uppsala.rowsOf(NODE_NAMESPACE.deposits));
+        expect(deposits).toHaveLength(6);
+        expect(deposits.map((text) => Buffer.from(text, 'base64url')).join()).not.toContain('example.org');
+        expect(await world.until(depositObstacles(new MemoryStore(uppsala.backUp().rows)))).toHaveLength(1);
+        pair.lose(first);
+        scene.lose(uppsala);
+        await scene.restart(second);
+        await world.until(pair.promote());
+        await world.until(done.check());
+        expect(second.parts.registry.find('Porto').record.state).toBe('drained');
+      },
+      { nodes: 5 },
+    ),
+  );
+
+  it(
+    'gets from the former coordinator what only that had',
+    staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+      const ada = await scene.user('ada', uppsala);
+      const second = await pair.enrol();
+      second.kill();
+      scene.cutOff(uppsala, world.nodes);
+      const { blob } = await storeFile(scene, ada, 'only at the repository\n');
+      scene.lose(uppsala);
+      const heal = scene.cutOff(first);
+      await expect(world.until(done.revokeNode(uppsala))).rejects.toMatchObject({ code: 'standby/no-second-machine' });
+      first.cutPower();
+      for (const node of world.nodes) await scene.restart(node);
+      heal();
+      await scene.restart(second);
+      await world.until(pair.promote());
+      await world.pass(20_000);
+      const state = () => [second.hasBlob(blob), second.parts.registry.get(uppsala.key.peerId)?.record.state];
+      expect(state()).toEqual([false, 'serving']);
+      await scene.restart(first);
+      expect(statusOf(first)?.role).toBe('standby');
+      await pair.untilFollowing();
+      expect(state()).toEqual([true, 'revoked']);
+      for (const machine of [first, second]) {
+        expect(await world.until(seatObstacles(new MemoryStore(machine.backUp().rows)))).toHaveLength(1);
+      }
+    }),
+  );
+
+  it(
+    'that is promoted on the smaller side of a partition decides nothing, and merges afterwards',
+    staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+      const second = await pair.enrol();
+      const ada = await world.until(done.signUp('ada', lyon));
+      const heals = [second, lyon].map((one) => scene.cutOff(one, [first, uppsala, freiburg]));
+      await world.until(pair.promote());
+      await world.pass(20_000);
+      expect([serving(first), serving(second)]).toEqual([2, 1]);
+      await expect(world.until(done.signUp('ben', lyon))).rejects.toMatchObject({ code: 'directory/away' });
+      await expect(world.until(second.running.invite({ name: 'Delft' }))).rejects.toMatchObject({
+        code: 'standby/no-authority',
+      });
+      await expect(world.until(second.running.removeStandby())).rejects.toMatchObject({ code: 'standby/no-authority' });
+      await expect(world.until(lyon.command('user-erase', { login: 'ada', yes: true }))).rejects.toThrow('1 of 3');
+      await world.until(done.changePassword(ada));
+      await world.until(done.signUp('ben', uppsala));
+      for (const heal of heals) heal();
+      await pair.untilFollowing();
+      expect(statusOf(first)).toMatchObject({ role: 'standby', term: 2 });
+      expect(await world.until(pair.promote(first))).toEqual({ promoted: true, term: 9 });
+      await pair.untilFollowing();
+    }),
+  );
+
+  it(
+    'is not followed by a member that has stored a higher term, also after a restart',
+    staged(async ({ world, scene, pair, first }) => {
+      const second = await pair.enrol();
+      first.kill();
+      await world.until(pair.promote());
+      second.kill();
+      const heal = scene.cutOff(first);
+      for (const machine of [...world.nodes, first]) await scene.restart(machine);
+      expect(statusOf(first)?.role).toBe('active');
+      heal();
+      await world.pass(30_000);
+      expect(statusOf(first)?.role).toBe('standby');
+      await scene.restart(second);
+      await pair.untilFollowing();
+    }),
+  );
+
+  it(
+    'obeys placement rules, local-only accounts and erasures, also those that it missed',
+    staged(
+      async ({ world, scene, pair, first, nodes: [uppsala, freiburg, lyon] }) => {
+        const second = await pair.enrol('Basel');
+        const [ada, ben, eva] = [
+          await scene.user('ada', uppsala),
+          await scene.user('ben', freiburg),
+          await scene.user('eva', lyon),
+        ];
+        const files: string[] = [];
+        for (const user of [ada, ben, eva]) files.push((await storeFile(scene, user, `of ${user.name}\n`)).blob);
+        const held = () =>
+          [ada, ben, eva].map(({ account = '' }, index) => [
+            second.hasRowsBelow(LOG_NAMESPACE.entry, account),
+            second.hasBlob(files[index] ?? ''),
+          ]);
+        await pair.untilFollowing();
+        expect(held()).toEqual([
+          [false, false],
+          [true, true],
+          [true, true],
+        ]);
+        expect(statusOf(first)?.withheldBy).toEqual(['Uppsala']);
+        second.kill();
+        await localOnly(scene, freiburg, ben, true);
+        scene.forget(ben);
+        scene.forget(eva);
+        const erase = async () =>
+          JSON.stringify(await world.until(lyon.command('user-erase', { login: eva.account, yes: true })));
+        await erase();
+        await world.pass(60_000);
+        expect(await erase()).toContain('"the standby at Basel","state":"pending"');
+        expect(JSON.stringify(await localOnly(scene, freiburg, ben))).toContain('standby has not erased');
+        await scene.restart(second);
+        await world.pass(120_000);
+        expect(held().flat()).not.toContain(true);
+        expect(Object.keys(second.rowsOf(NAMESPACES.emails))).toEqual([ada.email, ben.email]);
+        expect(await erase()).toContain('"the standby at Basel","state":"erased"');
+        expect(JSON.stringify(await localOnly(scene, freiburg, ben))).not.toContain('pending');
+      },
+      { setups: { Uppsala: { options: { 'replication.maySendTo': ['Freiburg'] } } } },
+    ),
+  );
+
+  it(
+    'is not promoted without a copy, beside an older member, from a used file or after its removal',
+    staged(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
+      const { roster } = await world.until(first.running.addStandby('Basel'));
+      await expect(world.until(first.running.addStandby('Graz'))).rejects.toMatchObject({ code: 'standby/exists' });
+      const [second, twin] = [pair.machineFor(roster), pair.machineFor(roster)];
+      world.coordinators.push(second, twin);
+      const refuses = (machine: CoordinatorMachine, code: string) =>
+        expect(world.until(pair.promote(machine))).rejects.toMatchObject({ code });
+      const heal = scene.cutOff(second);
+      await scene.restart(second);
+      await refuses(second, 'standby/no-copy');
+      heal();
+      await pair.untilFollowing();
+      await scene.restart(twin);
+      await refuses(twin, 'standby/not-enrolled');
+      twin.kill();
+      uppsala.kill();
+      const { record } = first.parts.registry.find('Uppsala');
+      const hello = { ...record, boot: 1, bootNonce: '', storeId: '', ...record.last, version: '0.2.0' };
+      await world.pass(1000);
+      await world.until(first.parts.registry.admitted(record.peerId, hello, true));
+      await pair.untilFollowing();
+      expect(statusOf(first)?.olderMembers).toEqual(['Uppsala']);
+      await refuses(second, 'standby/older-members');
+      await world.until(first.running.removeStandby());
+      await world.pass(2000);
+      await refuses(second, 'standby/not-enrolled');
+      expect(statusOf(first)).toBeNull();
+    }),
+  );
+
+  it(
+    'and its coordinator can both be replaced from the key',
+    staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+      const second = await pair.enrol();
+      await world.until(pair.promote());
+      await pair.untilFollowing();
+      await world.until(done.signUp('ada', uppsala));
+      pair.lose(second);
+      first.burn();
+      first.makeFromKey();
+      await scene.restart(first);
+      await world.pass(90_000);
+      expect(serving(first)).toBe(3);
+      await pair.enrol();
+    }),
+  );
+});
+
+describe('with etcd', () => {
+  it(
+    'an outage of etcd causes no takeover and stops no sign-up, and the lease replaces a majority',
+    staged(
+      async ({ world, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+        await pair.enrol();
+        const etcd = pair.etcd as SimulatedEtcd;
+        etcd.isUp = false;
+        await world.pass(30_000);
+        expect(statusOf(first)?.etcd).toEqual({ holdsLease: false, problem: expect.stringContaining('no answer') });
+        await world.until(done.signUp('ada', uppsala));
+        etcd.isUp = true;
+        await world.pass(10_000);
+        for (const node of [freiburg, lyon]) node.kill();
+        await world.pass(10_000);
+        await world.until(done.signUp('ben', uppsala));
+        expect(statusOf(first)).toMatchObject({ role: 'active', term: 1 });
+        etcd.isUp = false;
+        await world.pass(10_000);
+        await expect(world.until(done.signUp('eva', uppsala))).rejects.toMatchObject({ code: 'directory/away' });
+      },
+      { etcd: true },
+    ),
+  );
+
+  it(
+    'a sign-up succeeds 20 s after the active machine falls silent, at 150 ms of round trip',
+    staged(
+      async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+        vi.spyOn(world.network, 'delay').mockReturnValue(75);
+        await pair.enrol();
+        await world.pass(10_000);
+        const heal = scene.cutOff(first, world.machines);
+        world.network.cut(first.name, 'etcd');
+        await world.pass(20_000);
+        await world.until(done.signUp('ada', uppsala));
+        heal();
+        await pair.untilFollowing();
+      },
+      { etcd: true },
+    ),
+  );
+
+  it(
+    'both accounts stay if a manual promotion without etcd has given a name twice',
+    staged(
+      async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+        const second = await pair.enrol();
+        const heals = [first, uppsala].map((one) => scene.cutOff(one, [second, freiburg, lyon]));
+        world.network.cut(second.name, 'etcd');
+        await world.until(pair.promote());
+        await world.pass(20_000);
+        const { account } = await world.until(new Acknowledgements(world).signUp('ada', uppsala));
+        await world.until(done.signUp('ada', lyon));
+        for (const heal of heals) heal();
+        await world.pass(60_000);
+        expect(await world.until(second.parts.directory.find(`user-${account}`))).toMatchObject({
+          home: uppsala.key.peerId,
+        });
+      },
+      { etcd: true },
+    ),
+  );
+});
+
+it.each([1, 2])('keeps every promise under partitions and mistaken promotions, with seed %i', async (seed) => {
+  expect((await simulateTakeovers({ seed, minutes: 1, nodes: 3 })).broken).toBeUndefined();
+});

@@ -1,0 +1,94 @@
+/** Changes of the directory at any node, and the check that the active coordinator has each one that was acknowledged. */
+
+import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
+import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { Broken } from '../checks.js';
+import type { CoordinatorMachine } from '../coordinator-machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import { PASSWORD } from '../user.js';
+import type { World } from '../world.js';
+
+interface Signed {
+  name: string;
+  account: string;
+  node: NodeMachine;
+  formerHashes: string[];
+  revokedKeys: string[];
+  isBusy?: boolean;
+}
+
+export class Acknowledgements {
+  readonly accounts: Signed[] = [];
+  private readonly revoked: Pick<NodeMachine, 'name' | 'key'>[] = [];
+
+  constructor(private readonly world: World) {}
+
+  async signUp(name: string, node: NodeMachine): Promise<Signed> {
+    const request = { email: `${name}@example.org`, username: name, password: PASSWORD };
+    const { account } = await node.ask(({ accounts }) => accounts.signUp(request));
+    const signed = { name, account, node, formerHashes: [], revokedKeys: [] };
+    this.accounts.push(signed);
+    this.world.trace.step(`${name} signs up at ${node.name}`);
+    return signed;
+  }
+
+  /** Each hash has a new salt, so the same password will do. */
+  async changePassword({ name, account, node, formerHashes }: Signed): Promise<void> {
+    const former = await node.ask(async ({ accounts, log }) => {
+      const hash = (await log.view(account)).get('account', account)?.passwordHash;
+      await accounts.changePassword(account, { password: PASSWORD });
+      return hash;
+    });
+    if (former !== undefined) formerHashes.push(former);
+    this.world.trace.step(`${name} changes her password`);
+  }
+
+  async revokeKey({ name, account, node, revokedKeys }: Signed): Promise<void> {
+    const key = await node.ask(({ accounts }) => accounts.keys.create(account));
+    await node.ask(({ accounts }) => accounts.keys.revokeAll(account));
+    revokedKeys.push(hashApiKey(key));
+    this.world.trace.step(`${name} revokes a key`);
+  }
+
+  async revokeNode(node: Pick<NodeMachine, 'name' | 'key'>, at = this.world.coordinator): Promise<void> {
+    await at.command((coordinator) => coordinator.revoke(node.key.peerId, 'its key was stolen'));
+    this.revoked.push(node);
+    this.world.trace.step(`${at.name} revokes ${node.name}`);
+  }
+
+  async check(): Promise<void> {
+    const { coordinator } = this.world;
+    const { directory, registry } = coordinator.parts;
+    const lost = (what: string) => new Broken('nothing acknowledged is lost', what, [coordinator.name]);
+    for (const { name, account, formerHashes, revokedKeys } of this.accounts) {
+      const known = await directory.byId(account);
+      if (known === undefined) throw lost(`the account of ${name}`);
+      if ((await directory.find(name))?.account !== account)
+        throw new Broken('a name has one owner', name, [coordinator.name]);
+      if (formerHashes.includes(known.passwordHash)) throw lost(`the new password of ${name}`);
+      for (const hash of revokedKeys) if (!(await directory.isKeyRevoked(hash))) throw lost(`a revocation of ${name}`);
+    }
+    for (const { name, key } of this.revoked) {
+      if (registry.get(key.peerId)?.record.state !== 'revoked') throw lost(`the revocation of ${name}`);
+    }
+  }
+}
+
+/** Compares the disks of the two machines, and checks that the members have been released from their deposits. */
+export function checkStandbyCopy({ coordinator, nodes }: World, standby: CoordinatorMachine): void {
+  const { accounts, emails, usernames, homes, keys, members, receipts } = NAMESPACES;
+  const broken = (what: string) => new Broken('the standby has everything', what, [coordinator.name, standby.name]);
+  for (const ns of [accounts, emails, usernames, homes, keys, members, receipts, LOG_NAMESPACE.entry]) {
+    const [theirs, ours] = [coordinator.rowsOf(ns), standby.rowsOf(ns)];
+    const key = Object.keys({ ...theirs, ...ours }).find((one) => theirs[one] !== ours[one]);
+    if (key !== undefined) throw broken(`${ns}/${key} differs`);
+  }
+  for (const [key, endedAt] of Object.entries(coordinator.rowsOf(LOG_NAMESPACE.blob))) {
+    const [blob = ''] = key.split('/');
+    if (endedAt === '' && coordinator.hasBlob(blob) !== standby.hasBlob(blob)) throw broken(`only one has ${blob}`);
+  }
+  const holder = nodes.find((node) => node.isRunning && Object.keys(node.rowsOf(NODE_NAMESPACE.deposits)).length > 0);
+  if (holder !== undefined) throw broken(`${holder.name} still holds deposits`);
+}

@@ -1,0 +1,145 @@
+/**
+ * A coordinator and its standby in a simulated world. It watches what the machines write: no number may be issued by two of them,
+ * and no member's term may fall. The network's address follows the machine that began the highest term.
+ */
+import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
+import { NAMESPACES } from '../../../coordinator/namespaces.js';
+import type { Promotion } from '../../../coordinator/standby/roles.js';
+import type { StandbyStatus } from '../../../coordinator/standby/status.js';
+import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { checkRoster } from '../../../protocol/trust/roster.js';
+import { Chance } from '../chance.js';
+import { Broken } from '../checks.js';
+import { CoordinatorMachine } from '../coordinator-machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import type { World } from '../world.js';
+import { SimulatedEtcd } from './etcd.js';
+
+type Counts = Record<'term' | 'epoch' | 'nodeNumber' | 'receipt', number>;
+
+export class CoordinatorPair {
+  readonly etcd: SimulatedEtcd | undefined;
+  private readonly issuers = new Map<string, string>();
+  private readonly active = new Set<CoordinatorMachine>();
+  private term = 1;
+  private made = 0;
+
+  /** With etcd, it must be made before the coordinator starts. */
+  constructor(
+    private readonly world: World,
+    hasEtcd = false,
+  ) {
+    this.etcd = hasEtcd ? new SimulatedEtcd(world) : undefined;
+    this.active.add(world.coordinator);
+    this.watchCoordinator(world.coordinator);
+    world.forEveryNode((node) => this.watchMember(node));
+  }
+
+  get standby(): CoordinatorMachine {
+    const standby = this.world.coordinators.find((one) => one !== this.world.coordinator);
+    if (standby === undefined) throw new Error('this world has no standby');
+    return standby;
+  }
+
+  /** `standby add`, `init --standby` and `start`. */
+  async enrol(institution = 'Basel'): Promise<CoordinatorMachine> {
+    const { world } = this;
+    const machine = this.machineFor((await world.until(world.coordinator.running.addStandby(institution))).roster);
+    world.coordinators.push(machine);
+    await world.until(machine.start());
+    await this.untilFollowing();
+    return machine;
+  }
+
+  machineFor(enrolment: string): CoordinatorMachine {
+    const { world } = this;
+    const name = `standby-${++this.made}`;
+    const { seed, coordinatorOptions } = world.options;
+    const chance = new Chance(`${seed} ${name}`);
+    const machine = new CoordinatorMachine(
+      name,
+      `10.0.2.${this.made}`,
+      world.coordinator.key,
+      world,
+      chance,
+      coordinatorOptions,
+      enrolment,
+    );
+    this.watchCoordinator(machine);
+    return machine;
+  }
+
+  promote(machine = this.standby): Promise<Promotion> {
+    this.world.trace.step(`${machine.name} is promoted`);
+    return machine.command((coordinator) => coordinator.promote());
+  }
+
+  lose(machine: CoordinatorMachine): void {
+    const { coordinators, trace } = this.world;
+    trace.step(`${machine.name} is gone with its disk`);
+    machine.burn();
+    this.active.delete(machine);
+    coordinators.splice(coordinators.indexOf(machine), 1);
+  }
+
+  /** Waits until exactly one machine is active, and the other has everything. */
+  async untilFollowing(): Promise<void> {
+    const { world } = this;
+    let status: StandbyStatus | null | undefined;
+    for (let seconds = 0; seconds < 180; seconds++) {
+      await world.pass(1000);
+      status = world.coordinator.running.status().standby;
+      const isCurrent = status?.isConnected && status.directoryLagMs === 0 && status.repositoryLagMs === 0;
+      if (isCurrent && status?.hasAuthority && this.active.size === 1) return;
+    }
+    const names = world.coordinators.map(({ name }) => name);
+    throw new Broken('one coordinator is active and the other follows', JSON.stringify(status), names);
+  }
+
+  private watchCoordinator(machine: CoordinatorMachine): void {
+    const { world } = this;
+    machine.etcd = this.etcd;
+    machine.onCommit = (ops) => {
+      const written = (ns: string, key?: string) =>
+        ops.flatMap((op) => (op.ns === ns && (key ?? op.key) === op.key && 'value' in op ? [String(op.value)] : []));
+      for (const row of written(NAMESPACES.meta, 'seat'))
+        this.active[JSON.parse(row).isActive ? 'add' : 'delete'](machine);
+      // A standby only copies the numbers of the other machine.
+      if (!this.active.has(machine)) return;
+      for (const row of written(NAMESPACES.meta, 'counters')) {
+        const { term, nodeNumber }: Counts = JSON.parse(row);
+        // Every epoch and revocation number begins with the term.
+        this.issued(`term ${term}`, machine.name);
+        for (const invitation of written(NAMESPACES.invitations))
+          this.issued(`node number ${nodeNumber}`, JSON.parse(invitation).used.peerId);
+        if (term <= this.term) continue;
+        this.term = term;
+        world.coordinator = machine;
+        world.trace.step(`${machine.name} begins term ${term}`);
+      }
+      for (const text of written(NAMESPACES.receipts)) {
+        const { number, node } = verifyReceipt(text).receipt;
+        this.issued(`receipt ${number}`, node);
+      }
+    };
+  }
+
+  private issued(number: string, owner: string): void {
+    const first = this.issuers.get(number) ?? owner;
+    this.issuers.set(number, first);
+    if (first !== owner)
+      this.world.watch.report(new Broken('no number is issued twice', `${number} is of ${first} and ${owner}`));
+  }
+
+  private watchMember(node: NodeMachine): void {
+    const coordinator = this.world.coordinator.key.peerId;
+    const termIn = (token: string | undefined) => (token === undefined ? 0 : checkRoster(token, { coordinator }).term);
+    node.onCommit = (ops) => {
+      for (const op of ops) {
+        if (op.ns !== NODE_NAMESPACE.roster || !('value' in op)) continue;
+        if (termIn(String(op.value)) >= termIn(node.rowsOf(op.ns)[op.key])) continue;
+        this.world.watch.report(new Broken('a member keeps the highest term', `${node.name} goes back`, [node.name]));
+      }
+    };
+  }
+}

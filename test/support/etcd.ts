@@ -1,0 +1,60 @@
+/** A real etcd of one member, on loopback. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { eventually } from '../../bin/demo/waits.js';
+
+/** No other test listens here, so a port that was free stays free. */
+const ADDRESS = '127.0.6.1';
+
+export interface RunningEtcd {
+  url: string;
+  stop(): Promise<void>;
+}
+
+async function freePorts(): Promise<number[]> {
+  const servers = [0, 1].map(() => createServer().listen(0, ADDRESS));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return ports;
+}
+
+/** With `tls`, it shows that certificate and demands it of its clients too. */
+export async function startEtcd(folder: string, tls?: { cert: string; key: string }): Promise<RunningEtcd> {
+  const [clientPort, peerPort] = await freePorts();
+  const url = `${tls ? 'https' : 'http'}://${ADDRESS}:${clientPort}`;
+  const peerUrl = `http://${ADDRESS}:${peerPort}`;
+  const flags = {
+    'data-dir': join(folder, `etcd-${clientPort}`),
+    'listen-client-urls': url,
+    'advertise-client-urls': url,
+    'listen-peer-urls': peerUrl,
+    'initial-advertise-peer-urls': peerUrl,
+    'initial-cluster': `default=${peerUrl}`,
+    ...(tls && { 'cert-file': tls.cert, 'key-file': tls.key, 'trusted-ca-file': tls.cert, 'client-cert-auth': true }),
+  };
+  const child = spawn(
+    'etcd',
+    Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
+    { stdio: ['ignore', 'ignore', 'pipe'] },
+  );
+  let output = '';
+  child.stderr.on('data', (part) => {
+    output += part;
+  });
+  await once(child, 'spawn');
+  const closed = once(child, 'close');
+  const stop = async () => {
+    child.kill('SIGKILL');
+    await closed;
+  };
+  try {
+    await eventually('etcd serves', 60_000, async () => output.includes('ready to serve client requests'));
+  } catch (cause) {
+    await stop();
+    throw new Error(output, { cause });
+  }
+  return { url, stop };
+}

@@ -1,0 +1,50 @@
+/** Gives a network of real processes a standby, with the commands of docs/STANDBY.md. */
+import { join } from 'node:path';
+import { commandJson, type DemoNetwork } from '../../bin/demo/network.js';
+import { type Program, runProgram, runToEnd } from '../../bin/demo/processes.js';
+import { eventually } from '../../bin/demo/waits.js';
+import type { CoordinatorStatus } from '../../coordinator/app/status.js';
+import { callControl } from '../../protocol/runtime/control.js';
+
+const ADDRESS = '127.0.1.2';
+
+export async function coordinatorStatus(folder: string): Promise<CoordinatorStatus> {
+  return (await callControl(folder, 'status', {})) as CoordinatorStatus;
+}
+
+export function untilStandbyFollows(activeFolder: string): Promise<void> {
+  return eventually('the standby follows', 90_000, async () => {
+    const { standby } = await coordinatorStatus(activeFolder);
+    const isCurrent = standby?.isConnected === true && standby.directoryLagMs === 0 && standby.repositoryLagMs === 0;
+    return isCurrent && standby.role === 'active' && standby.etcd?.holdsLease !== false;
+  });
+}
+
+/** Its data folder is `network.folderOf(name)`. */
+export async function startStandby(network: DemoNetwork, name = 'standby', active = 'coordinator'): Promise<Program> {
+  const data = ['--data', network.folderOf(name)];
+  const enrolment = await commandJson('galaxy-coordinator', [
+    'standby',
+    'add',
+    '--data',
+    network.folderOf(active),
+    '--name',
+    'Basel',
+    '--out',
+    '-',
+  ]);
+  const listen = ['lobby', 'network'].flatMap((host) => ['--set', `${host}.listen=["/ip4/${ADDRESS}/tcp/0"]`]);
+  const init = ['init', ...data, '--standby', '-', '--listen', `${ADDRESS}:0`, ...listen];
+  const { code, stderr } = await runToEnd('galaxy-coordinator', init, { input: JSON.stringify(enrolment) });
+  if (code !== 0) throw new Error(stderr);
+  const program = runProgram(
+    'galaxy-coordinator',
+    ['start', '--json', ...data, '--set', `metrics.listen=${ADDRESS}:0`],
+    {
+      logFile: join(network.folderOf('logs'), `${name}.log`),
+    },
+  );
+  await program.ready;
+  await untilStandbyFollows(network.folderOf(active));
+  return program;
+}
