@@ -193,7 +193,16 @@ async function serveCalls(
     log,
   });
   await serveLobby(
-    { lobby, host, invitations, members, reachability, clock, log },
+    {
+      lobby,
+      host,
+      standbyAddresses: () => seat.partner?.addresses ?? [],
+      invitations,
+      members,
+      reachability,
+      clock,
+      log,
+    },
     { network, networkKey: () => networkKey.hex, networkUrl },
   );
 }

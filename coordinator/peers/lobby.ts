@@ -25,6 +25,8 @@ export interface LobbyDeps {
   lobby: Pick<Host, 'handle'>;
   /** The host that members connect to. */
   host: Pick<Host, 'connect' | 'isConnected' | 'peerId' | 'addresses'>;
+  /** A node may join just before a takeover, and has no roster until it has registered. */
+  standbyAddresses?(): string[];
   invitations: Invitations;
   members: MemberList;
   reachability: ReachabilityCheck;
@@ -58,7 +60,7 @@ export async function serveLobby(
       nodeNumber: redeemed.nodeNumber,
       name: redeemed.name,
       coordinator: deps.host.peerId,
-      addresses: deps.host.addresses().slice(0, ADDRESSES_MAX),
+      addresses: [...deps.host.addresses(), ...(deps.standbyAddresses?.() ?? [])].slice(0, ADDRESSES_MAX),
       networkUrl: options.networkUrl(),
       networkKey: options.networkKey(),
       members: deps.members.page(undefined, MEMBERS_CHARS).tokens,

@@ -342,6 +342,18 @@ groups:
           action: >-
             Check the coordinator's network and firewall, and start the nodes.
 
+      - alert: GalaxyStandbyNotReady
+        expr: galaxy_standby_connected == 0 or galaxy_standby_election_up == 0 or galaxy_standby_repository_lag_seconds > 900
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The standby coordinator is not ready to take over"
+          description: >-
+            It is disconnected or over 15 minutes behind, or etcd cannot be used.
+          action: >-
+            Run "galaxy-coordinator doctor" on both machines.
+
       - alert: GalaxyRepositoryRefuses
         expr: galaxy_repository_accepting == 0
         for: 10m

@@ -18,6 +18,7 @@ import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.
 import { itWith, programPath } from '../support/programs.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+import { startStandby } from '../support/standby-process.js';
 
 const MARKUP = '<img src=x onerror=alert(1)> & Co';
 const set = (...options: string[]) => options.flatMap((option) => ['--set', option]);
@@ -200,6 +201,15 @@ describe('the operator of a real network', () => {
     await page.getByLabel("Type the node's name").fill(freiburg.name);
     await press('Revoke for ever');
     await page.locator('.events li', { hasText: 'was revoked' }).getByText(MARKUP).waitFor();
+  });
+
+  it('sees the standby and its lag, and is warned when it is gone', async () => {
+    const standby = await startStandby(network);
+    await goTo(page, 'Overview');
+    await shows('The standby at Basel: directory up to date, repository up to date.');
+    expect(await faultsOfView(browser, 'standby')).toEqual([]);
+    await standby.stop();
+    await shows('The standby does not answer.');
   });
 
   it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {

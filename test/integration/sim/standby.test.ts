@@ -1,12 +1,20 @@
 /** A coordinator that moves, and one with a standby, in directed worlds. docs/STANDBY.md states what is expected. */
 import { describe, expect, it, vi } from 'vitest';
+import type { z } from 'zod';
 import { seatObstacles } from '../../../coordinator/directory/seat.js';
 import { NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
 import { depositObstacles } from '../../../node/peers/deposits.js';
+import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
+import { handoverCalls } from '../../../protocol/calls/handover.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { openGate } from '../../../protocol/trust/gater.js';
+import type { CallDef } from '../../../protocol/wire/rpc.js';
+import { call } from '../../../protocol/wire/rpc.js';
 import { Chance } from '../../sim/chance.js';
 import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
+import { Process } from '../../sim/machine.js';
 import { Scene } from '../../sim/mends/scene.js';
 import { SimHost } from '../../sim/network.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -43,6 +51,21 @@ function staged(play: (stage: Stage) => Promise<void>, options: Partial<WorldOpt
       await world.end();
     }
   };
+}
+
+/** Makes single calls in the name of a node. */
+async function callerAs(world: World, { name, key }: NodeMachine, coordinator: CoordinatorMachine) {
+  const { clock, signal } = new Process(world.time, { offsetMs: 0 });
+  const createHost = world.network.hosts(name, signal, () => true);
+  const host = await createHost(
+    { key, clock, gate: openGate, log: silentLogger },
+    { listen: [], announce: [], gossip: false, dht: false },
+  );
+  const { peerId } = coordinator.key;
+  await host.start();
+  await world.until(host.connect(peerId, coordinator.running.addresses().network, signal));
+  return <Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>, request: z.input<Req>) =>
+    world.until(call(host, peerId, def, request));
 }
 
 const statusOf = (machine: CoordinatorMachine) => machine.running.status().standby;
@@ -193,6 +216,13 @@ describe('a standby', () => {
       });
       await expect(world.until(second.running.removeStandby())).rejects.toMatchObject({ code: 'standby/no-authority' });
       await expect(world.until(lyon.command('user-erase', { login: 'ada', yes: true }))).rejects.toThrow('1 of 3');
+      const ask = await callerAs(world, lyon, second);
+      await expect(ask(handoverCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
+        code: 'standby/no-authority',
+      });
+      expect((await ask(mayDeleteCall, { graceMs: 0, blobs: [{ blob: 'unused', keptAt: 0 }] })).late).toContain(
+        'the coordinator',
+      );
       await world.until(done.changePassword(ada));
       await world.until(done.signUp('ben', uppsala));
       for (const heal of heals) heal();
