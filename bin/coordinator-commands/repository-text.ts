@@ -28,11 +28,14 @@ export function damageText({ damaged, unreadable, healed }: ScrubStatus): string
 }
 
 export function rebuildText(rebuild: RebuildStatus, now: number): string {
+  const activity = rebuild.isTakeover
+    ? 'catches up with the nodes after the takeover'
+    : 'lost data and gets them back from the nodes';
   const { since, logs, files, bytes, filesLeft, filesNowhere } = rebuild;
   const minutes = Math.max(0, Math.round((now - since) / 60_000));
   const nowhere = filesNowhere === 0 ? '' : ` (${filesNowhere} of them no node that is there has)`;
   return (
-    `The repository lost data and gets them back from the nodes, since ${minutes} min. Homes bring their own; fetched besides: ` +
+    `The repository ${activity}, since ${minutes} min. Homes bring their own; fetched besides: ` +
     `${counted(logs, 'log')}, ${counted(files, 'file')}, ${inBytes(bytes)}; ${counted(filesLeft, 'file')} to go${nowhere}`
   );
 }

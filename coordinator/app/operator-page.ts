@@ -129,7 +129,8 @@ function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): Retu
     notice,
     ...(standby === null ? [] : standbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository takes nothing new: ${repository.problem}`,
-    rebuild && `The repository is fetching from the nodes what it lost. It holds ${inBytes(repository.bytes)}.`,
+    rebuild &&
+      `The repository is fetching from the nodes what it ${rebuild.isTakeover ? 'lacks' : 'lost'}. It holds ${inBytes(repository.bytes)}.`,
   ];
   return {
     nodes: peers,

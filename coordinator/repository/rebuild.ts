@@ -39,7 +39,7 @@ export interface Sources {
 export interface RebuildDeps extends Pick<LossesDeps, 'onRenewed'> {
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
-  terms: Pick<Terms, 'storeId' | 'renewStore'>;
+  terms: Pick<Terms, 'storeId' | 'renewStore'> & Partial<Pick<Terms, 'notice'>>;
   directory: Pick<Directory, 'homeOf'>;
   registry: Pick<Registry, 'list' | 'get' | 'startedAtMs'>;
   reminders: Pick<Reminders, 'fromLog'>;
@@ -63,6 +63,8 @@ export interface RebuildStatus {
   filesLeft: number;
   /** Of these, such as no member that is there has. */
   filesNowhere: number;
+  /** The cause is a recent takeover, so nothing need have been lost. */
+  isTakeover?: true;
 }
 
 const KEY = 'rebuild';
@@ -143,7 +145,8 @@ export class Rebuild implements Part {
   /** Null: there is nothing to bring back. */
   status(): RebuildStatus | null {
     if (this.state === undefined || this.state.isOver) return null;
-    return { since: this.state.since, ...this.brought, filesLeft: this.left, filesNowhere: this.nowhere };
+    const cause = this.deps.terms.notice?.()?.isTakeover ? ({ isTakeover: true } as const) : {};
+    return { since: this.state.since, ...cause, ...this.brought, filesLeft: this.left, filesNowhere: this.nowhere };
   }
 
   /** One file, found damaged while everything else is here. */

@@ -342,6 +342,18 @@ groups:
           action: >-
             Check the coordinator's network and firewall, and start the nodes.
 
+      - alert: GalaxyStandbyAlone
+        expr: galaxy_not_ready{reason=~"standby"} == 1 and on (instance) galaxy_standby_connected == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The standby hears no active coordinator"
+          description: >-
+            It has not taken over, so the network may have no coordinator.
+          action: >-
+            If the other machine is lost, run "galaxy-coordinator promote" on the standby.
+
       - alert: GalaxyStandbyNotReady
         expr: galaxy_standby_connected == 0 or galaxy_standby_election_up == 0 or galaxy_standby_repository_lag_seconds > 900
         for: 10m

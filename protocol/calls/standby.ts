@@ -64,7 +64,7 @@ export const standbyErrors = defineErrors('standby', {
   },
   etcd: {
     kind: 'unavailable',
-    say: 'etcd cannot be used: {reason}.',
+    say: 'The etcd cluster cannot be used: {reason}.',
     mend: 'Check etcd and the etcd.* options. Until then a takeover needs `galaxy-coordinator promote`.',
   },
 });

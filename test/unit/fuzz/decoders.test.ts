@@ -22,6 +22,7 @@ const OWN: Record<string, string> = {
   'protocol/log/store-account-log.ts#openAccountLog': 'its own store',
   'protocol/trust/identity.ts#openNodeKey': 'its own key',
   'coordinator/app/base.ts#openBase': 'its own store, and options of its operator',
+  'coordinator/directory/account-rows.ts#parseAccount': 'a row of its own store',
   'coordinator/repository/bucket.ts#openBucket': 'options of its operator',
   'coordinator/members/location.ts#parseLocation': 'options of its operator',
   'coordinator/members/location.ts#parseLocationTable': 'options of its operator',
