@@ -1,0 +1,150 @@
+/**
+ * The page on which a new visitor's browser times a few nodes (docs/NEAREST.md). It is served in place of the requested page, and
+ * then requests the same URL with the timings as a last query parameter. The server keeps no state between the two requests, so
+ * different machines may answer them.
+ */
+import { escapeHtml } from '../text/text.js';
+import { contentPolicy, POLICY_HEADER, scriptHash } from './content-policy.js';
+
+export const TIMINGS_COOKIE = 'galaxy_network_rtt';
+export const CANDIDATES_MAX = 8;
+/** This leaves a tenth of the promised second for starting and leaving the page. */
+const BUDGET_MS = 900;
+const PARAMETER = 'galaxy_rtt';
+const KEY_LENGTH = 10;
+const REMEMBER_SECONDS = 12 * 3600;
+/** A browser that measured nothing is not asked again for this long. */
+const RETRY_SECONDS = 60;
+
+/** Round trips in milliseconds by `timingKey`. Infinity stands for a node that did not answer. */
+export type Timings = ReadonlyMap<string, number>;
+
+export interface TimingTarget {
+  peerId: string;
+  /** The URL, or the path on this origin, to which the browser sends HEAD requests. */
+  url: string;
+}
+
+/** A PeerId's last characters identify a node well enough, and keep the cookie small. */
+export const timingKey = (peerId: string): string => peerId.slice(-KEY_LENGTH);
+
+/**
+ * The first sample includes DNS, TCP and TLS, and any sample may meet a busy machine. Both only add time, so the smallest sample
+ * counts. Near nodes are sampled further while far ones finish. `no-cors` lets the page time nodes of earlier releases.
+ */
+const SCRIPT = `
+const SAMPLES_MIN = 3, SAMPLES_MAX = 10;
+const link = document.getElementById('next');
+const nodes = JSON.parse(link.dataset.nodes).map((node) => ({ ...node, samples: [], tries: 0 }));
+const stop = new AbortController();
+function finish() {
+  if (stop.signal.aborted) return;
+  stop.abort();
+  const timings = nodes.map(({ key, samples }) => key + '.' + (samples.length ? Math.round(Math.min(...samples)) : 'x'));
+  location.replace(link.href + timings.join('_') + location.hash);
+}
+setTimeout(finish, ${BUDGET_MS});
+nodes.forEach(async (node) => {
+  const options = { method: 'HEAD', mode: 'no-cors', cache: 'no-store', credentials: 'omit', signal: stop.signal };
+  while (!stop.signal.aborted && node.tries < (node.samples.length ? SAMPLES_MAX : SAMPLES_MIN)) {
+    const start = performance.now();
+    const answered = await fetch(node.url, options).then(({ status }) => status < 429, () => false);
+    if (answered) node.samples.push(performance.now() - start);
+    node.tries += 1;
+    if (nodes.every(({ tries }) => tries >= SAMPLES_MIN)) finish();
+  }
+});
+`;
+const SCRIPT_HASH = scriptHash(SCRIPT);
+
+interface PageLoad {
+  method: string;
+  url: string;
+  headers: Record<string, string | string[] | undefined>;
+}
+
+/** Whether a page load is the first visit of a person's browser. Crawlers and scripts would take the timing page for the content. */
+export function wantsTiming({ method, url, headers }: PageLoad): boolean {
+  if (method !== 'GET' || !isOwnPath(url) || splitTimings(url).reported !== undefined) return false;
+  // With a session, the page would turn a link from another site into an authenticated same-origin request.
+  if (/(?:^|; ?)(?:galaxy_network_rtt|galaxysession)=/.test(String(headers.cookie))) return false;
+  const agent = String(headers['user-agent']);
+  if (!agent.startsWith('Mozilla/5.0 (') || /bot\b|crawl|spider|compatible;|https?:/i.test(agent)) return false;
+  // Browsers send Sec-Fetch-Mode only to HTTPS and loopback addresses.
+  const mode = headers['sec-fetch-mode'];
+  return mode === undefined ? headers['upgrade-insecure-requests'] === '1' : mode === 'navigate';
+}
+
+/** Browsers read `//host` and `/\host` as another site. */
+function isOwnPath(url: string): boolean {
+  return /^\/(?![/\\])/.test(url);
+}
+
+/** Separates the URL that the visitor asked for from what the timing page appended. With `reported`, `url` is safe to redirect to. */
+export function splitTimings(requested: string): { url: string; reported: string | undefined } {
+  const at = requested.lastIndexOf(`${PARAMETER}=`);
+  const url = requested.slice(0, Math.max(0, at - 1));
+  const reported = requested.slice(at + PARAMETER.length + 1);
+  const isAppended = isOwnPath(url) && requested === reportUrl(url) + reported && !reported.includes('&');
+  return isAppended ? { url, reported } : { url: requested, reported: undefined };
+}
+
+function reportUrl(url: string): string {
+  return `${url}${url.includes('?') ? '&' : '?'}${PARAMETER}=`;
+}
+
+/** Reads a report or the cookie, and drops impossible entries. If no node answered, the browser's own line is at fault: the result is empty. */
+export function parseTimings(text: string | undefined): Timings {
+  const timings = new Map<string, number>();
+  for (const entry of text?.split('_', CANDIDATES_MAX) ?? []) {
+    const [, key, ms] = /^([A-Za-z0-9]{1,10})\.(\d{1,3}|x)$/.exec(entry) ?? [];
+    if (key !== undefined) timings.set(key, ms === 'x' ? Infinity : Number(ms));
+  }
+  return [...timings.values()].some(Number.isFinite) ? timings : new Map();
+}
+
+/** The value of a Set-Cookie header that spares this browser the timing page. */
+export function timingsCookie(timings: Timings, isSecure: boolean): string {
+  const value = [...timings].map(([key, ms]) => `${key}.${Number.isFinite(ms) ? ms : 'x'}`).join('_') || 'none';
+  const seconds = timings.size > 0 ? REMEMBER_SECONDS : RETRY_SECONDS;
+  return `${TIMINGS_COOKIE}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`;
+}
+
+/** The response, with status 200, to a request for which `wantsTiming` holds. */
+export function timingPage(
+  requested: string,
+  targets: readonly TimingTarget[],
+  options: { isSecure: boolean; creditsDbIp?: boolean },
+): { headers: Record<string, string>; body: string } {
+  const next = escapeHtml(reportUrl(requested));
+  const nodes = escapeHtml(JSON.stringify(targets.map(({ peerId, url }) => ({ key: timingKey(peerId), url }))));
+  const credit = options.creditsDbIp
+    ? '<p><small><a href="https://db-ip.com">IP Geolocation by DB-IP</a></small></p>'
+    : '';
+  return {
+    headers: {
+      'content-type': 'text/html; charset=utf-8',
+      'cache-control': 'no-store',
+      'referrer-policy': 'no-referrer',
+      'set-cookie': timingsCookie(new Map(), options.isSecure),
+      [POLICY_HEADER]: contentPolicy({
+        'default-src': "'none'",
+        'img-src': 'data:',
+        'script-src': SCRIPT_HASH,
+        'connect-src': [...new Set(targets.map(({ url }) => policySource(url)))].join(' '),
+      }),
+    },
+    // The empty icon prevents a request for /favicon.ico, which would tie the browser to a node before it has measured.
+    body: `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Galaxy</title><link rel="icon" href="data:,">
+<noscript><meta http-equiv="refresh" content="0;url=${next}"></noscript>
+<meta name="viewport" content="width=device-width"><style>body{font:16px/1.5 system-ui,sans-serif;margin:15vh auto;max-width:36em;padding:0 1em;color:#25303d}</style></head>
+<body><p>Finding the nearest Galaxy server… <a id="next" href="${next}" data-nodes="${nodes}">Continue</a></p>${credit}<script>${SCRIPT}</script></body></html>`,
+  };
+}
+
+/** A policy cannot name an IPv6 address or a host with unusual characters, so only the scheme is given for those. */
+function policySource(url: string): string {
+  if (url.startsWith('/')) return "'self'";
+  const { hostname, origin, protocol } = new URL(url);
+  return /^[a-z0-9.-]+$/.test(hostname) ? origin : protocol;
+}
