@@ -4,6 +4,7 @@ import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { DoorsDeps } from '../../node/app/http.js';
+import { NODE_NAMESPACE } from '../../node/namespaces.js';
 import { createNode, type Entries, type GalaxyNode, type NodeParts } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS } from '../../node/toolbox/toolbox.js';
@@ -213,6 +214,11 @@ export class NodeMachine extends Machine {
     if (handler === undefined || process === undefined) throw new Gone(`${this.name} does not run`);
     const answer = process.answer(handler(args, () => {}, process.signal));
     return name === 'join' ? this.loading(answer) : answer;
+  }
+
+  /** Whether the disk records a completed drain. */
+  get hasReceipt(): boolean {
+    return JSON.parse(this.rowsOf(NODE_NAMESPACE.drain).state ?? '{}').phase === 'drained';
   }
 
   /** `galaxy-node rejoin`, on a folder that was put back from a backup. */
