@@ -11,6 +11,8 @@ import type { PlacementPolicy } from './policy.js';
 export interface BlobRule {
   /** The institution that the blob must not leave, if only local-only accounts name it. */
   localTo: string | undefined;
+  /** The institutions of the blob's owners. */
+  institutions?: string[];
   /** Its owner could not be found out, so it goes nowhere for now. */
   isUnknown?: true;
   whyNot(peer: string): string | undefined;
@@ -117,6 +119,7 @@ export class BlobRules {
     const isLocal = first !== undefined && owners.every((owner) => policy.isLocalOnly(owner));
     return {
       localTo: isLocal ? policy.factsOf(first).institution : undefined,
+      institutions: owners.flatMap((owner) => policy.factsOf(owner).institution ?? []),
       whyNot: (peer) =>
         owners.some((owner) => policy.mayPlace(owner, peer)) ? undefined : first && policy.whyNot(first, peer),
     };

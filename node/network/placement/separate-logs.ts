@@ -226,6 +226,7 @@ export class SeparateLogs implements Part {
       ownDomain: holders.domain,
       placedDomains: new Set<string>(),
       maySendTo: this.options.maySendTo,
+      owners: [policy.factsOf(account).institution],
     };
     const peers = (isLocal ? allowed : place(request, allowed).chosen).map(({ peer }) => peer);
     this.chosen.set(rules, peers);

@@ -362,7 +362,7 @@ export class BlobReplicator implements Part {
     const onTheirWay = this.tracks.flatMap((track) => track.pushes.peersOf(blob));
     const placedDomains = new Set([...need.have, ...onTheirWay.flatMap((peer) => domainOf(peer) ?? [])]);
     if (placedDomains.size >= need.wanted) return;
-    const request = { ...this.request(blob, need), placedDomains, sizeBytes: size };
+    const request = { ...this.request(blob, need), placedDomains, sizeBytes: size, owners: rule?.institutions };
     if (rule?.localTo !== undefined) request.maySendTo = null;
     // Placed over everybody, so that a busy holder is waited for rather than passed over; but not for ever.
     const allowed = rule === undefined ? serving : serving.filter(({ peer }) => rule.whyNot(peer) === undefined);
@@ -388,8 +388,10 @@ export class BlobReplicator implements Part {
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = needOf(set, round);
       if (!isToCopy(need) || (need.is === 'repair') !== isRepair) return [];
+      // The owners are not known here, and `maySendTo` does not exclude their institutions.
+      const request = { ...this.request('', need), ...(this.deps.blobRules && { maySendTo: null }) };
       const canBeTaken = () =>
-        this.deps.blobRules?.policy.hasLocalOnly || place(this.request('', need), round.serving).chosen.length > 0;
+        this.deps.blobRules?.policy.hasLocalOnly || place(request, round.serving).chosen.length > 0;
       return [{ ...set, canBeTaken }];
     });
   }

@@ -18,6 +18,8 @@ export interface PlacementRequest {
   placedDomains: ReadonlySet<string>;
   /** Institutions that may hold data of this node; undefined: all. The repository is always allowed. */
   maySendTo: readonly string[] | null;
+  /** The institutions whose data it is. A host's `maySendTo` never keeps a guest's data from her own institution. */
+  owners?: readonly (string | undefined)[] | undefined;
 }
 
 export interface Placement {
@@ -79,7 +81,7 @@ function unfit(request: PlacementRequest, candidate: Holder): string | undefined
   if (reason) return reason;
   if (!canReach(candidate)) return 'not connected';
   if (candidate.freeBytes < request.sizeBytes) return 'not enough free space';
-  if (candidate.kind === 'repository') return undefined;
+  if (candidate.kind === 'repository' || request.owners?.includes(candidate.domain)) return undefined;
   if (request.maySendTo !== null && !request.maySendTo.includes(candidate.domain))
     return 'not among replication.maySendTo';
   return undefined;

@@ -44,6 +44,29 @@ describe('replication.maySendTo', () => {
       { nodes: 6 },
     ));
 
+  it("of a host does not keep a guest's data from her own institution", () =>
+    play(
+      async (scene) => {
+        const host = scene.node('Freiburg');
+        const { user } = await anna(scene);
+        await scene.rehome(user, host);
+        const hers = await storeFile(scene, user, 'stored at the host\n');
+        const bob = await scene.user('bob', host);
+        const his = await storeFile(scene, bob, 'reads of bob\n');
+        await scene.world.pass(20_000);
+        expect(holdersOfFile(scene, hers)).toContain('Uppsala');
+        expect(host.isAllSafe).toBe(true);
+        expect([...holdersOfFile(scene, his), ...(await holdersOfLog(scene, bob))]).not.toContain('Uppsala');
+      },
+      {
+        nodes: 3,
+        setups: {
+          Uppsala: { options: { 'replication.maySendTo': ['Freiburg'] } },
+          Freiburg: { options: { 'replication.maySendTo': ['Lyon'] } },
+        },
+      },
+    ));
+
   it('does not keep a rebuilt coordinator from finding an account whose home is down', () => {
     const setup = { options: { 'replication.maySendTo': ['Uppsala', 'Freiburg', 'Lyon'] } };
     return play(
