@@ -46,7 +46,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   const secondHolder = lifecycle.add(
     'second holder',
     new SecondHolder(
-      { log, mayPlace: (account, peer) => core.placement.mayPlace(account, peer), clock },
+      { log, ledger, mayPlace: (account, peer) => core.placement.mayPlace(account, peer), clock },
       live.follow(() => ({ waitMs: options['replication.waitSeconds'] * 1000 })),
     ),
   );

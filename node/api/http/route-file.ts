@@ -31,7 +31,7 @@ export interface ApiServerOptions extends AuthOptions {
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: MonitorDoor | undefined;
   /** Without it, responses do not wait for a second holder. */
-  secondHolder?: Pick<SecondHolder, 'mark' | 'wait'> | undefined;
+  secondHolder?: Pick<SecondHolder, 'mark' | 'wait' | 'noteUpload'> | undefined;
   /** Once this node belongs to a network. */
   waitingIds?: () => Pick<WaitingIds, 'explain'> | undefined;
   /** Further route files: those of other issues, and tests. */

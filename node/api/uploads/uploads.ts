@@ -3,7 +3,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { UPLOAD_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
-import type { FetchItem, FetchSubmission } from '../../jobs/job.js';
+import type { FetchItem, FetchSubmission, UploadSource } from '../../jobs/job.js';
 import { checkShape, resolveUpload } from '../../jobs/upload/plan.js';
 import type { PlannedItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
@@ -11,6 +11,7 @@ import { isNobody, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { jsonField, readForm, releaseAll } from '../http/form-body.js';
+import type { ApiContext } from '../http/route-file.js';
 import { entityId, parse } from '../http/validation.js';
 import { intoLibrary } from '../libraries/library-uploads.js';
 import { collectionDetailed } from '../serializers/collection.js';
@@ -142,17 +143,32 @@ export async function resolveItems(
   });
 }
 
+type UploadDeps = Pick<ApiDeps, 'jobs' | 'datasets' | 'collections' | 'datatypes'> &
+  Partial<Pick<ApiContext, 'server'>>;
+
+/** The size of an upload, or infinity if the node has yet to fetch a part of it. */
+function sizeOfUpload({ items }: FetchSubmission, files: ReadonlyMap<string, UploadedFile>): number {
+  const sizes = new Map([...files.values()].map(({ path, size }) => [path, size]));
+  const sizeOf = (source: UploadSource) => {
+    if (source.kind === 'text') return Buffer.byteLength(source.text);
+    return (source.kind === 'file' ? sizes.get(source.path) : undefined) ?? Number.POSITIVE_INFINITY;
+  };
+  return items.flatMap((item) => [item, ...(item.extra ?? [])]).reduce((sum, { source }) => sum + sizeOf(source), 0);
+}
+
 export async function submitUpload(
-  { jobs, datasets, collections, datatypes }: Pick<ApiDeps, 'jobs' | 'datasets' | 'collections' | 'datatypes'>,
+  { jobs, datasets, collections, datatypes, server }: UploadDeps,
   { account, view, request }: ReturnType<typeof requireHistory>,
   submission: FetchSubmission,
   files: Map<string, UploadedFile>,
 ) {
+  const bytes = sizeOfUpload(submission, files);
   const {
     job,
     outputs,
     collections: made = {},
   } = await submitWithFiles(jobs, account, { ...submission, request }, files);
+  server?.secondHolder?.noteUpload(account, job, bytes);
   const record = view.get('job', job);
   return {
     outputs: Object.entries(outputs).map(([name, id]) =>

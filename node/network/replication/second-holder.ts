@@ -4,14 +4,21 @@
  * A request waits once, at its end, for the entries that this node wrote while it ran. These may include entries of other
  * requests, which travel in the same push. Rejected: waiting in `append`, which would cost a round trip for each append and
  * slow down the dispatch of jobs.
+ *
+ * A small upload also waits for its job and its files, because its record is of no use without them.
  */
+import { blobsNamedBy } from '../../../protocol/account/entries.js';
+import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import type { Ledger } from './ledger.js';
 
 /** A write that a slow holder has not confirmed in this time is no longer waited for, which bounds the list. */
 const PENDING_MS_MAX = 60_000;
+/** A larger upload would often take the whole wait to be inspected and copied. */
+const UPLOAD_BYTES_MAX = 8 * 2 ** 20;
 
 export interface LogPartner {
   peer: string;
@@ -35,6 +42,15 @@ interface Write {
   writer: string;
   position: number;
   atMs: number;
+  upload?: PendingUpload;
+}
+
+interface PendingUpload {
+  job: string;
+  /** The files of the job's outcome that no holder has confirmed. */
+  uncopied: Set<BlobId>;
+  /** Whether a response has given up waiting for the upload. */
+  isLate: boolean;
 }
 
 export interface Requester {
@@ -66,6 +82,7 @@ export class SecondHolder implements Part {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'onApplied'>;
+      ledger: Pick<Ledger, 'onChange' | 'find'>;
       mayPlace: (account: string, peer: string) => boolean;
       clock: Clock;
     },
@@ -73,7 +90,10 @@ export class SecondHolder implements Part {
   ) {}
 
   async start(): Promise<void> {
-    this.releases.push(this.deps.log.onApplied((applied) => this.note(applied)));
+    this.releases.push(
+      this.deps.log.onApplied((applied) => this.note(applied)),
+      this.deps.ledger.onChange(({ blobs }) => this.checkCopies(blobs)),
+    );
   }
 
   async stop(): Promise<void> {
@@ -99,6 +119,16 @@ export class SecondHolder implements Part {
     return this.serial;
   }
 
+  /** Makes the request that has just submitted this upload wait for a copy of its files, if it is small. */
+  noteUpload(account: string, job: string, bytes: number): void {
+    this.review();
+    // A late upload shows a backlog, behind which each further upload would wait in vain.
+    if (bytes > UPLOAD_BYTES_MAX || this.pending.some(({ upload }) => upload?.isLate)) return;
+    // No holder reaches this position. The job's outcome replaces it.
+    const position = Number.POSITIVE_INFINITY;
+    this.add({ account, writer: '', position, upload: { job, uncopied: new Set(), isLate: false } });
+  }
+
   /**
    * Waits for the writes since `mark`, and tells whether a second holder has them all. It never rejects. The result is not a
    * promise if nothing is pending, so that most reads are answered in the same turn.
@@ -107,6 +137,7 @@ export class SecondHolder implements Part {
     const end = this.serial;
     const isAwaited = (write: Write) => {
       if (write.serial > end) return false;
+      if (write.upload) return !isRead && write.serial > mark && write.account === account;
       if (isRead) return write.serial > mark && (account === undefined || write.account === account);
       // A repeated request may find its change already made, so earlier writes of its account count too.
       return write.serial > mark || write.account === account;
@@ -119,7 +150,10 @@ export class SecondHolder implements Part {
         release();
         resolve(isConfirmed);
       };
-      const cancel = this.deps.clock.after(this.options.waitMs, () => finish(false));
+      const cancel = this.deps.clock.after(this.options.waitMs, () => {
+        for (const { upload } of this.pending.filter(isAwaited)) if (upload) upload.isLate = true;
+        finish(false);
+      });
       const release = this.changes.add(() => {
         if (!this.pending.some(isAwaited)) finish(this.lastUnconfirmed <= Math.min(mark, first.serial - 1));
       });
@@ -136,9 +170,40 @@ export class SecondHolder implements Part {
     };
   }
 
-  private note({ account, journal }: Applied): void {
+  private note({ account, journal, entries }: Applied): void {
     if (journal === undefined) return;
-    const write = { ...journal, serial: ++this.serial, account, atMs: this.deps.clock.monotonic() };
+    this.add({ ...journal, account });
+    const ended = new Set(entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => payload.id));
+    if (ended.size === 0) return;
+    for (const write of this.pending) {
+      if (write.upload === undefined || !ended.has(write.upload.job)) continue;
+      // The elements of an uploaded collection are further entries of the same commit.
+      const blobs = entries.flatMap(blobsNamedBy).map(({ blob }) => blob);
+      write.upload.uncopied = new Set(blobs);
+      Object.assign(write, journal);
+      this.checkCopies(blobs);
+    }
+  }
+
+  private checkCopies(blobs: readonly BlobId[]): void {
+    if (blobs.length === 0) return;
+    const uploads = this.pending.flatMap(({ upload }) => upload ?? []);
+    const awaited = blobs.filter((blob) => uploads.some(({ uncopied }) => uncopied.has(blob)));
+    if (awaited.length === 0) return;
+    this.deps.ledger.find(awaited).then(
+      (tracked) => {
+        for (const [blob, { confirmations }] of tracked) {
+          if (confirmations.length > 0) for (const { uncopied } of uploads) uncopied.delete(blob);
+        }
+        this.review();
+      },
+      // The replicator reports an unreadable ledger, and the response waits only until its bound.
+      () => {},
+    );
+  }
+
+  private add(written: Omit<Write, 'serial' | 'atMs'>): void {
+    const write = { ...written, serial: ++this.serial, atMs: this.deps.clock.monotonic() };
     if (this.staysPending(write, this.partners?.progress() ?? [])) this.pending.push(write);
   }
 
@@ -151,7 +216,8 @@ export class SecondHolder implements Part {
   }
 
   private staysPending(write: Write, partners: readonly LogPartner[]): boolean {
-    const state = confirmationOf(write, this.permitted(write.account, partners));
+    const position = write.upload?.uncopied.size ? Number.POSITIVE_INFINITY : write.position;
+    const state = confirmationOf({ writer: write.writer, position }, this.permitted(write.account, partners));
     if (state === 'confirmed') return false;
     const isRecent = this.deps.clock.monotonic() - write.atMs < PENDING_MS_MAX;
     if (state === 'pending' && isRecent && this.options.waitMs > 0) return true;

@@ -1,6 +1,7 @@
 /** Responses wait for a second holder. All times here are simulated. */
 import { expect, it } from 'vitest';
-import { playScript, type Scene } from '../../sim/mends/scene.js';
+import { blobOf } from '../../sim/executor.js';
+import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
 import { PASSWORD } from '../../sim/user.js';
 import { apiOf } from '../../support/scene-api.js';
 
@@ -16,7 +17,14 @@ async function setUp(scene: Scene) {
   const setDisks = (ms: number) => {
     for (const holder of holders) holder.diskMs = { min: ms, max: ms };
   };
-  return { world, home, anna, api, write, setDisks };
+  const upload = async (text: string, destination: object = { destination: { type: 'hdas' } }) => {
+    const elements = [{ src: 'pasted', paste_content: text, ext: 'txt', name: 'reads' }];
+    return api(home, 'POST', '/api/tools/fetch', {
+      history_id: historyOf(anna),
+      targets: [{ ...destination, elements }],
+    });
+  };
+  return { world, home, anna, api, write, upload, setDisks };
 }
 
 it('an answered write survives the immediate loss of its node, at 150 ms of round trip', () =>
@@ -32,6 +40,40 @@ it('an answered write survives the immediate loss of its node, at 150 ms of roun
     expect((await api(scene.homeOf(anna), 'GET', `/api/histories/${body.id}`)).status).toBe(200);
     expect(tookMs).toBeGreaterThanOrEqual(150);
     expect(tookMs).toBeLessThan(300);
+  }));
+
+it('an answered small upload survives the immediate loss of its node', () =>
+  play(async (scene) => {
+    const { world, home, anna, upload } = await setUp(scene);
+    world.network.delay = () => 75;
+    // The second upload has bytes that holders have confirmed before.
+    for (let count = 0; count < 2; count++) {
+      const { tookMs } = await upload('element\n', {
+        destination: { type: 'hdca' },
+        collection_type: 'list',
+        name: 'list',
+      });
+      expect(tookMs).toBeLessThan(1500);
+      expect(world.machines.some((one) => one !== home && one.hasBlob(blobOf('element\n')))).toBe(true);
+    }
+    const { body } = await upload('ACGT\n');
+    scene.cutOff(home);
+    scene.lose(home);
+    await world.pass(20_000);
+    await world.until(anna.comeBack());
+    const [{ id }] = body.outputs as [{ id: string }];
+    expect((await scene.result(anna, id)).text).toBe('ACGT\n');
+  }));
+
+it('uploads stop waiting for their files while copying is behind', () =>
+  play(async (scene) => {
+    const { world, home, upload } = await setUp(scene);
+    await world.until(home.command('option', { name: 'replication.maxBytesPerSecond', value: 100_000 }));
+    expect((await upload('ACGT\n'.repeat(180_000))).tookMs).toBeCloseTo(5000, -3);
+    expect((await upload('behind\n')).tookMs).toBeLessThan(500);
+    await world.pass(30_000);
+    await upload('later\n');
+    expect(world.machines.some((one) => one !== home && one.hasBlob(blobOf('later\n')))).toBe(true);
   }));
 
 it('busy holders delay every write up to the bound, and no read', () =>
