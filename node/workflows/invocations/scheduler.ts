@@ -330,11 +330,15 @@ export class Scheduler implements Part {
   /** What follows from its end. False while that waits for jobs. */
   private async follow(one: Open, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
-    for (const step of unfinishedForks(invocation)) {
+    const isDeleted = invocation.view.get('history', invocation.record.history)?.deleted;
+    for (const step of isDeleted ? [] : unfinishedForks(invocation)) {
       if (one.done.has(step)) continue;
+      one.lacks.get(step)?.unwatch();
+      one.lacks.delete(step);
       const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
-      if (one.isCrowded) return false;
+      if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
+      if (one.isCrowded || one.lacks.has(step) || one.jobs.size > 0) return false;
       // A failure cannot end the run any more, so it would otherwise be repeated endlessly.
       one.done.add(step);
     }

@@ -252,23 +252,28 @@ function interruptStep(at: Home, label: string): () => Promise<void> {
   };
 }
 
-it('completes a half-submitted fork although the former home has scheduled the whole run', async () => {
-  const { inputs, value, elements } = await largeInputs();
-  const mapped = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
-  const id = await former.engine.run(workflow(step('data_collection_input'), step('data_input'), mapped), {
-    inputs: { 0: inputs[3], 1: inputs[1] },
-  });
-  await merge();
-  const interrupted = interruptStep(home, 'y');
-  await value.end(home, '"y"');
-  await interrupted();
-  await value.end(former, '"x"');
-  await former.engine.ended(id);
-  await merge();
-  home.engine = await engineOf(home.world, toolbox, { hasMoved: true });
-  await home.world.until(async () => (await jobsLabelled(home, 'y'))[STEP_BATCH_JOBS]);
-  expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
-});
+it.each(['present', 'installed later'])(
+  'completes a half-submitted fork of a scheduled run, with its tool %s',
+  async (tool) => {
+    const { inputs, value, elements } = await largeInputs();
+    const mapped = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
+    const id = await former.engine.run(workflow(step('data_collection_input'), step('data_input'), mapped), {
+      inputs: { 0: inputs[3], 1: inputs[1] },
+    });
+    await merge();
+    const interrupted = interruptStep(home, 'y');
+    await value.end(home, '"y"');
+    await interrupted();
+    await value.end(former, '"x"');
+    await former.engine.ended(id);
+    await merge();
+    const lookup = tool === 'present' ? undefined : vi.spyOn(toolbox, 'tool').mockReturnValue(undefined);
+    home.engine = await engineOf(home.world, toolbox, { hasMoved: true });
+    home.engine.scheduler.waits.add(() => lookup?.mockRestore());
+    await home.world.until(async () => (await jobsLabelled(home, 'y'))[STEP_BATCH_JOBS]);
+    expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
+  },
+);
 
 it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
   const { inputs, value, elements } = await largeInputs();
