@@ -42,7 +42,7 @@ import {
   runPaths,
   runResult,
 } from '../run-spec.js';
-import { type CommandWork, notStarted, startOf } from '../runners/start.js';
+import { type CommandWork, hasPathVanished, notStarted, startOf } from '../runners/start.js';
 import { machineBoot } from '../runners/this-machine.js';
 import { collectOutputs, explain, failedOutput, isUndecided } from './collect.js';
 import { type Discovered, discover } from './discover.js';
@@ -176,7 +176,12 @@ export class Collector {
   ): Promise<Made | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
-    const verdict = await this.verdict(spec, work, end, logs);
+    const prevented = end.stopped
+      ? undefined
+      : notStarted(spec, work, { ...end, lastWords: () => endOfLog(logs.stderr) });
+    // The next attempt plans its mounts again, without the path.
+    if (prevented !== undefined && hasPathVanished(prevented)) return { lost: prevented };
+    const verdict = await this.verdict(spec, work, end, logs, prevented);
     const blame = verdict.state === 'error' ? await this.blame(run, end, logs) : undefined;
     if (blame === 'nobody') throw new RoomLacking(0);
     if (blame === 'another') return { lost: 'another job filled the disk' };
@@ -278,11 +283,10 @@ export class Collector {
     work: CommandWork,
     { exitCode, signal, stopped }: ToolEnd,
     logs: Logs,
+    prevented: string | undefined,
   ): Promise<Judged> {
     if (stopped !== undefined) return { state: 'error', message: stopped.message, failure: stopped.failure };
-    // A word about where it was to run is no word of the tool's, whose rules do not count for it.
-    const prevented = notStarted(spec, work, { exitCode, lastWords: () => endOfLog(logs.stderr) });
-    // What it made of a file that changed is made of neither the one nor the other.
+    // The tool's failure rules do not apply if it never started, or if an input changed while it ran.
     const spoilt = prevented ?? (await changedWhileRead(work.links));
     if (spoilt !== undefined) return { state: 'error', message: spoilt, failure: 'unknown_error' };
     const rules = work.command.failureRules;

@@ -86,6 +86,11 @@ export function notStarted(
   return undefined;
 }
 
+/** Whether the reason from `notStarted` is a path that was removed between the planning of the mounts and the start. */
+export function hasPathVanished(reason: string): boolean {
+  return /bwrap: Can't .*: (No such file or directory|Read-only file system)/.test(reason);
+}
+
 /** The administrator's text is for the shell that tools get as well: bash where there is one. */
 function writeSetUp(spec: RunSpec, text: string, script: string): string {
   const paths = runPaths(spec.folder);

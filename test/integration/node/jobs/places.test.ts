@@ -322,16 +322,29 @@ describe('a tool in the sandbox', () => {
     expect(outcome).toMatchObject({ state: 'error', message: expect.stringContaining('only runs confined') });
   });
 
-  it('ends with the words of a sandbox that cannot be started', async () => {
+  /** Runs a job with a shell script in place of bubblewrap. */
+  async function runWithBubblewrap(script: string) {
     const bin = join(world.folder, 'bin');
-    program(join(bin, 'bwrap'), 'echo "bwrap: No permissions to create new namespace" >&2; exit 1');
+    program(join(bin, 'bwrap'), script);
     await pool.stop();
     const path = process.env.PATH;
     process.env.PATH = `${bin}:${path}`;
     await pool.start();
     process.env.PATH = path;
     await open({ confined: true, command: "echo x > '$out'" }, { path: bin });
-    const { outcome } = await run();
+    return (await run()).outcome;
+  }
+
+  it('starts again if a folder was removed while the sandbox was being built', async () => {
+    const seen = join(world.folder, 'seen');
+    const outcome = await runWithBubblewrap(`export PATH='${process.env.PATH}'
+case "$*" in *'${world.folder}'*) [ -e '${seen}' ] || { : > '${seen}'; exec bwrap --ro-bind / / --tmpfs '${seen}-gone' true; };; esac
+exec bwrap "$@"`);
+    expect(outcome).toMatchObject({ state: 'ok', attempt: 2 });
+  });
+
+  it('ends with the words of a sandbox that cannot be started', async () => {
+    const outcome = await runWithBubblewrap('echo "bwrap: No permissions to create new namespace" >&2; exit 1');
     expect(outcome).toMatchObject({
       state: 'error',
       message: 'The sandbox for this tool could not be started: bwrap: No permissions to create new namespace.',
