@@ -23,6 +23,7 @@ import type { Store } from '../protocol/runtime/store/store.js';
 import { levelStores, type Stores } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateDoor } from './app/adapters.js';
+import { type EntranceRow, listEntrances, setEntrance } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
 import { invite, rehome, revoke } from './app/operator.js';
 import type { OperatorAccess } from './app/operator-page.js';
@@ -99,6 +100,9 @@ export interface Coordinator {
   peers(all?: boolean): PeerListing;
   /** By PeerId or name. Final. Errors: `coordinator/no-such-peer`, `coordinator/peer-ambiguous`. */
   revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
+  /** Approves a node as an entrance, or withdraws that. Errors: those of `revoke`, and `coordinator/no-entrance`. */
+  setEntrance(who: string, isApproved: boolean): Promise<EntranceRow>;
+  entrances(): EntranceRow[];
   /**
    * Gives a user, or everybody at home on a node, another home at once, which they prefer from then on. Errors:
    * `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`.
@@ -189,6 +193,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       },
       peers: (all) => peerListing(active().core, active().doors, 'operator', all),
       revoke: async (who, reason) => revoke(active().core, who, reason),
+      setEntrance: async (who, isApproved) => setEntrance(active().core, who, isApproved),
+      entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehome(active().core, who, to),
       status: () => roles.current.status(),
       addStandby: async (institution) => ({ roster: await addStandby(active().core, institution) }),

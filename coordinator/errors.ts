@@ -52,6 +52,11 @@ export const coordinatorErrors = defineErrors('coordinator', {
     say: 'Nobody in this network has the e-mail address or public name "{login}".',
     mend: 'Check the spelling.',
   },
+  'no-entrance': {
+    kind: 'conflict',
+    say: '{name} cannot be an entrance: {reason}.',
+    mend: 'Choose a serving node that runs 0.3.0 or later.',
+  },
   'takes-nobody': {
     kind: 'conflict',
     say: '{name} takes nobody now: {reason}.',

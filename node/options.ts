@@ -334,6 +334,11 @@ export const NODE_OPTIONS = {
     false,
     'Whether interactive tools (Jupyter and the like) run, in podman. Their pages are served under the address of this node\nand can act as the user who opens them: install only those that you trust.',
   ),
+  'interactive.publicUrl': option(
+    publicUrl.nullable(),
+    null,
+    'A second host name of this node, under which it serves interactive tools and proxies nothing.\nAn entrance needs it to serve them at all.',
+  ),
   'interactive.walltimeMinutes': liveOption(
     z.number().positive(),
     480,
@@ -387,6 +392,11 @@ export const NODE_OPTIONS = {
     z.boolean(),
     true,
     'Large files travel on TLS connections of their own, to the ports of network.listen. false: they stay inside libp2p, which is slower.',
+  ),
+  'network.directBytesMin': option(
+    z.number().int().nonnegative().nullable(),
+    8 * 2 ** 20,
+    'Proxied downloads and resumable uploads of this size or more are sent to publicUrl, if the client can follow. null: never.',
   ),
   'network.quietMinutes': liveOption(
     z.number().min(0.01).max(10_080),

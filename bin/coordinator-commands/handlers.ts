@@ -21,6 +21,7 @@ const revokeArgs = z.object({
   who: z.string().min(1).max(200),
   reason: z.string().trim().min(1).max(500),
 });
+const entranceArgs = z.object({ who: z.string().min(1).max(200), isApproved: z.boolean() });
 const rehomeArgs = z
   .object({
     login: z.string().min(1).max(320).nullable(),
@@ -64,6 +65,11 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
       const { login, from, to } = parse(rehomeArgs, args);
       return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);
     },
+    'entrance-set': async (args) => {
+      const { who, isApproved } = parse(entranceArgs, args);
+      return coordinator.setEntrance(who, isApproved);
+    },
+    entrances: async () => ({ entrances: coordinator.entrances() }),
     'standby-add': (args) => coordinator.addStandby(parse(inviteArgs.pick({ name: true }), args).name),
     'standby-remove': () => coordinator.removeStandby().then(() => ({})),
     promote: async () => ({ ...(await coordinator.promote()), url: coordinator.addresses().http }),

@@ -10,6 +10,7 @@ import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addCoordinatorBackupCommands } from './backup.js';
 import { addConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
+import { addEntranceCommands } from './entrances.js';
 import { addInviteCommands } from './invite.js';
 import { addMemberCommands } from './members.js';
 import { addReceiptCommands } from './receipt.js';
@@ -45,6 +46,7 @@ Example:
   );
   addDashboardCommands(program);
   addMemberCommands(program);
+  addEntranceCommands(program);
   addStandbyCommands(program);
   addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
     (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),

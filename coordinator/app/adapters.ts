@@ -3,10 +3,13 @@
  * root (coordinator.ts). They start after every part of the core, and stop before it.
  */
 
+import type { Server } from 'node:http';
 import type { Reports } from '../../protocol/ops/usage/report.js';
+import { ProxyRules } from '../../protocol/placement/proxies.js';
 import type { Lifecycle, Part } from '../../protocol/runtime/lifecycle.js';
 import { rosterAddresses } from '../../protocol/trust/roster.js';
-import { Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
+import { acceptTunnel, Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
+import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { dashboardPages } from '../dashboard/pages.js';
 import { Gateway } from '../http/gateway.js';
@@ -32,7 +35,10 @@ import { type DoorFacts, peerListing, statusOf } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
 
-export type CreateDoor = (deps: HttpDeps, options: HttpOptions) => Part & { readonly address: string | undefined };
+export type CreateDoor = (
+  deps: HttpDeps,
+  options: HttpOptions,
+) => Part & { readonly address: string | undefined; readonly server?: Server };
 
 export interface DoorsDeps {
   core: CoordinatorCore;
@@ -61,6 +67,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   const networkUrl = (): string => options.publicUrl?.replace(/\/$/, '') ?? door.address ?? `http://${options.listen}`;
   const facts: DoorFacts = { networkUrl, problemOf: (peer, audience) => registrations.problemOf(peer, audience) };
   const page = createOperatorPage({ core, facts, lifecycle, reports: deps.reports });
+  const proxies = new ProxyRules(core);
   const gateway = new Gateway(
     {
       agent,
@@ -71,6 +78,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       directory,
       homes,
       registry,
+      proxies,
       locate: core.locationOf,
       ways: page.ways,
     },
@@ -84,6 +92,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     {
       monitor: deps.monitor,
       gateway,
+      proxies,
       sessions,
       registry,
       random,
@@ -124,6 +133,13 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   lifecycle.add('registrations', registrations);
   // The address of users first: what nodes are told in their welcome names its port.
   lifecycle.add('http', door);
+  lifecycle.add('relayed requests', {
+    start: () =>
+      host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+        if (door.server === undefined) stream.abort(new Error('this coordinator serves no HTTP'));
+        else await acceptTunnel(door.server, stream, { clock });
+      }),
+  });
   lifecycle.add('network', host);
   lifecycle.add('gossip', {
     start: async () => {

@@ -6,13 +6,14 @@
  * notices less than one that gets an error.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { ProxyRules } from '../../protocol/placement/proxies.js';
 import { type Cidr, clientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { HAND_OFF_PATH, openWayBack } from '../../protocol/trust/way-back.js';
-import type { ProxyDeps } from '../../protocol/wire/http-proxy.js';
+import { type ProxyDeps, tunnelPeerOf } from '../../protocol/wire/http-proxy.js';
 import type { Account, Directory } from '../directory/directory.js';
 import type { Sessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
@@ -26,11 +27,13 @@ import { ClientTurns } from './client-turns.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
 import { goneSignal } from './gone.js';
 import { MovesAsked } from './moves-asked.js';
+import { relayedClient, requireDeliverable, requireProxy } from './relayed.js';
 import { apiKeyOf, kindOf, pathOf, queryOf, type RequestFacts, safeTarget } from './request-kind.js';
-import { byCookie, type Whose, whose } from './whose.js';
+import { byCookie, NodeSessions, type Whose, whose } from './whose.js';
 
 export const NETWORK_COOKIE = 'galaxy_network';
 export const AFFINITY_COOKIE = 'galaxy_network_node';
+const SESSION_COOKIE = 'galaxysession';
 export const ENTER_PATH = '/galaxy-node/enter';
 
 export interface GatewayDeps extends ProxyDeps {
@@ -38,6 +41,8 @@ export interface GatewayDeps extends ProxyDeps {
   directory: Directory;
   homes: Homes;
   registry: Registry;
+  /** Without it, no node may relay requests. */
+  proxies?: ProxyRules;
   /** Where a visitor's address is. */
   locate: (address: string) => LatLon | undefined;
   /** Counts who is sent where, for the operator's map. */
@@ -56,6 +61,8 @@ interface Visit extends Whose {
   facts: RequestFacts;
   client: string;
   location: LatLon | undefined;
+  /** Without the network's cookie there is no ticket for the home's own address, so pages are proxied too. */
+  hasOnlySession?: boolean;
   /** Ends when the client goes away. */
   signal: AbortSignal;
 }
@@ -64,6 +71,7 @@ export class Gateway {
   private readonly turns: ClientTurns;
   private readonly moves: MovesAsked;
   private readonly delivery: Delivery;
+  private readonly nodeSessions: NodeSessions;
 
   constructor(
     private readonly deps: GatewayDeps,
@@ -72,6 +80,7 @@ export class Gateway {
     this.turns = new ClientTurns(deps, options);
     this.moves = new MovesAsked(deps);
     this.delivery = new Delivery(deps);
+    this.nodeSessions = new NodeSessions(deps);
   }
 
   /** Every path that is not the coordinator's own. */
@@ -90,9 +99,14 @@ export class Gateway {
         ...(await whose(this.deps, facts, request.cookies[NETWORK_COOKIE])),
         signal: gone,
       };
-      if (pathOf(facts.url) === ENTER_PATH || pathOf(facts.url) === HAND_OFF_PATH)
-        await this.enter(request, reply, visit);
-      else if (isPage) await this.page(request, reply, visit, facts.url);
+      const isEntering = pathOf(facts.url) === ENTER_PATH || pathOf(facts.url) === HAND_OFF_PATH;
+      if (visit.account === undefined && !isEntering && apiKeyOf(facts) === undefined) {
+        visit.account = await this.nodeSessions.account(request.cookies[SESSION_COOKIE]);
+        visit.hasOnlySession = visit.account !== undefined;
+      }
+      requireProxy(this.deps, request.raw, visit.account);
+      if (isEntering) await this.enter(request, reply, visit);
+      else if (isPage && !visit.hasOnlySession) await this.page(request, reply, visit, facts.url);
       else await this.program(request, reply, visit);
     } catch (error) {
       if (gone.aborted) reply.hijack();
@@ -251,6 +265,7 @@ export class Gateway {
     sticky: boolean,
   ): Promise<void> {
     const { account, client, facts, signal } = visit;
+    requireDeliverable(this.deps, request.raw, account);
     const near = sticky ? this.affinity(request)?.record.peerId : undefined;
     reply.hijack();
     const node = await this.delivery.deliver(request.raw, reply.raw, {
@@ -259,6 +274,7 @@ export class Gateway {
       takesWord: apiKeyOf(facts) === undefined,
       forwarded: {
         client,
+        entrance: tunnelPeerOf(request.raw),
         proto: new URL(this.options.networkUrl()).protocol.slice(0, -1),
         host: request.headers.host ?? new URL(this.options.networkUrl()).host,
       },
@@ -331,7 +347,10 @@ export class Gateway {
 
   private clientOf(request: FastifyRequest): string {
     const remote = request.raw.socket.remoteAddress ?? '';
-    return clientAddress(remote, request.headers['x-forwarded-for'], this.options.trustedProxies);
+    return (
+      relayedClient(this.deps, request.raw) ??
+      clientAddress(remote, request.headers['x-forwarded-for'], this.options.trustedProxies)
+    );
   }
 
   isSecure(): boolean {

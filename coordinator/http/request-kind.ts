@@ -44,7 +44,8 @@ export function apiKeyOf({ url, headers }: RequestFacts): string | undefined {
 /** Name or e-mail of HTTP Basic, which Galaxy takes at `authenticate/baseauth` only. */
 export function basicLoginOf({ url, headers }: RequestFacts): string | undefined {
   if (!pathOf(url).endsWith('/authenticate/baseauth')) return undefined;
-  const match = /^Basic ([A-Za-z0-9+/=]{1,2048})$/i.exec(one(headers.authorization) ?? '');
+  // BioBlend sends the credentials without naming the scheme.
+  const match = /^(?:Basic )?([A-Za-z0-9+/=]{1,2048})$/i.exec(one(headers.authorization) ?? '');
   if (!match) return undefined;
   const login = Buffer.from(match[1] as string, 'base64')
     .toString('utf8')

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { Server } from 'node:http';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -25,6 +26,7 @@ import type { Registry } from '../members/registry.js';
 import { boundConnections, CONNECTION_LIMITS, type ConnectionLimits, serverOptions } from './connections.js';
 import { cookie, type Gateway, NETWORK_COOKIE, redirect } from './gateway.js';
 import { installMonitor } from './monitor.js';
+import { type RelayDeps, requireProxy } from './relayed.js';
 import { safeTarget } from './request-kind.js';
 
 export interface HttpDeps {
@@ -33,6 +35,7 @@ export interface HttpDeps {
   monitor?: MonitorDoor | undefined;
   sessions: Sessions;
   registry: Registry;
+  proxies?: RelayDeps['proxies'];
   random: Random;
   clock: Clock;
   /** What `/api/network/status` says. */
@@ -154,6 +157,8 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     readRestOfBody(request.raw, reply.raw, deps.clock);
     // On the raw answer, which the proxy takes over.
     reply.raw.setHeader(REQUEST_ID_HEADER, request.id);
+    // The gateway makes this check itself, once it knows the account.
+    if (request.routeOptions.url !== '/*') requireProxy(deps, request.raw);
   });
   return app;
 }
@@ -167,6 +172,11 @@ export class HttpDoor implements Part {
     private readonly options: HttpOptions,
   ) {
     this.app = buildHttp(deps, options);
+  }
+
+  /** Also serves the requests that nodes relay. */
+  get server(): Server {
+    return this.app.server;
   }
 
   /** http://HOST:PORT as listened on; undefined before `start`. */

@@ -344,9 +344,8 @@ export class Registrations {
     const { members, clock, signer } = this.deps;
     const member = members.get(peer);
     if (member === undefined) return undefined;
-    const { network, name, nodeNumber, location } = member.credential;
     if (members.standing(member.credential, clock.now()).state === 'fresh') return undefined;
-    const { token } = issueCredential(signer, { network, peerId: peer, name, nodeNumber, location }, clock.now());
+    const { token } = issueCredential(signer, member.credential, clock.now());
     await members.merge([token]);
     return token;
   }

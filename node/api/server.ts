@@ -18,10 +18,13 @@ import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
 import { BACKLOG, keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
 import { withoutSecrets } from '../../protocol/runtime/logging/redaction.js';
 import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/p2p/listen.js';
+import { isSafe } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { homeErrors } from '../network/homes/home-errors.js';
+import { installDirectDownloads } from './entrance/direct-transfers.js';
+import { installToolOrigin } from './entrance/tool-origin.js';
 import { installAudit } from './http/audit.js';
-import { cookieOptions, installAuth } from './http/auth.js';
+import { cookieOptions, hasEffects, installAuth } from './http/auth.js';
 import { installBodies } from './http/bodies.js';
 import { installConfirmedWrites } from './http/confirmed-writes.js';
 import type { ApiDeps } from './http/context.js';
@@ -37,7 +40,7 @@ import { BODY_SILENCE_MS, endWhenSilent } from './http/silent-bodies.js';
 import { ROUTE_FILES } from './routes.js';
 import { isAbsentResource, resourceOf } from './site/absent.js';
 import { type BootClient, createClientBoot } from './site/boot.js';
-import { installDetours } from './site/failover.js';
+import { followAccount, installDetours } from './site/failover.js';
 import { installMonitor } from './site/monitor.js';
 import { installAdmission } from './users/admission.js';
 
@@ -149,6 +152,14 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     return reply.code(answer.status).removeHeader('content-length').type('application/json').send(answer.body);
   };
   app.setErrorHandler((error, request, reply) => {
+    const isRepeatable = (isSafe(request) && !hasEffects(request)) || deps.effects?.hasNone(request);
+    if (meansMoved(error) && isRepeatable && !reply.sent) {
+      followAccount(context, request, reply).then(
+        (isAnswered) => void (isAnswered || fail(error, request, reply)),
+        (reason: unknown) => void fail(reason, request, reply),
+      );
+      return undefined;
+    }
     const view = request.caller?.view;
     const explained = view && options.waitingIds?.()?.explain(error, view);
     if (explained === undefined) return fail(error, request, reply);
@@ -169,6 +180,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installLongAnswers(app, log);
   if (options.secondHolder) installConfirmedWrites(app, options.secondHolder);
   installAuth(app, deps, options);
+  installToolOrigin(app, context);
+  installDirectDownloads(app, context);
   installAdmission(app, deps);
   if (deps.audit) installAudit(app, deps.audit);
   installShares(app, clock);

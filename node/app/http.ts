@@ -72,6 +72,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       secondHolder: deps.secondHolder,
       networkUrl,
       detour: () => core.neighbours.now.detour,
+      coordinator: () => core.neighbours.now.detour?.routes?.coordinator,
       waitingIds: () => core.neighbours.now.waitingIds,
       signer,
       origins: () => {

@@ -1,6 +1,8 @@
-/** Builds what serves users while the coordinator is away (network/failover/). Part of the composition root, beside member.ts. */
+/** Builds what serves users whose home is elsewhere (network/failover/). Part of the composition root, beside member.ts. */
 
+import { ProxyRules } from '../../protocol/placement/proxies.js';
 import { type DetourLine, Detours } from '../network/failover/detours.js';
+import { ProxyRoutes } from '../network/failover/proxy-routes.js';
 import type { Homes } from '../network/homes/homes.js';
 import type { NetworkRecord } from '../network/network-record.js';
 import { DetourCalls } from '../peers/detour-calls.js';
@@ -18,6 +20,7 @@ export interface JoinedDetoursDeps {
   member: (node: number) => string | undefined;
   logPartners: () => string[];
   isLeaving: () => boolean;
+  digest?: () => { state: string };
 }
 
 export interface JoinedDetours extends DetourLine {
@@ -59,8 +62,23 @@ export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
       },
     },
   });
+  const routes = new ProxyRoutes({
+    self: key.peerId,
+    coordinator,
+    rules: new ProxyRules({ members: deps.network.members, placement: core.placement }),
+    guide,
+    directory,
+    registration,
+    accountNamed: (login) => core.accounts.heldByLogin(login),
+    statusOf: (peer) => peers.status(peer),
+    isConnected: (peer) => host.isConnected(peer),
+    isDrained: () => deps.digest?.().state === 'drained',
+    lastingUrl: () => (deps.network.reachable?.ok && !isLeaving() ? (core.options.publicUrl ?? undefined) : undefined),
+    clock,
+  });
   return {
     guide,
+    routes,
     calls,
     tunnel: calls.tunnel,
     nameOf: (peer) => peers.nameOf(peer),

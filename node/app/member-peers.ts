@@ -93,7 +93,8 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
       acceptTunnel: deps.acceptTunnel,
       onRegistered: (welcome) => self().onWelcome(welcome),
-      takesDetours: () => self().takesDetours,
+      // Any member may proxy for some users, so the API checks each request.
+      takesDetours: () => true,
       onErasures: (news) => self().onErasures?.(news),
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),

@@ -122,9 +122,9 @@ export interface NetworkTools {
 
 /** How users' requests reach this node, and which peers may forward them. */
 export interface NetworkRouting {
-  /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
+  /** How requests get to other nodes; undefined where there are none. */
   readonly detour: DetourLine | undefined;
-  /** Whether other members may currently forward users' requests to this node. */
+  /** Whether the coordinator is or recently was away, so that the sessions of stand-ins count. */
   readonly takesDetours: boolean;
   /** Whether the member list has the peer. */
   admits(peer: string): boolean;

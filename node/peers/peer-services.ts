@@ -88,7 +88,6 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   const access = { ...rights.toBlobs(), whyNotGiven };
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
   await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
-    // Only the coordinator speaks for users, unless it is away.
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
       stream.abort(new Error('only the coordinator may open this'));
       return;

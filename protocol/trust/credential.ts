@@ -32,6 +32,8 @@ export const credentialSchema = z.object({
   name: nameSchema,
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
   location: locationSchema.nullable(),
+  /** The operator has approved the node as an entrance. Versions before 0.3.0 ignore the field. */
+  entrance: z.literal(true).optional(),
   /** Milliseconds since 1970, as is `expiresAt`. */
   issuedAt: timeSchema,
   expiresAt: timeSchema,

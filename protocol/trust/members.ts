@@ -295,7 +295,7 @@ export class MemberList {
   }
 }
 
-function memberKey(peer: string): string {
+export function memberKey(peer: string): string {
   return `member/${peer}`;
 }
 

@@ -33,6 +33,8 @@ export interface ForwardedFor {
   client: string;
   proto: string;
   host: string;
+  /** The PeerId of the node that relayed the request to the coordinator. */
+  entrance?: string | undefined;
 }
 
 export interface ProxyOptions {
@@ -40,6 +42,8 @@ export interface ProxyOptions {
   extra?: Record<string, string>;
   /** Keep an answer `moved` back from the client, who then knows nothing of it. */
   holdMoved?: boolean;
+  /** The target is the coordinator, which needs the network's cookies. */
+  isRelay?: boolean;
   /** To be sent again by the caller when the outcome allows it; left out, it streams through. */
   body?: Pick<SentBody, 'sendTo' | 'stop' | 'release'>;
 }
@@ -63,7 +67,16 @@ const HOP_BY_HOP = new Set([
   'upgrade',
 ]);
 const KEEP_NOTHING = new KeptShare({ eachMax: 0, allMax: 0 });
-const OURS = new Set(['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'cookie']);
+const ENTRANCE_HEADER = 'x-galaxy-entrance';
+const OURS = new Set([
+  ENTRANCE_HEADER,
+  'forwarded',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+  'cookie',
+]);
 
 export function proxy(
   deps: ProxyDeps,
@@ -90,7 +103,7 @@ function send(
   response: ServerResponse,
   target: ProxyTarget,
   forwarded: ForwardedFor,
-  { extra = {}, holdMoved = false, body = new SentBody(request, KEEP_NOTHING) }: ProxyOptions,
+  { extra = {}, holdMoved = false, isRelay = false, body = new SentBody(request, KEEP_NOTHING) }: ProxyOptions,
 ): Promise<ProxyOutcome> {
   return new Promise((resolve) => {
     let reached = false;
@@ -100,7 +113,7 @@ function send(
       host: target.peerId,
       method: request.method,
       path: request.url,
-      headers: headersForNode(request, forwarded),
+      headers: headersForNode(request, forwarded, isRelay),
       setHost: false,
       // Counts silence in both directions; a long job is answered by polling, not by a silent connection.
       timeout: LIMITS.http.deadlineMs * 2,
@@ -133,6 +146,7 @@ function send(
       const policy = passed[POLICY_HEADER];
       if (typeof policy === 'string') passed[POLICY_HEADER] = proxiedPolicy(policy, request.url ?? '/');
       response.writeHead(answer.statusCode ?? 502, answer.statusMessage, passed);
+      if (answer.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
       passOn(answer, response, () => {
         upstream.destroy();
         settle({ kind: 'answered' });
@@ -174,14 +188,14 @@ function hadNoEffect({ headers }: IncomingMessage): boolean {
   return headers['x-galaxy-effect'] === 'none';
 }
 
-function headersForNode(request: IncomingMessage, forwarded: ForwardedFor): http.OutgoingHttpHeaders {
+function headersForNode(request: IncomingMessage, forwarded: ForwardedFor, isRelay: boolean): http.OutgoingHttpHeaders {
   const headers: http.OutgoingHttpHeaders = {};
   const named = namedByConnection(request.headers.connection);
   for (const [name, value] of Object.entries(request.headers)) {
     if (!HOP_BY_HOP.has(name) && !OURS.has(name) && !named.has(name)) headers[name] = value;
   }
   if (request.headers['transfer-encoding'] !== undefined) headers['transfer-encoding'] = 'chunked';
-  const cookie = cookiesForNode(request.headers.cookie);
+  const cookie = isRelay ? request.headers.cookie : cookiesForNode(request.headers.cookie);
   if (cookie !== undefined) headers.cookie = cookie;
   // The door has settled it; a client that names it in `Connection` does not take it away.
   const id = request.headers[REQUEST_ID_HEADER];
@@ -189,6 +203,7 @@ function headersForNode(request: IncomingMessage, forwarded: ForwardedFor): http
   headers['x-forwarded-for'] = forwarded.client;
   headers['x-forwarded-proto'] = forwarded.proto;
   headers['x-forwarded-host'] = forwarded.host;
+  if (forwarded.entrance !== undefined) headers[ENTRANCE_HEADER] = forwarded.entrance;
   return headers;
 }
 
@@ -237,4 +252,17 @@ export function cookiesForNode(header: string | undefined): string | undefined {
   const kept = header.split(';').filter((pair) => !pair.trim().startsWith('galaxy_network'));
   const text = kept.join(';').trim();
   return text === '' ? undefined : text;
+}
+
+/** The peer through whose tunnel a request came, as proven by the connection. */
+export function tunnelPeerOf({ socket }: IncomingMessage): string | undefined {
+  return (socket as { remotePeer?: string }).remotePeer;
+}
+
+/** The peers that can read a request and its response. The header is not proven, so it may only restrict access. */
+export function proxiesOf(request: IncomingMessage): string[] {
+  const peer = tunnelPeerOf(request);
+  const entrance = request.headers[ENTRANCE_HEADER];
+  if (peer === undefined) return [];
+  return typeof entrance === 'string' ? [peer, entrance] : [peer];
 }

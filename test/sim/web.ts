@@ -74,7 +74,7 @@ export class Web {
       world.coordinator.createDoor = (deps, options) => {
         const app = buildHttp(deps, options);
         this.gateway = app.server;
-        return { address: `http://${options.listen}`, start: async () => void (await app.ready()) };
+        return { address: `http://${options.listen}`, server: app.server, start: async () => void (await app.ready()) };
       };
     world.forEveryNode((node) => {
       node.createDoors = async (deps) => {

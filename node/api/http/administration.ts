@@ -44,9 +44,16 @@ export function isDirect(request: FastifyRequest): boolean {
   return !('remotePeer' in request.raw.socket);
 }
 
+const meantForHome = new WeakSet<FastifyRequest>();
+
+/** A request under the network's name reaches this node by chance, so it must get the same answer at every machine. */
+export function markForHome(request: FastifyRequest): void {
+  meantForHome.add(request);
+}
+
 /** This only chooses the node that answers. It grants nothing, so the client's `Referer` can be believed. */
 export function isAdministration(request: FastifyRequest): boolean {
-  if (!isDirect(request)) return false;
+  if (!isDirect(request) || meantForHome.has(request)) return false;
   const [path = ''] = request.url.split('?');
   const [, root, resource = ''] = path.split('/');
   if (root === 'api' && RESOURCES.has(resource)) return true;

@@ -9,9 +9,10 @@
 import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { type Cidr, clientAddress, parseCidr } from '../../../protocol/runtime/addresses.js';
+import { type Cidr, clientAddress, clientOf, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
+import { tunnelPeerOf } from '../../../protocol/wire/http-proxy.js';
 import type { SignedIn } from '../../accounts/accounts.js';
 import type { WhenHere } from '../../accounts/auth/account-keys.js';
 import { type Session, VISITOR_LIFE_MS } from '../../accounts/auth/session.js';
@@ -64,6 +65,8 @@ export interface AuthOptions {
   origins?: () => readonly string[];
   /** Waits for an account that is just arriving here, throws for one that is at home elsewhere. */
   whenHere?: WhenHere;
+  /** The coordinator's PeerId, once this node belongs to a network. */
+  coordinator?: () => string | undefined;
 }
 
 /** Sets `request.caller` on every route of `app` and of what is registered inside it. */
@@ -76,7 +79,11 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
   app.decorateRequest('clientAddress', {
     getter(this: FastifyRequest) {
       if (proxies.texts !== deps.options.trustedProxies) proxies = parsed(deps.options.trustedProxies);
-      return addressOf(this, proxies.ranges);
+      const address = addressOf(this, proxies.ranges);
+      const peer = tunnelPeerOf(this.raw);
+      if (peer === undefined || peer === (options.coordinator?.() ?? peer)) return address;
+      // What a member states is counted apart, so that it cannot use up the allowance of an address that it does not serve.
+      return `${clientOf(address)} via ${peer}`;
     },
   });
   app.addHook('onRequest', async (request, reply) => {
@@ -210,7 +217,7 @@ export function hasCsrfToken(request: FastifyRequest, token: unknown): boolean {
 export function addressOf(request: FastifyRequest, trustedProxies: readonly Cidr[]): string {
   const { remoteAddress: direct, remotePeer } = request.raw.socket as { remoteAddress?: string; remotePeer?: string };
   const forwarded = request.headers['x-forwarded-for'];
-  // Through the tunnel the other end is the coordinator, for everybody; it says for whom, and lets no client say it.
+  // Through the tunnel the other end is a proxy, which states the address and lets no client state it.
   if (direct !== undefined && remotePeer === undefined) return clientAddress(direct, forwarded, trustedProxies);
   return (
     (typeof forwarded === 'string' ? forwarded.split(',')[0]?.trim().slice(0, 64) : undefined) || (direct ?? 'unknown')

@@ -6,12 +6,20 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { checkJsonText, checkJsonValue } from '../../../protocol/runtime/input/json.js';
 import type { Budget } from '../../../protocol/runtime/input/limits.js';
+import { KEPT_BYTES } from '../../../protocol/wire/sent-body.js';
 import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, fieldsLimit } from './errors.js';
 import { bodyBudget, shareOf } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
 /** A body needs a slot of its caller's share once it is larger than this. */
 const SMALL_BODY_BYTES = 64 * 1024;
+
+const keptBodies = new WeakMap<FastifyRequest, string>();
+
+/** The text of a JSON or form body, if it is small enough to be kept in case the account moves during the request. */
+export function keptBodyOf(request: FastifyRequest): string | undefined {
+  return keptBodies.get(request);
+}
 
 export async function installBodies(app: FastifyInstance, fileBytesMax: number): Promise<void> {
   // `readForm` takes every part as a stream and applies the limits in force.
@@ -21,7 +29,9 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
     app.addContentTypeParser(type, async (request: FastifyRequest, payload: Readable) => {
       const reader = new BodyReader(request);
       reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
-      return decode(await reader.text(payload), reader);
+      const text = await reader.text(payload);
+      if (text.length <= KEPT_BYTES.eachMax) keptBodies.set(request, text);
+      return decode(text, reader);
     });
   // Galaxy's clients often send the JSON type without a body.
   addParser('application/json', (text, reader) => (text.trim() === '' ? undefined : reader.json(text)));

@@ -115,6 +115,8 @@ export interface Caller {
   isAway?: true;
   /** The request came through a server outside this institution. */
   isProxied?: boolean;
+  /** Whether the request came through a proxy that this owner's placement rules forbid. */
+  hasForbiddenProxy?: (owner: string) => boolean;
   /** An administrator acts as this account's owner. */
   isActing?: true;
   /** The administrator behind an impersonation or `run_as`. The master key has no account. */

@@ -54,6 +54,13 @@ export interface MovedAnswer {
   cookie: CookieSerializeOptions;
 }
 
+const homeUrls = new WeakMap<FastifyRequest, string>();
+
+/** Records the public URL of the account's home, which the answer 410 then names. */
+export function noteHome(request: FastifyRequest, url: string): void {
+  homeUrls.set(request, url);
+}
+
 export function answerMoved(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -70,10 +77,12 @@ export function answerMoved(
     reply.setCookie(MOVED_COOKIE, times, { ...cookie, maxAge: MOVED_COOKIE_SECONDS });
     return reply.redirect(`${go}?to=${encodeURIComponent(localTarget(request.url))}`, 307);
   }
+  const home = homeUrls.get(request);
+  const advice = home === undefined ? '' : ` Scripts can use ${network} or ${home}.`;
   return reply
     .code(410)
     .type('application/json')
-    .send({ err_msg: message, err_code: 410001, moved: { url: go } });
+    .send({ err_msg: message + advice, err_code: 410001, moved: { url: go, home } });
 }
 
 /** Whether sending this page away once more would only bring it back. */

@@ -1,120 +1,103 @@
 /**
- * While the coordinator is away, any node does for users what the network's address does: a request for an account that is
- * served elsewhere is passed on to that node. It is never redirected, so cookies, keys and bodies stay with the address that
- * she chose, and nodes behind a firewall are reached too. Here the account is only named; who she is, that node checks.
+ * The hooks by which a node proxies requests for accounts that are served elsewhere (docs/ENTRANCES.md). An entrance does so
+ * for every user, any node for its own institution's scripts, and every node for everybody while the coordinator is away.
+ * Here the account is only named. The node that serves it checks the credentials.
  */
-import type { Writable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
 import type { Whom } from '../../../protocol/calls/detour.js';
-import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import { isSafe, proxy } from '../../../protocol/wire/http-proxy.js';
+import { tunnelPeerOf } from '../../../protocol/wire/http-proxy.js';
 import { KeptShare, SentBody } from '../../../protocol/wire/sent-body.js';
-import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
-import { detourErrors } from '../../network/failover/errors.js';
+import type { DetourLine } from '../../network/failover/detours.js';
 import { homeErrors } from '../../network/homes/home-errors.js';
-import { ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
-import { isAdministration } from '../http/administration.js';
-import { isMasterKey, isSecure, keyOf, SESSION_COOKIE } from '../http/auth.js';
+import { bodyFromText, CONSUMED_BODY, type Exchange, sendToHome } from '../entrance/forwarding.js';
+import { serveNetworkName } from '../entrance/network-name.js';
+import { isScript, isUnderNetworkName, loginIn, whose } from '../entrance/requests.js';
+import { isUnderToolsName } from '../entrance/tool-origin.js';
+import { isAdministration, isDirect, markForHome } from '../http/administration.js';
+import { keptBodyOf } from '../http/bodies.js';
 import { entryPage } from '../http/entry-page.js';
 import { isPageLoad, localTarget } from '../http/moved.js';
 import type { ApiContext } from '../http/route-file.js';
-import { basicAuth } from '../users/user-keys.js';
 
-type Body = Pick<SentBody, 'isWhole' | 'sendTo' | 'stop' | 'release'>;
-
-const AGAIN_MS = 250;
 const PAGE_RETRY_SECONDS = 5;
-const named = z.object({ login: z.string().min(1).max(2048) });
+const KEEP_NOTHING = new KeptShare({ eachMax: 0, allMax: 0 });
 
-/** Before anything asks who calls. */
+/** Install it before authentication. */
 export function installDetours(app: FastifyInstance, context: ApiContext): void {
   const share = new KeptShare();
-  const isNeeded = () => context.server.detour?.()?.guide.isNeeded ?? false;
 
   app.addHook('onRequest', async (request, reply) => {
-    if (!isNeeded() || request.routeOptions.config?.public) return;
-    const whom = whose(request, context);
-    if (whom === undefined) return;
-    if ('account' in whom && context.accounts.isAdmin(whom.account) && isAdministration(request)) return;
+    const detour = detourFor(request, context);
+    if (detour === undefined) return;
     const body = new SentBody(request.raw, share);
     try {
-      await passOn(context, request, reply, whom, () => body);
+      if ((await route({ context, detour, request, reply, body })) && !reply.sent) return reply;
     } catch (error) {
-      if (!isDomainError(error, 'detour/no-way') || !isPageLoad(request)) throw error;
+      if (!isDomainError(error) || error.kind !== 'unavailable' || !isPageLoad(request)) throw error;
       return tellToWait(request, reply, describeError(error));
     } finally {
       body.release();
     }
   });
 
-  // Whose a sign-in is stands in its body, which has been read by now.
+  // A sign-in form names its account in the body, which has been read by now.
   app.addHook('preHandler', async (request, reply) => {
-    if (!isNeeded() || request.routeOptions.url !== '/user/login') return;
-    const { data: whom } = named.safeParse(request.body);
-    if (whom !== undefined) await passOn(context, request, reply, whom, () => asJson(request));
+    const detour = request.routeOptions.url === '/user/login' ? detourFor(request, context) : undefined;
+    const whom = detour?.guide.isNeeded ? loginIn(request.body) : undefined;
+    if (detour === undefined || whom === undefined) return;
+    request.raw.headers['content-type'] = 'application/json';
+    const body = bodyFromText(request, JSON.stringify(request.body));
+    await sendToHome({ context, detour, request, reply, body }, whom, isAlwaysProxied(request, context));
   });
 }
 
-function whose(request: FastifyRequest, { accounts, options }: ApiContext): Whom | undefined {
-  if (request.routeOptions.url === '/api/authenticate/baseauth') return named.safeParse(basicAuth(request)).data;
-  const key = keyOf(request);
-  const token = request.cookies[SESSION_COOKIE];
-  if (key !== undefined) {
-    const account = isMasterKey(key, options) ? undefined : accountOfApiKey(key);
-    return account === undefined ? undefined : { account };
-  }
-  const session = token ? accounts.sessions.open(token) : undefined;
-  return session === undefined || session.visitor ? undefined : { account: session.account };
+/**
+ * Proxies a request whose account left this node while the request was being served. The caller has made sure that it changed
+ * nothing. Resolves with false if this node does not proxy it.
+ */
+export async function followAccount(context: ApiContext, request: FastifyRequest, reply: FastifyReply) {
+  const detour = detourFor(request, context);
+  if (detour === undefined || !isAlwaysProxied(request, context)) return false;
+  const whom = whose(request, context);
+  if (whom === undefined || administersHere(request, context, whom)) return false;
+  const text = keptBodyOf(request);
+  const streamed = request.raw.readableDidRead ? CONSUMED_BODY : new SentBody(request.raw, KEEP_NOTHING);
+  const body = text === undefined ? streamed : bodyFromText(request, text);
+  return sendToHome({ context, detour, request, reply, body }, whom, true, { prefersRelay: true });
 }
 
-/** Resolves when another node has answered, or when the request is this node's own to answer. */
-async function passOn(
-  { server, clock, options }: ApiContext,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  whom: Whom,
-  bodyOf: () => Body,
-): Promise<void> {
-  const detour = server.detour?.();
-  if (detour === undefined) return;
-  const { guide, tunnel, nameOf } = detour;
-  const client = request.clientAddress;
-  const proto = isSecure(request, options.publicUrl) ? 'https' : 'http';
-  const host = String(request.headers['x-forwarded-host'] ?? request.headers.host ?? '');
-  const moving = () => detourErrors('no-way', { reason: 'it is just moving to another node' });
-  const end = clock.monotonic() + ARRIVAL_WAIT_MS;
-  for (;;) {
-    const peerId = await guide.wayTo(whom, client);
-    if (peerId === undefined) {
-      // A body that went to another node before cannot be read here any more.
-      if (request.raw.readableDidRead && request.body === undefined) throw moving();
-      return;
-    }
-    if ('remotePeer' in request.raw.socket) {
-      // A request is passed on once, so that it cannot go in circles. Both nodes search anew.
-      guide.forget(whom);
-      throw homeErrors('moved');
-    }
-    const target = { peerId, name: nameOf(peerId) };
-    const body = bodyOf();
-    const forwarded = { client, proto, host };
-    const { kind } = await proxy(tunnel, request.raw, reply.raw, target, forwarded, { holdMoved: true, body });
-    if (kind === 'answered' || reply.raw.destroyed) return void reply.hijack();
-    guide.forget(whom);
-    if (kind === 'broken' && !isSafe(request)) throw detourErrors('broken', { node: target.name });
-    if (!body.isWhole || clock.monotonic() >= end) throw moving();
-    await sleep(clock, AGAIN_MS);
-  }
+function detourFor(request: FastifyRequest, context: ApiContext): DetourLine | undefined {
+  return isUnderToolsName(request, context) ? undefined : context.server.detour?.();
 }
 
-/** The form that was read here, written again; the request's headers are made to fit it. */
-function asJson({ body, raw: { headers } }: FastifyRequest): Body {
-  const bytes = Buffer.from(JSON.stringify(body));
-  delete headers['transfer-encoding'];
-  Object.assign(headers, { 'content-type': 'application/json', 'content-length': String(bytes.length) });
-  return { isWhole: true, sendTo: (node: Writable) => void node.end(bytes), stop: () => {}, release: () => {} };
+/** Resolves with true when the request is answered. */
+async function route(exchange: Exchange): Promise<boolean> {
+  const { context, detour, request } = exchange;
+  const peer = tunnelPeerOf(request.raw);
+  if (peer === undefined && isUnderNetworkName(request, context)) {
+    markForHome(request);
+    if (await serveNetworkName(exchange)) return true;
+  }
+  const { routes, guide } = detour;
+  if (peer !== undefined && routes !== undefined && peer !== routes.coordinator) {
+    // The proxy then tries the coordinator, whose member list is the newest.
+    if (!(await routes.accepts(peer, whose(request, context)))) throw homeErrors('moved');
+  }
+  if (request.routeOptions.config?.public) return false;
+  const isAlways = isAlwaysProxied(request, context);
+  const whom = isAlways || guide.isNeeded ? whose(request, context) : undefined;
+  if (whom === undefined || administersHere(request, context, whom)) return false;
+  return sendToHome(exchange, whom, isAlways);
+}
+
+function administersHere(request: FastifyRequest, { accounts }: ApiContext, whom: Whom): boolean {
+  return 'account' in whom && accounts.isAdmin(whom.account) && isAdministration(request);
+}
+
+/** A page at a node's own address is told that the account has moved, so that the browser goes to its home. */
+function isAlwaysProxied(request: FastifyRequest, context: ApiContext): boolean {
+  return isDirect(request) && (isScript(request) || isUnderNetworkName(request, context));
 }
 
 function tellToWait(request: FastifyRequest, reply: FastifyReply, why: string): FastifyReply {

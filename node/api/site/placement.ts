@@ -4,9 +4,12 @@ import { z } from 'zod';
 import { isPurged } from '../../../protocol/account/records.js';
 import { placementErrors } from '../../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import { forbiddenProxy } from '../../../protocol/placement/proxies.js';
+import { proxiesOf } from '../../../protocol/wire/http-proxy.js';
 import { entityIdSchema } from '../../../protocol/wire/ids.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { UserPlacement } from '../../commands/user-placement.js';
+import { hasKeyInUrl } from '../entrance/requests.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
@@ -33,20 +36,31 @@ export function placementRoutes(users: UserPlacement): RouteFile {
   };
 }
 
-/** The coordinator and other members can read what they proxy, so a local-only user is sent to the node's own address. */
+/**
+ * The coordinator and other members can read what they proxy. A user whose rules forbid one of them is sent to the node's own
+ * address, and what she shares is withheld from readers who come that way.
+ */
 export function refuseOutsideProxies(policy: PlacementPolicy): RouteFile {
   return (app, { options }) => {
     app.addHook('onRequest', (request, reply, done) => {
-      const { remotePeer } = request.raw.socket as { remotePeer?: string };
-      const account = request.caller?.account;
-      if (remotePeer === undefined) return done();
-      if (request.caller?.admin) {
-        request.caller.isProxied = policy.institutionOfPeer(remotePeer) !== policy.institutionOfPeer(policy.self);
+      const proxies = proxiesOf(request.raw).filter((peer) => peer !== policy.self);
+      if (proxies.length === 0 || request.caller === undefined || request.routeOptions.config?.public) return done();
+      const { caller } = request;
+      const own = policy.institutionOfPeer(policy.self);
+      if (caller.admin) caller.isProxied = proxies.some((peer) => policy.institutionOfPeer(peer) !== own);
+      if (policy.isUnused) return done();
+      const forbiddenFor = (owner: string) => proxies.find((peer) => !policy.mayPlace(owner, peer));
+      caller.hasForbiddenProxy = (owner) => forbiddenFor(owner) !== undefined;
+      const { account } = caller;
+      const proxy = account === undefined ? undefined : forbiddenFor(account);
+      if (account === undefined || proxy === undefined) return done();
+      const url = options.publicUrl?.replace(/\/$/, '');
+      if (policy.isLocalOnly(account)) {
+        if (url === undefined) return done(placementErrors('not-proxied'));
+        if (!hasKeyInUrl(request))
+          return void reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
       }
-      if (account === undefined) return done();
-      if (!policy.isLocalOnly(account) || policy.mayPlace(account, remotePeer)) return done();
-      if (options.publicUrl === null) return done(placementErrors('not-proxied'));
-      reply.header('cache-control', 'no-store').redirect(options.publicUrl.replace(/\/$/, '') + request.url, 307);
+      done(forbiddenProxy(policy.institutionOfPeer(proxy), policy.whyNot(account, proxy) ?? '', url));
     });
   };
 }

@@ -6,12 +6,17 @@
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { refusalBody } from '../http/errors.js';
 
-/** From now on a refusal that is written to `response` leaves as `{err_msg, err_code}`. */
-export function inGalaxysShape(response: ServerResponse): void {
+/** From now on a refusal that is written to `response` leaves as `{err_msg, err_code}`. `directUrl` goes in front of a new upload's location. */
+export function inGalaxysShape(response: ServerResponse, directUrl?: string): void {
   const { writeHead, write, end } = response;
   let refused: { status: number; headers: OutgoingHttpHeaders; text: string } | undefined;
 
   const begin = (status: number, ...rest: unknown[]): ServerResponse => {
+    if (status === 201 && directUrl !== undefined) {
+      const headers = pairs(rest.at(-1));
+      const location = directUrl + String(headers.location ?? response.getHeader('location'));
+      return writeHead.call(response, status, { ...headers, location });
+    }
     if (status < 400 || response.req.method === 'HEAD') {
       return (writeHead as (...args: unknown[]) => ServerResponse).call(response, status, ...rest);
     }

@@ -7,6 +7,7 @@ import type { FetchItem, FetchSubmission, UploadSource } from '../../jobs/job.js
 import { checkShape, resolveUpload } from '../../jobs/upload/plan.js';
 import type { PlannedItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
+import { directUrlFor } from '../entrance/direct-transfers.js';
 import { isNobody, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -52,7 +53,10 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
       for (const [name, value] of Object.entries(reply.getHeaders())) {
         if (value !== undefined) reply.raw.setHeader(name, value);
       }
-      inGalaxysShape(reply.raw);
+      inGalaxysShape(
+        reply.raw,
+        directUrlFor(request, deps, request.headers['upload-defer-length'] ? undefined : lengthOf(request)),
+      );
       await uploads.handle(account, request.raw, reply.raw);
     };
     // Chunks are as large as their sender likes; what is too much is decided by the whole upload's size.

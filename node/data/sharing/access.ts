@@ -30,6 +30,8 @@ export interface Reader {
   admin: boolean;
   /** The request came through a server outside this institution, which can read the response. */
   isProxied?: boolean;
+  /** Whether the request came through a proxy that this owner's placement rules forbid. */
+  hasForbiddenProxy?: (owner: string) => boolean;
   /** The `linkKey` of each sharing link that the reader's session has presented. */
   links?: ReadonlySet<string> | undefined;
   /** Set if this object serves a single request. Costly intermediate results are then computed only once. */
@@ -61,10 +63,11 @@ export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
 
 /**
  * Whether local-only data is closed to this reader. She could copy it, and the copy would follow her own account out of the
- * institution. That includes administrators, but not the master key, which has no account.
+ * institution. That includes administrators, but not the master key, which has no account. Other owners' data is kept from a
+ * reader whose proxy their rules forbid.
  */
 export function isKeptLocal(reader: Reader, owner: string, community: Pick<Community, 'isLocalOnly'>): boolean {
-  if (!community.isLocalOnly?.(owner)) return false;
+  if (!community.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
   return reader.view ? !community.isLocalOnly(reader.view.account) : !isAdminInside(reader);
 }
 

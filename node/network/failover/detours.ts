@@ -23,13 +23,16 @@ import { ARRIVAL_WAIT_MS, type HomeStatus, type Homes } from '../homes/homes.js'
 import { detourErrors } from './errors.js';
 import { newestLease } from './held-log.js';
 import { OwnLeases } from './own-leases.js';
+import type { ProxyRoutes } from './proxy-routes.js';
 import { type SearchDeps, search } from './search.js';
 import { StandIn, type StandInDeps } from './stand-in.js';
-import { chooseWay, type Heard, servingHome, type Way, type WayFacts } from './way.js';
+import { chooseWay, type Destination, type Heard, servingHome, type Way, type WayFacts } from './way.js';
 
 /** What the API's door needs to pass requests on. */
 export interface DetourLine {
   guide: DetourGuide;
+  /** Without it, requests are proxied only while the coordinator is away. */
+  routes?: ProxyRoutes;
   tunnel: ProxyDeps;
   nameOf(peer: string): string;
   /** Public URLs of other nodes, where an open page can go on when its own address and the network's are both gone. */
@@ -64,8 +67,10 @@ export interface DetoursDeps extends SearchDeps, StandInDeps {
   whyNotHosted?(account: string): Promise<string | undefined>;
 }
 
+type FoundWay = Way & { destination?: Destination };
+
 interface Finding {
-  found: Promise<Way>;
+  found: Promise<FoundWay>;
   /** On the monotonic clock. */
   until: number;
 }
@@ -141,19 +146,32 @@ export class Detours implements DetourGuide, HomeGate, Part {
     if (!guests.isOpen(account)) throw homeErrors('moved');
   }
 
-  wayTo(whom: Whom, client: string): Promise<string | undefined> {
+  async wayTo(whom: Whom, client: string): Promise<string | undefined> {
+    const destination = await this.destinationOf(whom, client);
+    return destination?.isCoordinatorHeard ? undefined : destination?.peer;
+  }
+
+  /** Opens a connection to a home in the background, by asking it about an account. */
+  connectTo(home: string, account: string): void {
+    this.background.run('connect to a home', async (signal) => {
+      await this.deps.ask(home, { account }, signal).catch((error: unknown) => {
+        this.deps.logger.debug({ peer: home, err: error }, 'a home cannot be reached directly');
+      });
+    });
+  }
+
+  destinationOf(whom: Whom, client: string): Promise<Destination | undefined> {
     const late = () => detourErrors('no-way', { reason: 'it is still being looked for, or brought to another node' });
     return within(this.deps.clock, WAY_WAIT_MS, undefined, (limit) => orAborted(this.seek(whom, client), limit, late));
   }
 
-  private async seek(whom: Whom, client: string): Promise<string | undefined> {
-    const { clock, self } = this.deps;
+  private async seek(whom: Whom, client: string): Promise<Destination | undefined> {
+    const { clock } = this.deps;
     const end = clock.monotonic() + ARRIVAL_WAIT_MS;
     for (;;) {
       if (!this.isNeeded || (await this.isServedHere(whom))) return undefined;
       const way = await this.find(whom, client);
-      if (way.to === 'network') return undefined;
-      if ('peer' in way) return way.peer === self ? undefined : way.peer;
+      if (way.to === 'network' || 'peer' in way) return way.destination;
       const rule = way.to === 'nobody' && 'account' in whom && (await this.deps.whyNotHosted?.(whom.account));
       if (rule) throw detourErrors('no-way', { reason: `no allowed node answers, and ${rule}` });
       if (way.to === 'nobody' || clock.monotonic() >= end) throw detourErrors('no-way', { reason: way.reason });
@@ -201,7 +219,7 @@ export class Detours implements DetourGuide, HomeGate, Part {
   }
 
   /** Requests for one account share a search, and its result for a while. */
-  private async find(whom: Whom, client: string): Promise<Way> {
+  private async find(whom: Whom, client: string): Promise<FoundWay> {
     const { clock, self } = this.deps;
     const key = JSON.stringify(whom);
     const known = this.findings.get(key);
@@ -227,14 +245,17 @@ export class Detours implements DetourGuide, HomeGate, Part {
   }
 
   /** Chooses the way, and stands in when it leads here. */
-  private async follow(heard: Heard): Promise<Way> {
+  private async follow(heard: Heard): Promise<FoundWay> {
     const { livenessOf, allReadGuests, self } = this.deps;
     const way = chooseWay(heard, { livenessOf, allReadGuests: allReadGuests() });
     const account = heard.words[0]?.lease.account;
     if (way.to === 'stand-in' && way.peer === self && account !== undefined) {
       await this.standIn.open(account, heard.words, this.background.signal).finally(() => this.wakeup.wake());
     }
-    return way;
+    const peer = 'peer' in way ? way.peer : servingHome(heard.words);
+    if (peer === undefined || peer === self || account === undefined) return way;
+    const owner = { account, origin: heard.words.find(({ lease }) => lease.origin)?.lease.origin };
+    return { ...way, destination: { peer, owner, isCoordinatorHeard: heard.isCoordinatorHeard } };
   }
 
   private isGone(peer: string): boolean {

@@ -44,8 +44,8 @@ export async function search(deps: SearchDeps, whom: Whom, signal: AbortSignal):
       const { hearsCoordinator, known } = await within(clock, ANSWER_MS, signal, (end) => deps.ask(peer, whom, end));
       isCoordinatorHeard ||= hearsCoordinator;
       if (known === undefined) return;
-      const { account, epoch, node: home } = checkLease(known.lease, { coordinator });
-      if (epoch > 0) words.push({ ...known, peer, lease: { account, epoch, home, token: known.lease } });
+      const { account, epoch, node: home, origin } = checkLease(known.lease, { coordinator });
+      if (epoch > 0) words.push({ ...known, peer, lease: { account, epoch, home, origin, token: known.lease } });
     } catch (error) {
       signal.throwIfAborted();
       deps.logger.debug({ peer, err: error }, 'a member did not say where an account is');

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Whereabouts } from '../../../protocol/calls/detour.js';
+import type { BlobOwner } from '../../../protocol/calls/placement.js';
 import type { Liveness } from '../../../protocol/membership/liveness.js';
 
 export interface Home {
@@ -16,7 +17,7 @@ export interface Home {
 export interface Word {
   peer: string;
   role: NonNullable<Whereabouts['known']>['role'];
-  lease: Home & { account: string; token: string };
+  lease: Home & { account: string; token: string; origin?: string | undefined };
   movedTo?: Home | undefined;
 }
 
@@ -30,6 +31,14 @@ export type Way =
   | { to: 'home' | 'stand-in'; peer: string; reason: string }
   /** `wait`: the members will know more in seconds. `network`: the network's address leads on. */
   | { to: 'wait' | 'network' | 'nobody'; reason: string };
+
+/** Another node that serves an account. */
+export interface Destination {
+  peer: string;
+  owner: BlobOwner;
+  /** Only this node is cut off from the coordinator, so the home applies the usual rules for proxies. */
+  isCoordinatorHeard: boolean;
+}
 
 export interface WayFacts {
   livenessOf(peer: string): Liveness | undefined;

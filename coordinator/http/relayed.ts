@@ -1,0 +1,40 @@
+/** The checks for requests that a node relays to the network's address through the tunnel. See docs/protocol/entrances.md. */
+import type { IncomingMessage } from 'node:http';
+import { entranceErrors, type ProxyRules } from '../../protocol/placement/proxies.js';
+import { parseAddress } from '../../protocol/runtime/addresses.js';
+import { tunnelPeerOf } from '../../protocol/wire/http-proxy.js';
+import type { Account } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+
+export interface RelayDeps {
+  proxies?: ProxyRules | undefined;
+  registry: Pick<Registry, 'get'>;
+}
+
+/** Only an approved entrance may state a client's address. All clients of any other node count as one. */
+export function relayedClient({ proxies }: RelayDeps, request: IncomingMessage): string | undefined {
+  const peer = tunnelPeerOf(request);
+  if (peer === undefined) return undefined;
+  const stated = String(request.headers['x-forwarded-for']);
+  return proxies?.isEntrance(peer) && parseAddress(stated) !== undefined ? stated : peer;
+}
+
+/** Error: `entrance/not-approved`. */
+export function requireProxy({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account): void {
+  const peer = tunnelPeerOf(request);
+  if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
+  throw entranceErrors('not-approved', { node: registry.get(peer)?.record.name ?? peer });
+}
+
+/**
+ * Runs before a request goes to a node, because a home of an older version makes neither check.
+ * Errors: `entrance/interactive-tool`, `entrance/forbidden`.
+ */
+export function requireDeliverable({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account) {
+  if (proxies === undefined) return;
+  if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances) throw entranceErrors('interactive-tool');
+  const peer = tunnelPeerOf(request);
+  if (peer === undefined || account === undefined) return;
+  const refusal = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);
+  if (refusal !== undefined) throw refusal;
+}

@@ -1,0 +1,52 @@
+/** What a node needs to know about a request in order to route it. Nothing here authenticates anybody. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Whom } from '../../../protocol/calls/detour.js';
+import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
+import { isMasterKey, keyOf, SESSION_COOKIE } from '../http/auth.js';
+import type { ApiContext } from '../http/route-file.js';
+import { basicAuth } from '../users/user-keys.js';
+
+const BASIC_AUTH_PATH = '/api/authenticate/baseauth';
+const named = z.object({ login: z.string().min(1).max(2048) });
+
+export function loginIn(fields: unknown): Whom | undefined {
+  return named.safeParse(fields).data;
+}
+
+/** The account that the request names by its key, its HTTP Basic login or its session. */
+export function whose(request: FastifyRequest, { accounts, options }: ApiContext): Whom | undefined {
+  if (request.routeOptions.url === BASIC_AUTH_PATH) return loginIn(basicAuth(request));
+  const key = keyOf(request);
+  const token = request.cookies[SESSION_COOKIE];
+  if (key !== undefined) {
+    const account = isMasterKey(key, options) ? undefined : accountOfApiKey(key);
+    return account === undefined ? undefined : { account };
+  }
+  const session = token ? accounts.sessions.open(token) : undefined;
+  return session === undefined || session.visitor ? undefined : { account: session.account };
+}
+
+export function isScript(request: FastifyRequest): boolean {
+  return request.routeOptions.url === BASIC_AUTH_PATH || keyOf(request) !== undefined;
+}
+
+/** Such a URL is never repeated in a redirect, which would put the key into more logs. */
+export function hasKeyInUrl(request: FastifyRequest): boolean {
+  return Boolean((request.query as Record<string, unknown>).key);
+}
+
+/** The host name and port that the client has used. */
+export function hostOf({ headers }: FastifyRequest): string {
+  return String(headers['x-forwarded-host'] ?? headers.host ?? '');
+}
+
+export function isAddressedTo(request: FastifyRequest, url: string | null | undefined): boolean {
+  const host = hostOf(request).toLowerCase();
+  return Boolean(url) && URL.parse(url ?? '')?.host === host.replace(/:(80|443)$/, '');
+}
+
+/** Whether the client has used the network's name, and so has not chosen this node. */
+export function isUnderNetworkName(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
+  return isAddressedTo(request, server.networkUrl?.());
+}

@@ -1,0 +1,72 @@
+/** Decides which members may proxy an account's requests. The proxy, the coordinator and the home all apply these rules. */
+import { defineErrors } from '../runtime/errors.js';
+import type { MemberList } from '../trust/members.js';
+import type { Owner, PlacementPolicy } from './policy.js';
+
+export const entranceErrors = defineErrors('entrance', {
+  'not-approved': {
+    kind: 'unavailable',
+    say: '{node} is not an entrance of this network.',
+    mend: "Try again. The operator must approve the node, or stop pointing the network's name at it.",
+  },
+  forbidden: {
+    kind: 'forbidden',
+    say: 'The requests of this account may not pass through {node}: {reason}.',
+    mend: 'Send them to {address}.',
+  },
+  'no-coordinator': {
+    kind: 'unavailable',
+    say: "This request needs the network's coordinator, which cannot be reached from here.",
+    mend: 'Try again in a minute.',
+  },
+  moving: {
+    kind: 'unavailable',
+    say: 'Your account is moving, or its home cannot be reached. The request has changed nothing.',
+    mend: 'Send it again in a few seconds.',
+  },
+  busy: {
+    kind: 'too-many',
+    say: 'Your address has asked this node for too many different accounts.',
+    mend: 'Try again in a few seconds.',
+  },
+  'interactive-tool': {
+    kind: 'forbidden',
+    say: "Interactive tools are not served at an entrance's address, because their pages would share its origin.",
+    mend: "Open the tool at your home node's own address. That node needs publicUrl, or interactive.publicUrl if it is an entrance.",
+  },
+});
+
+export interface ProxyRulesDeps {
+  members: Pick<MemberList, 'get' | 'list' | 'institutionOf'>;
+  placement: Pick<PlacementPolicy, 'factsOf' | 'whyNot'>;
+}
+
+export class ProxyRules {
+  constructor(private readonly deps: ProxyRulesDeps) {}
+
+  get hasEntrances(): boolean {
+    return this.deps.members.list().some(({ entrance }) => entrance);
+  }
+
+  isEntrance(peer: string): boolean {
+    return this.deps.members.get(peer)?.credential.entrance === true;
+  }
+
+  /** An entrance proxies for everybody, and any other node for the users of its own institution. */
+  isProxyFor(owner: Owner | undefined, peer: string): boolean {
+    if (this.isEntrance(peer)) return true;
+    const institution = owner === undefined ? undefined : this.deps.placement.factsOf(owner).institution;
+    return institution !== undefined && institution === this.deps.members.institutionOf(peer);
+  }
+
+  /** Returns the error if placement rules forbid the proxy. It can read what it carries, so the rules for holding a copy apply. */
+  refusal(owner: Owner, peer: string, homeUrl: string | null | undefined): Error | undefined {
+    const reason = this.deps.placement.whyNot(owner, peer);
+    return reason === undefined ? undefined : forbiddenProxy(this.deps.members.institutionOf(peer), reason, homeUrl);
+  }
+}
+
+export function forbiddenProxy(node: string | undefined, reason: string, homeUrl: string | null | undefined): Error {
+  const address = homeUrl ?? 'a node of your own institution';
+  return entranceErrors('forbidden', { node: node ?? 'this server', reason, address });
+}

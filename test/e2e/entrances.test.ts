@@ -1,0 +1,219 @@
+/** The network's name points at the coordinator and two entrances in turn: real processes, BioBlend, curl and Chromium. */
+import { execFile } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { TestBrowser } from '../support/chromium.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { RoundRobin } from '../support/round-robin.js';
+import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+
+const READS = 'GATTACA\n'.repeat(250_000);
+const TOOLS_URL = 'http://tools.localhost';
+const BIOBLEND = `
+import sys
+from bioblend.galaxy import GalaxyInstance
+url, password, history, path = sys.argv[1:]
+galaxy = GalaxyInstance(url, email="ada@example.org", password=password)
+dataset = galaxy.tools.upload_file(path, history, file_type="txt")["outputs"][0]["id"]
+galaxy.datasets.wait_for_dataset(dataset, interval=0.2)
+assert galaxy.datasets.download_dataset(dataset) == open(path, "rb").read()
+`;
+
+const scratch = scratchFolder('galaxy-entrances-');
+const network = new DemoNetwork({
+  folder: scratch.path,
+  logLevel: 'warn',
+  port: 0,
+  publicUrls: false,
+  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'network.directBytesMin=1000000'],
+});
+const name = new RoundRobin();
+const run = promisify(execFile);
+const urlOf = (id: string) => network.node(id).ready.url;
+const operator = (...args: string[]) =>
+  commandJson('galaxy-coordinator', [...args, '--data', network.folderOf('coordinator')]);
+const file = join(scratch.path, 'reads.txt');
+let browser: TestBrowser | undefined;
+let ada: Visitor;
+let history = '';
+let download = '';
+let key = '';
+
+async function atEachMachine(check: () => Promise<void>): Promise<void> {
+  const all = name.machines;
+  try {
+    for (const machine of all) {
+      name.machines = [machine];
+      await check();
+    }
+  } finally {
+    name.machines = all;
+  }
+}
+
+async function transferWithBioBlend(): Promise<void> {
+  name.bytes = 0;
+  await run('/usr/bin/python3', ['-c', BIOBLEND, name.url, passwordOf('ada'), history, file]);
+  expect(name.bytes).toBeLessThan(READS.length / 4);
+}
+
+async function signIn({ page }: TestBrowser): Promise<void> {
+  await page.context().clearCookies();
+  await page.goto(name.url);
+  await page.fill('input[name=login]', 'ada');
+  await page.fill('input[name=password]', passwordOf('ada'));
+  await page.click('button[name=login]');
+  await page.locator('.content-item', { hasText: 'first reads' }).waitFor();
+}
+
+beforeAll(async () => {
+  writeFileSync(file, READS);
+  await name.start('127.0.1.2');
+  const { url } = await network.startCoordinator(['--set', `publicUrl=${name.url}`]);
+  // Melbourne has no public URL, so its users' pages stay under the network's name.
+  await Promise.all([
+    network.startNode('uppsala', PLACES.uppsala, ['--public-url', 'listen']),
+    network.startNode('freiburg', PLACES.freiburg, [
+      '--public-url',
+      'listen',
+      '--set',
+      `interactive.publicUrl=${TOOLS_URL}`,
+    ]),
+    network.startNode('melbourne', PLACES.melbourne),
+  ]);
+  for (const id of network.nodes.keys()) await network.join(id);
+  for (const place of [PLACES.freiburg, PLACES.melbourne]) await operator('entrance', 'approve', place.name);
+  name.machines = [url, urlOf('freiburg'), urlOf('melbourne')];
+  ada = new Visitor(urlOf('uppsala'));
+  await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
+  history = (await ada.currentHistory()).id;
+  key = await ada.api<string>(`/api/users/${(await ada.whoAmI()).id}/api_key`, { method: 'POST' });
+  download = `/api/datasets/${(await ada.paste(history, READS, { name: 'first reads' })).id}/display`;
+  await eventually('the upload is ok', async () => (await ada.contents(history))[0]?.state === 'ok');
+});
+
+afterAll(async () => {
+  await browser?.close();
+  name.stop();
+  await endAllPrograms();
+  scratch.remove();
+});
+
+it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machine', async () => {
+  const shared = await ada.api<{ username_and_slug: string }>(`/api/histories/${history}/enable_link_access`, {
+    method: 'PUT',
+  });
+  let users = 0;
+  const visit = async () => {
+    const user = `user${users++}`;
+    await new Visitor(name.url).signUp(`${user}@example.org`, user, passwordOf(user));
+    const visitor = new Visitor(name.url);
+    await visitor.signIn(user, passwordOf(user));
+    expect(await visitor.whoAmI()).toMatchObject({ username: user });
+    await visitor.open(`${name.url}/${shared.username_and_slug}`);
+    expect(await visitor.contents(history)).toMatchObject([{ name: 'first reads' }]);
+    for (const path of ['/api/version', '/api/network/status', '/peers', '/readyz']) {
+      expect((await fetch(name.url + path)).status, path).toBe(200);
+    }
+  };
+  await atEachMachine(visit);
+  await visit();
+});
+
+itWith('python3')('lets BioBlend upload and download directly at the home', () => atEachMachine(transferWithBioBlend));
+
+itWith('curl')('redirects curl only on request, and never with a key in the URL', () =>
+  atEachMachine(async () => {
+    const saved = join(scratch.path, 'saved');
+    const lastUrl = async (...args: string[]) => {
+      const { stdout } = await run('curl', ['-sf', '-o', saved, '-w', '%{url_effective}', ...args]);
+      expect(readFileSync(saved, 'utf8') === READS).toBe(true);
+      return stdout;
+    };
+    const url = name.url + download;
+    const direct = ['-L', '-H', 'X-Galaxy-Direct: 1'];
+    expect(await lastUrl('-H', `x-api-key: ${key}`, url)).toBe(url);
+    expect(await lastUrl(...direct, '-H', `x-api-key: ${key}`, url)).toBe(urlOf('uppsala') + download);
+    expect(await lastUrl(...direct, `${url}?key=${key}`)).toBe(`${url}?key=${key}`);
+  }),
+);
+
+it('takes the chunks of one resumable upload at different machines', async () => {
+  const headers = { 'x-api-key': key, 'tus-resumable': '1.0.0' };
+  const created = await fetch(`${name.url}/api/upload/resumable_upload`, {
+    method: 'POST',
+    headers: { ...headers, 'upload-length': String(3 * READS.length) },
+  });
+  for (let offset = 0; offset < 3 * READS.length; offset += READS.length) {
+    const sent = await fetch(name.url + created.headers.get('location'), {
+      method: 'PATCH',
+      headers: { ...headers, 'upload-offset': String(offset), 'content-type': 'application/offset+octet-stream' },
+      body: READS,
+    });
+    expect(sent.headers.get('upload-offset')).toBe(String(offset + READS.length));
+  }
+});
+
+it("serves no interactive tool under the network's name or an entrance's own", async () => {
+  const path = `/interactivetool/ep/${'0'.repeat(16)}/0/`;
+  const statusAt = async (url: string) => (await fetch(url + path, { headers: { 'x-api-key': key } })).status;
+  await atEachMachine(async () => expect(await statusAt(name.url)).toBe(403));
+  expect([await statusAt(urlOf('freiburg')), await statusAt(urlOf('uppsala'))]).toEqual([403, 404]);
+  const open = (url: string, headers = {}) =>
+    fetch(url + path, { headers: { accept: 'text/html', ...headers }, redirect: 'manual' });
+  expect((await open(urlOf('melbourne'))).status).toBe(403);
+  expect((await open(urlOf('freiburg'))).headers.get('location')).toBe(TOOLS_URL + path);
+  const atToolsName = await open(urlOf('freiburg'), { 'x-forwarded-host': new URL(TOOLS_URL).host });
+  expect(atToolsName.headers.get('location')).toBe(`/login/start?redirect=${encodeURIComponent(path)}`);
+});
+
+itWith('chromium')(
+  "leads a browser home, also to a node without a URL, and streams the operator's events",
+  async () => {
+    browser = await TestBrowser.open('entrances');
+    const { page } = browser;
+    await signIn(browser);
+    expect(new URL(page.url()).origin).toBe(urlOf('uppsala'));
+    await operator('rehome', 'ada', '--to', PLACES.melbourne.name);
+    await page.waitForURL(({ origin }) => origin === name.url);
+    await page.locator('.content-item', { hasText: 'first reads' }).waitFor();
+    await browser.screenshot('1-under-the-name');
+    const coordinator = name.machines.shift() as string;
+    await page.goto(String((await operator('dashboard')).url));
+    await page.getByText(PLACES.uppsala.name).locator('visible=true').first().waitFor();
+    await browser.screenshot('2-operator');
+    await page.goto('about:blank');
+    name.machines.unshift(coordinator);
+    await operator('rehome', 'ada', '--to', PLACES.uppsala.name);
+  },
+);
+
+it('says where to go once its approval is withdrawn', async () => {
+  await operator('entrance', 'withdraw', PLACES.freiburg.name);
+  expect(await operator('entrance', 'list')).toMatchObject({ entrances: [{ name: PLACES.melbourne.name }] });
+  const ask = () => fetch(`${urlOf('freiburg')}/api/histories`, { headers: { 'x-api-key': key } });
+  await eventually('Freiburg has heard of it', async () => (await ask()).status === 410);
+  expect(await (await ask()).json()).toMatchObject({
+    moved: { url: `${name.url}/network/go`, home: urlOf('uppsala') },
+  });
+  await operator('entrance', 'approve', PLACES.freiburg.name);
+  await eventually('Freiburg proxies again', async () => (await ask()).ok);
+});
+
+itWith('chromium', 'python3')('goes on without the coordinator, and keeps a sign-in of that time', async () => {
+  await network.coordinator?.killGroup();
+  name.machines.shift();
+  await transferWithBioBlend();
+  await signIn(browser as TestBrowser);
+  await browser?.screenshot('3-without-the-coordinator');
+  const visitor = new Visitor(name.url);
+  await visitor.signIn('ada', passwordOf('ada'));
+  name.machines.push((await network.startCoordinator(['--set', `publicUrl=${name.url}`])).url);
+  await eventually('her home is back', async () => (await network.node('uppsala').status()).network?.registered);
+  await atEachMachine(async () => expect(await visitor.whoAmI()).toMatchObject({ username: 'ada' }));
+});

@@ -1,0 +1,151 @@
+import { describe, expect, it, vi } from 'vitest';
+import { signToken } from '../../../protocol/trust/signed.js';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import type { Web } from '../../sim/web.js';
+import { localOnly, requestsOf, storeFile } from '../../support/placement-scene.js';
+
+async function setUp(scene: Scene) {
+  const { world } = scene;
+  const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+  const anna = await scene.user('anna', uppsala);
+  const request = await requestsOf(scene, anna);
+  const approve = async (node: NodeMachine, isApproved = true) => {
+    await world.until(world.coordinator.command((coordinator) => coordinator.setEntrance(node.name, isApproved)));
+    await world.pass(1000);
+  };
+  const statusAt = async (node: NodeMachine) => (await request('GET', '/api/histories', node)).status;
+  return { scene, world, web: scene.web as Web, uppsala, freiburg, lyon, anna, request, approve, statusAt };
+}
+
+function play(script: (story: Awaited<ReturnType<typeof setUp>>) => Promise<void>, more: Partial<Script> = {}) {
+  return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)), ...more });
+}
+
+function routesOf(node: NodeMachine) {
+  const routes = node.services.core.neighbours.now.detour?.routes;
+  if (routes === undefined) throw new Error(`${node.name} has not joined`);
+  return routes;
+}
+
+describe('an entrance', () => {
+  it('proxies from its approval until the withdrawal, and a node always proxies for its own users', () =>
+    play(async ({ scene, world, uppsala, freiburg, lyon, anna, approve, statusAt }) => {
+      expect(await statusAt(freiburg)).toBe(410);
+      await approve(freiburg);
+      expect([await statusAt(freiburg), await statusAt(lyon)]).toEqual([200, 410]);
+      world.coordinator.kill();
+      expect(await statusAt(freiburg)).toBe(200);
+      await scene.restart(freiburg);
+      expect(routesOf(freiburg).isEntrance).toBe(true);
+      await scene.restart(world.coordinator);
+      await world.pass(60_000);
+      expect(world.coordinator.running.entrances()).toMatchObject([{ name: 'Freiburg' }]);
+      await approve(freiburg, false);
+      await scene.rehome(anna, lyon);
+      expect([await statusAt(freiburg), await statusAt(uppsala)]).toEqual([410, 200]);
+    }));
+
+  it('confers no identity, and neither the home nor the coordinator believes a node that is not approved', () =>
+    play(async ({ world, web, uppsala, freiburg, lyon, anna, approve, statusAt }) => {
+      await approve(freiburg);
+      const key = `${anna.account}${'0'.repeat(32)}`;
+      expect(await world.until(web.call('GET', '/api/histories', { key, at: freiburg }))).toMatchObject({
+        status: 401,
+      });
+      const issuedAt = freiburg.services.core.runtime.clock.now();
+      const session = { account: anna.account, id: '0'.repeat(16), csrf: '0'.repeat(32), byStandIn: true };
+      const token = signToken(freiburg.key, 'session', { ...session, issuedAt, expiresAt: issuedAt + 60_000 });
+      expect(freiburg.parts.accounts.sessions.open(token)).toBeDefined();
+      expect(uppsala.parts.accounts.sessions.open(token)).toBeUndefined();
+      for (const peer of [uppsala.key.peerId, routesOf(lyon).coordinator]) {
+        vi.spyOn(routesOf(lyon), 'choose').mockResolvedValue({ to: 'peer', peer });
+        expect(await statusAt(lyon)).toBe(503);
+      }
+    }));
+
+  it('makes each write exactly once while the user moves to it and away from it', () =>
+    play(async ({ scene, world, web, uppsala, freiburg, lyon, anna, request, approve }) => {
+      await approve(freiburg);
+      const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
+      const sent: string[] = [];
+      const failed: unknown[] = [];
+      let isMoving = true;
+      const writers = [freiburg, freiburg, uppsala, uppsala].map(async (at) => {
+        while (isMoving) {
+          const name = `write ${sent.length}`;
+          sent.push(name);
+          const response = await web.call('POST', '/api/histories', { key, at, body: { name } });
+          if (response.status !== 200) failed.push(response);
+        }
+      });
+      for (const node of [freiburg, lyon, uppsala, lyon, freiburg, uppsala]) await scene.rehome(anna, node);
+      isMoving = false;
+      await world.until(Promise.all(writers));
+      expect(failed).toEqual([]);
+      const histories = (await request('GET', '/api/histories?limit=10000', freiburg)).body as { name: string }[];
+      expect(histories.flatMap(({ name }) => (name.startsWith('write') ? [name] : [])).sort()).toEqual(sent.sort());
+    }));
+
+  it('serves while it is cut off from the home or from the coordinator, and after the home has died', () =>
+    play(async ({ scene, world, uppsala, freiburg, anna, approve, statusAt }) => {
+      await approve(freiburg);
+      for (const other of [uppsala, world.coordinator]) {
+        const reconnect = scene.cutOff(freiburg, [other]);
+        await world.pass(60_000);
+        expect(await statusAt(freiburg)).toBe(200);
+        reconnect();
+        await world.pass(60_000);
+      }
+      await scene.untilSafe(anna, uppsala);
+      uppsala.kill();
+      await world.pass(15_000);
+      expect(await statusAt(freiburg)).toBe(200);
+      await scene.restart(uppsala);
+    }));
+
+  it.each([
+    ['maySendTo', { Uppsala: { options: { 'replication.maySendTo': ['Lyon', 'Porto'] } } }],
+    ['mayHoldFrom', { Freiburg: { options: { 'replication.mayHoldFrom': ['Lyon', 'Porto'] } } }],
+  ])('obeys %s, also for shared data and without the coordinator', (rule, setups) =>
+    play(
+      async ({ scene, world, uppsala, freiburg, lyon, anna, request, approve, statusAt }) => {
+        await approve(freiburg);
+        await approve(lyon);
+        const refusal = { status: 403, body: { err_msg: expect.stringContaining(rule) } };
+        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+        expect(await statusAt(lyon)).toBe(200);
+
+        const { dataset } = await storeFile(scene, anna, 'reads\n');
+        await request('PUT', `/api/histories/${historyOf(anna)}/publish`);
+        const bob = await requestsOf(scene, await scene.user('bob', lyon));
+        await world.pass(5000);
+        expect((await bob('GET', `/api/datasets/${dataset}`, lyon)).status).toBe(200);
+        expect((await bob('GET', `/api/datasets/${dataset}`, freiburg)).status).toBe(403);
+
+        // The home and the coordinator check too, in case the entrance has not heard of the rule.
+        for (const peer of [uppsala.key.peerId, routesOf(freiburg).coordinator]) {
+          vi.spyOn(routesOf(freiburg), 'choose').mockResolvedValueOnce({ to: 'peer', peer });
+          expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+        }
+        world.coordinator.kill();
+        await world.pass(30_000);
+        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+        await scene.restart(world.coordinator);
+      },
+      { setups },
+    ),
+  );
+
+  it('does not proxy for a local-only account', () =>
+    play(async ({ scene, world, uppsala, freiburg, anna, request, approve }) => {
+      await approve(freiburg);
+      await localOnly(scene, uppsala, anna, true);
+      await world.pass(5000);
+      expect(await request('GET', '/api/histories', freiburg)).toMatchObject({
+        status: 403,
+        body: { err_msg: expect.stringContaining('local-only') },
+      });
+      await localOnly(scene, uppsala, anna, false);
+    }));
+});

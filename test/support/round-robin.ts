@@ -1,0 +1,35 @@
+/** A host name that points at several machines: each request goes to the next one, with its `Host` unchanged. */
+import { once } from 'node:events';
+import { createServer, request as send } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream';
+
+export class RoundRobin {
+  url = '';
+  machines: string[] = [];
+  /** The bytes of all bodies, in both directions. */
+  bytes = 0;
+  private turn = 0;
+
+  private readonly server = createServer((request, response) => {
+    const count = (chunk: Buffer) => {
+      this.bytes += chunk.length;
+    };
+    const { method, url: path, headers } = request;
+    const machine = this.machines[this.turn++ % this.machines.length] as string;
+    const upstream = send(machine, { method, path, headers, agent: false }, (answer) => {
+      response.writeHead(answer.statusCode ?? 502, answer.headers);
+      pipeline(answer.on('data', count), response, () => {});
+    });
+    request.on('data', count).pipe(upstream.on('error', () => response.destroy()));
+  });
+
+  async start(address: string): Promise<void> {
+    await once(this.server.listen(0, address), 'listening');
+    this.url = `http://${address}:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  stop(): void {
+    this.server.close().closeAllConnections();
+  }
+}
