@@ -62,7 +62,13 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'last
       leaving: () => neighbours.now.leaving,
       receipts: new ReceiptFile(folder),
       onReturn: () => ledger.forgetCopies(),
-      quiet: (signal) => untilQuiet({ clock, lastPolledAt: () => site.lastPolledAt }, signal),
+      quiet: (signal) => {
+        const lastProxiedAt = () => core.neighbours.now.detour?.routes?.lastProxiedAt ?? -Infinity;
+        return untilQuiet(
+          { clock, lastPolledAt: () => Math.max(site.lastPolledAt ?? -Infinity, lastProxiedAt()) },
+          signal,
+        );
+      },
       clock,
       random,
       logger,

@@ -69,6 +69,8 @@ const LOOKUP_MS = 2000;
 const LOOKUPS_PER_CLIENT_MINUTE = 3000;
 
 export class ProxyRoutes {
+  /** On the monotonic clock. A drained node stays a little longer for these clients. */
+  lastProxiedAt: number | undefined;
   private readonly homes = new Recent<string, { homed: Homed; until: number }>(HOMES_MAX);
   private readonly lookups = new Map<string, Promise<Homed | undefined>>();
   private readonly quota = new Quota({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
@@ -149,7 +151,9 @@ export class ProxyRoutes {
     const { rules, self } = this.deps;
     const homeUrl = this.urlOf(homed.home);
     const error = rules.refusal(homed, self, homeUrl);
-    return error === undefined ? { to: 'peer', peer, homeUrl } : { to: 'forbidden', error, homeUrl };
+    if (error !== undefined) return { to: 'forbidden', error, homeUrl };
+    this.lastProxiedAt = this.deps.clock.monotonic();
+    return { to: 'peer', peer, homeUrl };
   }
 
   private urlOf(peer: string): string | undefined {

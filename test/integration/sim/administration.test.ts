@@ -91,9 +91,9 @@ describe('an administrator', () => {
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ada.user, freiburg);
       await admin.at(uppsala).ok('POST', '/api/groups', { name: 'staff' });
-      expect(await admin.at(uppsala).status('GET', '/api/histories')).toBe(410);
+      expect(await admin.at(uppsala).status('GET', '/api/histories')).toBe(200);
       expect(await admin.at(freiburg).status('GET', '/api/groups')).toBe(403);
-      expect(await ada.at(uppsala).status('GET', '/api/groups')).toBe(410);
+      expect(await ada.at(uppsala).status('GET', '/api/groups')).toBe(403);
 
       scene.world.coordinator.kill();
       await scene.world.pass(30_000);

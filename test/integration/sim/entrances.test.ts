@@ -44,6 +44,15 @@ describe('an entrance', () => {
       await approve(freiburg, false);
       await scene.rehome(anna, lyon);
       expect([await statusAt(freiburg), await statusAt(uppsala)]).toEqual([410, 200]);
+      // A drained node stays long enough to tell the script that its address ends.
+      await scene.drain(uppsala, async () => {
+        let status = 200;
+        while (status === 200) {
+          await world.pass(2000);
+          status = await statusAt(uppsala);
+        }
+        expect(status).toBe(410);
+      });
     }));
 
   it('confers no identity, and neither the home nor the coordinator believes a node that is not approved', () =>
