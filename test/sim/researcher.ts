@@ -67,10 +67,12 @@ export class Researcher extends User {
 
   /** Sends a request to the API of her home. */
   call(method: string, path: string, body?: object): Promise<Response> {
-    return this.ask('has a response', async (_parts, _account, node) => {
+    return this.ask('has a response', async (parts, account, node) => {
       const response = await this.callAt(node, method, path, body);
+      // A node that proxies reports a move, or a missing gateway, with 503.
+      const hasLeft = response.status === 503 && !parts.accounts.isHome(account);
       // 410: the account moved during the request. 401: her new home does not have the entry of her key yet.
-      if (response.status === 410 || response.status === 401)
+      if (hasLeft || response.status === 410 || response.status === 401)
         throw new Gone(`${node.name} responds ${response.status}`);
       return response;
     });
@@ -84,12 +86,17 @@ export class Researcher extends User {
     key = this.key ?? '',
   ): Promise<Response> {
     const request = `${method} ${path}`;
-    const response = await this.web.call(method, path, { key, body, at: node });
+    // A node proxies the request if her account has just left it.
+    let answeredBy = node;
+    const onNode = (header: string) => {
+      answeredBy = this.world.nodes.find(({ key }) => header.includes(key.peerId)) ?? node;
+    };
+    const response = await this.web.call(method, path, { key, body, at: node, onNode });
     const what = `${this.name} gets ${response.status} for ${request} at ${node.name}`;
     this.world.trace.step(what);
     if (response.status === 500 && node.isServing)
       this.world.watch.report(new Broken('everybody is served', what, [node.name]));
-    return { ...response, request, node };
+    return { ...response, request, node: answeredBy };
   }
 
   /**

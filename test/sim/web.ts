@@ -100,7 +100,7 @@ export class Web {
   async call(
     method: string,
     path: string,
-    { key, body, at }: { key: string; body?: object; at?: NodeMachine },
+    { key, body, at, onNode }: { key: string; body?: object; at?: NodeMachine; onNode?: (header: string) => void },
   ): Promise<{ status: number; body: unknown }> {
     const server = at === undefined ? this.gateway : this.servers.get(at);
     if (server === undefined) throw new Error(`${at?.name ?? 'the coordinator'} has not started`);
@@ -112,6 +112,7 @@ export class Web {
         { method, path, headers, signal: connection.signal },
         body ? JSON.stringify(body) : '',
       );
+      onNode?.(String(response.headers['x-galaxy-node']));
       const content = await text(response);
       const isJson = content !== '' && response.headers['content-type']?.includes('json');
       return { status: response.statusCode ?? 0, body: isJson ? JSON.parse(content) : content };

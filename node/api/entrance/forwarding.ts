@@ -50,7 +50,7 @@ export async function sendToHome(
   for (let attempt = 0; ; attempt++) {
     const route = await choose(detour, { whom, client: request.clientAddress, isAlwaysProxied, prefersRelay });
     if (route.to === 'here') {
-      if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange);
+      if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange, whom);
       if (route.homeUrl !== undefined) noteHome(request, route.homeUrl);
       return false;
     }
@@ -65,15 +65,15 @@ export async function sendToHome(
     if ((await sendTo(exchange, route.peer)) === 'answered') return true;
     guide.forget(whom);
     if (!body.isWhole || clock.monotonic() >= end) throw entranceErrors('moving');
-    prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.canRelay ?? false);
-    if (!prefersRelay) await sleep(clock, AGAIN_MS);
+    prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(whom) ?? false);
+    if (!prefersRelay || attempt > 0) await sleep(clock, AGAIN_MS);
   }
 }
 
 /** The account has moved here after the body went to another node. Only a new request can be parsed, so the gateway sends one. */
-async function relayBack(exchange: Exchange): Promise<true> {
+async function relayBack(exchange: Exchange, whom: Whom): Promise<true> {
   const { routes } = exchange.detour;
-  if (routes?.canRelay && (await sendTo(exchange, routes.coordinator)) === 'answered') return true;
+  if (routes?.mayRelay(whom) && (await sendTo(exchange, routes.coordinator)) === 'answered') return true;
   throw entranceErrors('moving');
 }
 

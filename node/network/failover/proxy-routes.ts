@@ -15,7 +15,8 @@ import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js
 import { Quota } from '../../../protocol/wire/quota.js';
 import { isUpgradedVersion } from '../../../protocol/wire/versions.js';
 import type { Directory } from '../../accounts/directory.js';
-import type { HomeGate } from '../homes/home-gate.js';
+import { awaitArrival, type HomeGate } from '../homes/home-gate.js';
+import { ARRIVAL_WAIT_MS } from '../homes/homes.js';
 import type { Destination } from './way.js';
 
 export type ProxyRoute =
@@ -47,7 +48,7 @@ export interface ProxyRoutesDeps {
     forget(whom: Whom): void;
     connectTo(home: string, account: string): void;
   };
-  directory: Pick<Directory, 'byId' | 'find'>;
+  directory: Pick<Directory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
   registration: { readonly registered: boolean; readonly coordinatorVersion: string | undefined };
   /** Among the logs that are here. */
   accountNamed(login: string): Promise<string | undefined>;
@@ -124,6 +125,7 @@ export class ProxyRoutes {
       homed = await this.homeOf(whom, client);
     } catch (error) {
       if (!isDomainError(error) || error.kind !== 'unavailable') throw error;
+      if (!this.mayRelay(whom)) throw error;
       // The coordinator may just have died. If so, the relay fails, and a later attempt takes a detour.
       return { to: 'peer', peer: coordinator };
     }
@@ -132,7 +134,22 @@ export class ProxyRoutes {
     if (!rules.isProxyFor(homed, self) || (!this.isEntrance && this.deps.isDrained())) {
       return { to: 'here', homeUrl: this.urlOf(homed.home) };
     }
-    return this.routeTo(!query.prefersRelay && this.takesRequests(homed.home) ? homed.home : coordinator, homed);
+    const direct = this.routeTo(homed.home, homed);
+    if (direct.to !== 'peer' || (!query.prefersRelay && this.takesRequests(homed.home))) return direct;
+    if (this.mayRelay({ account: homed.account })) return { ...direct, peer: coordinator };
+    // This call replaces a dead home, as the gateway would.
+    const { home } = await this.deps.directory.locate(homed.account);
+    if (home !== self) return this.routeTo(home, { ...homed, home });
+    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, homed.account, ARRIVAL_WAIT_MS))
+      return { to: 'here' };
+    throw entranceErrors('moving');
+  }
+
+  /** The requests of a local-only account must not pass through the coordinator. */
+  mayRelay(whom: Whom): boolean {
+    const { rules, self, coordinator } = this.deps;
+    const isForbidden = (peer: string) => 'account' in whom && rules.refusal(whom.account, peer, null) !== undefined;
+    return this.canRelay && !isForbidden(self) && !isForbidden(coordinator);
   }
 
   /** The next request for the account asks the directory again. */

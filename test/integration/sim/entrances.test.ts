@@ -146,15 +146,24 @@ describe('an entrance', () => {
     ),
   );
 
-  it('does not proxy for a local-only account', () =>
-    play(async ({ scene, world, uppsala, freiburg, anna, request, approve }) => {
-      await approve(freiburg);
-      await localOnly(scene, uppsala, anna, true);
-      await world.pass(5000);
-      expect(await request('GET', '/api/histories', freiburg)).toMatchObject({
-        status: 403,
-        body: { err_msg: expect.stringContaining('local-only') },
-      });
-      await localOnly(scene, uppsala, anna, false);
-    }));
+  it('leaves a local-only account to its own institution, which never relays it to the coordinator', () =>
+    play(
+      async ({ scene, world, uppsala, freiburg, lyon: sibling, anna, request, approve, statusAt }) => {
+        await approve(freiburg);
+        await localOnly(scene, uppsala, anna, true);
+        await world.pass(5000);
+        expect(await request('GET', '/api/histories', freiburg)).toMatchObject({
+          status: 403,
+          body: { err_msg: expect.stringContaining('local-only') },
+        });
+        expect(await statusAt(sibling)).toBe(200);
+        const reconnect = scene.cutOff(sibling, [uppsala]);
+        await world.pass(60_000);
+        expect(await statusAt(sibling)).toBe(503);
+        reconnect();
+        await world.pass(60_000);
+        await localOnly(scene, uppsala, anna, false);
+      },
+      { setups: { Lyon: { institution: 'Uppsala' } } },
+    ));
 });
