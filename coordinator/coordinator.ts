@@ -36,6 +36,7 @@ import type { Directory } from './directory/directory.js';
 import type { OpenInvitation } from './directory/invitations.js';
 import { Seat } from './directory/seat.js';
 import type { Homes } from './homes/homes.js';
+import type { GeoSource } from './members/default-geo.js';
 import type { Registry } from './members/registry.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import type { Repository } from './repository/repository.js';
@@ -67,6 +68,8 @@ export interface CoordinatorDeps {
   followsUsage?: boolean;
   /** Users' way in. */
   createDoor?: CreateDoor;
+  /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */
+  geoSource?: GeoSource;
   /** Replaces etcd. */
   leaderKey?: LeaderKey | undefined;
 }

@@ -10,7 +10,7 @@ export const coordinatorErrors = defineErrors('coordinator', {
   'no-geo-database': {
     kind: 'bad-request',
     say: 'The location database {file} cannot be read: {reason}.',
-    mend: 'Check the option geo.database, or set it to null: unknown visitors then go to the least loaded node.',
+    mend: 'Check the option geo.database, or set it to null to use the default database.',
   },
   'other-network': {
     kind: 'conflict',

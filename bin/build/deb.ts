@@ -2,6 +2,7 @@
  * `npm run package:deb`: a Debian package of what `npm ci` has built and installed, for the architecture of this machine. It has all
  * that it needs: the dependencies, the web client, and the Node.js that runs this script, because Debian 12's own is too old.
  */
+
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -33,6 +34,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 import { SHELLS } from '../cli/help/completion.js';
 import { oneLineErrors, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
+import { fetchGeoDatabase, geoFolder } from '../coordinator-commands/geo-asset.js';
 import { writeFile } from '../install/service.js';
 import {
   environmentText,
@@ -148,8 +150,9 @@ function addProgram(stage: string): void {
 async function addClient(stage: string): Promise<void> {
   await fetchClient({ folder: clientFolder() });
   await fetchVisualizations({ folder: visualizationsFolder() });
+  await fetchGeoDatabase(geoFolder());
   const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(visualizationsFolder(), pin));
-  for (const folder of [clientFolder(), ...visualizations]) {
+  for (const folder of [clientFolder(), geoFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, HOME, relative(source, folder)));
   }
 }

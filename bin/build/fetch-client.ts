@@ -1,8 +1,10 @@
-/** Fetches the Galaxy web client and its visualisations at installation. Always exits 0: the node tries again at its start. */
+/** Fetches the Galaxy web client, its visualisations and the location database at installation. Always exits 0: the programs try again. */
+
 import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
 import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { progressBar } from '../cli/progress.js';
+import { fetchGeoDatabase, geoFolder } from '../coordinator-commands/geo-asset.js';
 
 const WORDS = {
   fetch: 'asking npm for the Galaxy web client (13 MB)',
@@ -25,6 +27,12 @@ try {
 try {
   const { fetched } = await fetchVisualizations({ folder: visualizationsFolder() });
   process.stderr.write(`Galaxy visualisations: ${fetched > 0 ? `${fetched} fetched` : 'already here'}.\n`);
+} catch (error) {
+  process.stderr.write(`${describeError(error)}\n`);
+}
+try {
+  await fetchGeoDatabase(geoFolder(), { deadlineMs: 60_000 });
+  process.stderr.write('The location database is here (IP Geolocation by DB-IP, https://db-ip.com).\n');
 } catch (error) {
   process.stderr.write(`${describeError(error)}\n`);
 }

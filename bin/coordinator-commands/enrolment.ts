@@ -12,7 +12,7 @@ const CHARS_MAX = 2 ** 20;
 
 /** The options that describe the network rather than a machine. The standby starts with the same values. */
 const SHARED_OPTIONS =
-  /^(networkName|publicUrl|locations|allowPlainHttp|requireReachableUrl|copies|peersMax|invitationDays|sessionDays|repository\.graceDays|usage\.keepDays|etcd\.(endpoints|leaseSeconds)|liveness\..*)$/;
+  /^(networkName|publicUrl|locations|geo\.useDefault|gateway\.timeNodes|allowPlainHttp|requireReachableUrl|copies|peersMax|invitationDays|sessionDays|repository\.graceDays|usage\.keepDays|etcd\.(endpoints|leaseSeconds)|liveness\..*)$/;
 
 const enrolmentFile = z.object({
   key: z.string().regex(/^[0-9a-f]{64}$/),

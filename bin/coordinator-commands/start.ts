@@ -92,6 +92,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
     await finishPuttingBack(folder);
     refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
+    const { geoSource } = await import('./geo-asset.js');
     const coordinator = await createCoordinator(options, {
       folder,
       key,
@@ -99,6 +100,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       sources: flags.sources,
       eventLoop: openEventLoop,
       followsUsage: true,
+      geoSource: geoSource(folder.path),
     });
     folder.countStart();
     let finish: () => void = () => {};

@@ -1,9 +1,10 @@
 /** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
+import type { GeoStatus } from '../../coordinator/members/default-geo.js';
+import { redirectProblems } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { StandbyStatus } from '../../coordinator/standby/status.js';
 import { standbyText, standbyWarnings } from '../../coordinator/standby/status.js';
-import { publicUrlMend } from '../../node/network/public-url.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { failed, ok, unknown, type Verdict, warning } from './findings.js';
@@ -49,7 +50,8 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
         ? members && judgeNodes(members)
         : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
     standby: () => (status?.standby ? judgeStandby(status.standby) : undefined),
-    'public URLs': () => members && judgeUrls(members),
+    'public URLs': () => members && status && judgeUrls(members, status.networkUrl),
+    geolocation: () => status?.geo && judgeGeo(status.geo),
   };
 }
 
@@ -68,14 +70,24 @@ function judgeNodes(members: PeerListing['peers']): Verdict {
   );
 }
 
-function judgeUrls(members: PeerListing['peers']): Verdict {
+function judgeUrls(members: PeerListing['peers'], networkUrl: string): Verdict {
+  const problems = redirectProblems(members, networkUrl);
+  if (problems.length === 0) return ok('Every node that answers can receive redirects.');
   const bad = members.filter(
     ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,
   );
-  const [first] = bad;
-  if (first === undefined) return ok('None has failed its check.');
   return warning(
-    `${bad.length} failed, among them that of ${first.name}: ${first.urlReason}.`,
-    publicUrlMend(first.urlReason),
+    (bad.length > 0 ? `${bad.length} failed. ` : '') + problems.map(({ problem }) => problem).join(' '),
+    [...new Set(problems.map(({ remedy }) => remedy))].join(' '),
   );
+}
+
+function judgeGeo({ state, problem }: GeoStatus): Verdict {
+  const effect = 'Scripts go to the least loaded node, unless the option locations has their address.';
+  if (problem !== undefined) return warning(`The location database is not available. ${effect}`, problem);
+  if (state === 'ready') return ok('IP Geolocation by DB-IP (https://db-ip.com).');
+  if (state === 'own') return ok('The file of geo.database is used.');
+  if (state === 'off') return warning(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
+  if (state === 'fetching') return unknown('The location database is being fetched.', 'Ask again in a minute.');
+  return ok('The location database is not here. It is fetched when the first public address has to be located.');
 }

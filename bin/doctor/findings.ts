@@ -1,9 +1,9 @@
 /** What `doctor` makes of what it has seen: a finding for each check, with its mend. Pure. */
 
 import type { Diagnosis } from '../../node/network/network-facts.js';
-import { publicUrlMend } from '../../node/network/public-url.js';
 import type { NodeReport } from '../../node/status/node-status.js';
 import { isDomainError, printable } from '../../protocol/runtime/errors.js';
+import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
 import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
 import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
@@ -111,8 +111,16 @@ export function judgeFastLane({ opened, missed }: Pick<LaneCounts, 'opened' | 'm
 export function judgePublicUrl(reachable: { ok: boolean; reason: string } | null, hasOne: boolean): Verdict {
   if (reachable?.ok) return ok('The coordinator has fetched it, and sends browsers there.');
   if (reachable)
-    return warning(`Users come through the coordinator: ${reachable.reason}.`, publicUrlMend(reachable.reason));
-  if (!hasOne) return ok('There is none, so users come through the coordinator.');
+    return warning(
+      `This node cannot receive redirects, so users come through the coordinator: ${reachable.reason}.`,
+      publicUrlMend(reachable.reason),
+    );
+  if (!hasOne) {
+    return warning(
+      'There is none, so this node cannot receive redirects, and its users come through the coordinator.',
+      publicUrlMend('no public URL'),
+    );
+  }
   return unknown('The coordinator has not tried it yet.', 'Ask again when the node is registered.');
 }
 

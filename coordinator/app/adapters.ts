@@ -12,6 +12,7 @@ import { acceptTunnel, Places, TunnelAgent } from '../../protocol/wire/http-tunn
 import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { dashboardPages } from '../dashboard/pages.js';
+import { FirstVisits } from '../http/first-visit.js';
 import { Gateway } from '../http/gateway.js';
 import { type HttpDeps, HttpDoor, type HttpOptions } from '../http/server.js';
 import { serveCatalog } from '../peers/catalog.js';
@@ -68,6 +69,8 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   const facts: DoorFacts = { networkUrl, problemOf: (peer, audience) => registrations.problemOf(peer, audience) };
   const page = createOperatorPage({ core, facts, lifecycle, reports: deps.reports });
   const proxies = new ProxyRules(core);
+  const usesDbIp = () => core.geoStatus().state === 'ready';
+  const firstVisits = new FirstVisits({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
   const gateway = new Gateway(
     {
       agent,
@@ -80,6 +83,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       registry,
       proxies,
       locate: core.locationOf,
+      firstVisits: options['gateway.timeNodes'] ? firstVisits : undefined,
       ways: page.ways,
     },
     core.live.follow(() => ({

@@ -19,6 +19,7 @@ import type { NodeKey } from '../../protocol/trust/identity.js';
 import { givesNumber } from '../directory/counters.js';
 import { NetworkKey } from '../directory/network-key.js';
 import { Seat } from '../directory/seat.js';
+import { DefaultGeoDatabase, type GeoSource, type GeoStatus } from '../members/default-geo.js';
 import { openLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
@@ -42,6 +43,7 @@ export interface CoreDeps {
   /** The lifecycle to which the services are added. */
   lifecycle: Lifecycle;
   followsUsage?: boolean;
+  geoSource?: GeoSource;
   /** A program that builds the core by itself leaves these out, and has no standby. */
   seat?: Seat;
   feeds?: StandbyFeeds;
@@ -63,9 +65,12 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
   const knownKey = await settleIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
   const networkKey = new NetworkKey({ signer: key, random }, knownKey);
   const bucket = await openBucket(options, { clock, environment: process.env });
-  let locate = await openLocator(options);
+  const source = options['geo.useDefault'] ? deps.geoSource : undefined;
+  const defaultGeo =
+    source && lifecycle.add('location database', new DefaultGeoDatabase({ source, clock, log: deps.log }));
+  let locate = await openLocator(options, defaultGeo);
   live.prepare(['locations', 'geo.database'], async (next) => {
-    const locator = await openLocator(next);
+    const locator = await openLocator(next, defaultGeo);
     return () => {
       locate = locator;
     };
@@ -94,5 +99,7 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
     bucket,
     trustedProxies,
     locate: (address: string) => locate(address),
+    geoStatus: (): GeoStatus =>
+      options['geo.database'] === null ? (defaultGeo?.status ?? { state: 'off' }) : { state: 'own' },
   };
 }

@@ -28,6 +28,7 @@ import type { Demands } from '../homes/demands.js';
 import type { Homes } from '../homes/homes.js';
 import type { Moves } from '../homes/moves.js';
 import type { Catalogs } from '../members/catalogs.js';
+import type { GeoStatus } from '../members/default-geo.js';
 import type { Located } from '../members/location.js';
 import type { Registry } from '../members/registry.js';
 import type { Witnesses } from '../members/witnesses.js';
@@ -74,6 +75,7 @@ export interface CoordinatorCore
   locationOf: (address: string) => Located['location'];
   /** The location of an IP address, with an explanation of how it was found. */
   locate: (address: string) => Located;
+  geoStatus: () => GeoStatus;
   lineage: Lineage;
   networkKey: NetworkKey;
   counters: Counters;
@@ -151,6 +153,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     networkKey,
     trustedProxies,
     locate,
+    geoStatus: base.geoStatus,
     locationOf: (address) => locate(address).location,
     ...registers,
     ...homes,

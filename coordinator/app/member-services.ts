@@ -25,6 +25,7 @@ import { LostHomes } from '../homes/lost-homes.js';
 import { Misplaced } from '../homes/misplaced.js';
 import { Moves } from '../homes/moves.js';
 import { Catalogs } from '../members/catalogs.js';
+import { locateNode } from '../members/location.js';
 import { Registry } from '../members/registry.js';
 import { Witnesses } from '../members/witnesses.js';
 import { NAMESPACES } from '../namespaces.js';
@@ -43,7 +44,7 @@ export type AccessServices = ReturnType<typeof createAccessServices>;
 export type Hosts = Awaited<ReturnType<typeof createHosts>>;
 
 /** The persistent lists of members and accounts. */
-export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding }) {
+export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding; host(): Host }) {
   const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
   const counters = lifecycle.add('counters', new Counters({ store, seat }, { isFromKey }));
   const members = lifecycle.add(
@@ -67,7 +68,14 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
   const registry = lifecycle.add(
     'registry',
     new Registry(
-      { store, uncounted: lineage.uncounted, clock, log, members },
+      {
+        store,
+        uncounted: lineage.uncounted,
+        clock,
+        log,
+        members,
+        locate: ({ peerId, addresses }) => locateNode([later.host().remoteAddress(peerId), ...addresses], base.locate),
+      },
       live.follow(() => ({
         silentMs: options['liveness.silentMs'],
         deadMs: options['liveness.deadMs'],

@@ -11,6 +11,7 @@ import { Feed, type FeedDeps } from '../dashboard/feed.js';
 import { PAGE_PATH, refuseRootWorkers } from '../dashboard/guard.js';
 import { addRefusal, addSite, OwnListener } from '../dashboard/site.js';
 import type { HttpDeps } from '../http/server.js';
+import { redirectProblems } from '../members/redirects.js';
 import { NetworkHolders } from '../peers/holders.js';
 import { standbyText, standbyWarnings } from '../standby/status.js';
 import { Chronicle } from '../watch/chronicle.js';
@@ -127,6 +128,7 @@ function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): Retu
   const standby = standbyStatusOf(core);
   const notices = [
     notice,
+    core.geoStatus().problem,
     ...(standby === null ? [] : standbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
     repository.problem && `The repository takes nothing new: ${repository.problem}`,
     rebuild &&
@@ -140,6 +142,8 @@ function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): Retu
       repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
       notices: notices.filter((text) => typeof text === 'string'),
       ...(standby && { standby: standbyText(standby) }),
+      redirects: redirectProblems(peers, facts.networkUrl()),
+      usesDbIp: core.geoStatus().state === 'ready',
       isGameDay: core.options['dashboard.gameDay'],
       lastEvent: events.lastId,
     },

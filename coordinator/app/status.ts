@@ -6,6 +6,7 @@ import { type BackupStatus, backupStatus } from '../../protocol/ops/backup/recor
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PeerListing } from '../dashboard/pages.js';
 import { restoredText } from '../directory/terms.js';
+import type { GeoStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { Audience } from '../peers/commands.js';
 import type { RebuildStatus } from '../repository/rebuild.js';
@@ -36,6 +37,8 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   notice: string | null;
   /** Only the operator is told. Null in a network without a standby. */
   standby?: StandbyStatus | null;
+  /** The location database. Only the operator is told. */
+  geo?: GeoStatus;
   problems: { name: string; problem: string | null }[];
 }
 
@@ -60,7 +63,9 @@ export function statusOf(core: CoordinatorCore, doors: DoorFacts, audience: Audi
     rebuild: rebuild.status(),
     scrub: scrub.status(),
     deletion: deletion.status(),
-    ...(audience === 'operator' ? { ...backupStatus(core.folder.path), standby: standbyStatusOf(core) } : {}),
+    ...(audience === 'operator'
+      ? { ...backupStatus(core.folder.path), standby: standbyStatusOf(core), geo: core.geoStatus() }
+      : {}),
     notice: noticeOf(core),
     problems: rows
       .map(({ peerId, name }) => ({ name, problem: doors.problemOf(peerId, audience) }))

@@ -7,12 +7,21 @@ import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Timings } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type Account, type Directory, preferredHome } from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { type Gap, nearest, type Route, type RoutingNode, ruleInTheWay, weightOfUser } from '../members/routing.js';
+import {
+  type Gap,
+  nearest,
+  type Route,
+  type RoutingNode,
+  ruleInTheWay,
+  weightOfUser,
+  withTimings,
+} from '../members/routing.js';
 import type { Witnesses } from '../members/witnesses.js';
 import type { Demand } from './demands.js';
 import { decideHomecoming, type Homecoming } from './failback.js';
@@ -74,7 +83,12 @@ export class Homes {
   }
 
   /** `mayMove` is asked when everything else says that the account has to move: whoever asks may ask too often. */
-  async resolve(account: Account, client?: LatLon, mayMove: () => boolean = () => true): Promise<Resolved> {
+  async resolve(
+    account: Account,
+    client?: LatLon,
+    mayMove: () => boolean = () => true,
+    timings?: Timings,
+  ): Promise<Resolved> {
     const { registry } = this.deps;
     const home = registry.get(account.home);
     // The common case, for every request: nothing has to be weighed.
@@ -100,7 +114,7 @@ export class Homes {
         awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },
-      nodes,
+      nodes: withTimings(nodes, timings, client),
       servers: registry
         .list()
         .filter((peer) => peer.record.state === 'serving' || peer.record.state === 'draining')
@@ -216,8 +230,8 @@ export class Homes {
   }
 
   /** For somebody without an account. */
-  nearest(client: LatLon | undefined, exclude: readonly string[] = []): Route {
-    return nearest({ ...(client ? { client } : {}), exclude }, this.nodes());
+  nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: Timings): Route {
+    return nearest({ ...(client ? { client } : {}), exclude }, withTimings(this.nodes(), timings, client));
   }
 
   /** Somebody without an account was sent to that node. */

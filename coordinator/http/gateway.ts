@@ -5,11 +5,19 @@
  * A request of an account waits a little while its home is being decided: a program that gets no answer for some seconds
  * notices less than one that gets an error.
  */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ProxyRules } from '../../protocol/placement/proxies.js';
 import { type Cidr, clientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import {
+  parseTimings,
+  splitTimings,
+  TIMINGS_COOKIE,
+  type Timings,
+  timingsCookie,
+} from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { HAND_OFF_PATH, openWayBack } from '../../protocol/trust/way-back.js';
@@ -25,6 +33,7 @@ import type { Ways } from '../watch/ways.js';
 import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
 import { ClientTurns } from './client-turns.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
+import { type FirstVisits, HEALTH_PATH, PING_PATH } from './first-visit.js';
 import { goneSignal } from './gone.js';
 import { MovesAsked } from './moves-asked.js';
 import { relayedClient, requireDeliverable, requireProxy } from './relayed.js';
@@ -45,6 +54,8 @@ export interface GatewayDeps extends ProxyDeps {
   proxies?: ProxyRules;
   /** Where a visitor's address is. */
   locate: (address: string) => LatLon | undefined;
+  /** Without it, browsers are not asked to time the nodes. */
+  firstVisits?: Pick<FirstVisits, 'pageFor'> | undefined;
   /** Counts who is sent where, for the operator's map. */
   ways?: Pick<Ways, 'add'>;
   clock: Clock;
@@ -63,6 +74,7 @@ interface Visit extends Whose {
   location: LatLon | undefined;
   /** Without the network's cookie there is no ticket for the home's own address, so pages are proxied too. */
   hasOnlySession?: boolean;
+  timings: Timings;
   /** Ends when the client goes away. */
   signal: AbortSignal;
 }
@@ -96,6 +108,7 @@ export class Gateway {
         facts,
         client,
         location: this.deps.locate(client),
+        timings: timingsOf(request),
         ...(await whose(this.deps, facts, request.cookies[NETWORK_COOKIE])),
         signal: gone,
       };
@@ -106,7 +119,8 @@ export class Gateway {
       }
       requireProxy(this.deps, request.raw, visit.account);
       if (isEntering) await this.enter(request, reply, visit);
-      else if (isPage && !visit.hasOnlySession) await this.page(request, reply, visit, facts.url);
+      else if (pathOf(facts.url) === PING_PATH) await this.ping(request, reply, visit);
+      else if (isPage && !visit.hasOnlySession) await this.page(request, reply, visit, splitTimings(facts.url).url);
       else await this.program(request, reply, visit);
     } catch (error) {
       if (gone.aborted) reply.hijack();
@@ -183,7 +197,7 @@ export class Gateway {
     const known = visit.account ?? (account === undefined ? undefined : await this.deps.directory.byId(account));
     const url = `${this.options.networkUrl()}/network/go?to=${encodeURIComponent(to)}`;
     if (known === undefined) {
-      const route = this.deps.homes.nearest(visit.location);
+      const route = this.deps.homes.nearest(visit.location, [], visit.timings);
       const ready = route.node !== undefined;
       return { ready, url, node: null, retryAfterMs: ready ? 0 : 2000, reasons: route.reasons };
     }
@@ -224,6 +238,13 @@ export class Gateway {
       }
       return this.program(request, reply, visit);
     }
+    const timing = affinity ? undefined : this.deps.firstVisits?.pageFor(visit.facts, visit.client);
+    if (timing !== undefined) {
+      reply.headers(timing.headers).header('x-galaxy-node', 'coordinator').send(timing.body);
+      return;
+    }
+    const { url, reported } = splitTimings(visit.facts.url);
+    if (reported !== undefined) reply.header('set-cookie', timingsCookie(visit.timings, this.isSecure()));
     const node = affinity ?? this.nearest(visit);
     if (node === undefined) throw gatewayErrors('no-node');
     if (node.url.verified) {
@@ -231,8 +252,39 @@ export class Gateway {
       this.deps.ways?.add(visit.client, visit.location, node.record.peerId);
       return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
     }
-    if (to !== visit.facts.url) return redirect(reply, to);
+    // A browser that refuses cookies keeps the timings in its URL, because the plain URL would have it measure again, endlessly.
+    const canDropTimings = reported !== undefined && request.cookies[TIMINGS_COOKIE] !== undefined;
+    if (to !== url || canDropTimings) return redirect(reply, to);
+    request.raw.url = url;
     return this.program(request, reply, visit);
+  }
+
+  /** Relays one sample of the timing page. It ties the browser to no node, and is not counted as a visit. */
+  private async ping(request: FastifyRequest, reply: FastifyReply, { facts, client, signal }: Visit): Promise<void> {
+    if (facts.method !== 'HEAD')
+      throw gatewayErrors('bad-parameter', { parameter: 'The method', reason: 'must be HEAD' });
+    const node = this.deps.registry.get(queryOf(facts.url).get('node') ?? '');
+    if (!node?.routable) throw gatewayErrors('no-node');
+    request.raw.url = HEALTH_PATH;
+    request.raw.headers = { host: request.headers.host };
+    reply.hijack();
+    await this.delivery.deliver(request.raw, reply.raw, {
+      nodes: [node],
+      takesWord: true,
+      forwarded: this.forwarded(request, client),
+      headersFrom: () => ({}),
+      signal,
+    });
+  }
+
+  private forwarded(request: FastifyRequest, client: string) {
+    const { protocol, host } = new URL(this.options.networkUrl());
+    return {
+      client,
+      entrance: tunnelPeerOf(request.raw),
+      proto: protocol.slice(0, -1),
+      host: request.headers.host ?? host,
+    };
   }
 
   /** The way into a node without a URL of its own: its sign-in runs under the network's address. */
@@ -245,7 +297,7 @@ export class Gateway {
   private async program(request: FastifyRequest, reply: FastifyReply, visit: Visit): Promise<void> {
     if (visit.account === undefined) {
       const affinity = this.affinity(request);
-      const { ranked } = this.deps.homes.nearest(visit.location);
+      const { ranked } = this.deps.homes.nearest(visit.location, [], visit.timings);
       const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
       const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
       if (nodes[0] === undefined) throw gatewayErrors('no-node');
@@ -272,12 +324,7 @@ export class Gateway {
       nodes,
       ...(account === undefined ? {} : { homeAnew: () => this.homeAnew(visit, account) }),
       takesWord: apiKeyOf(facts) === undefined,
-      forwarded: {
-        client,
-        entrance: tunnelPeerOf(request.raw),
-        proto: new URL(this.options.networkUrl()).protocol.slice(0, -1),
-        host: request.headers.host ?? new URL(this.options.networkUrl()).host,
-      },
+      forwarded: this.forwarded(request, client),
       headersFrom: ({ record: { peerId } }): Record<string, string> =>
         sticky && near !== peerId ? { 'set-cookie': cookie(AFFINITY_COOKIE, peerId, this.isSecure()) } : {},
       signal,
@@ -319,11 +366,11 @@ export class Gateway {
   /** Whoever only names an account need not be its user. */
   private resolve(visit: Visit, account: Account): Promise<Resolved> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
-    return this.deps.homes.resolve(account, visit.location, mayMove);
+    return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
 
   private nearest(visit: Visit): Peer | undefined {
-    const { node } = this.deps.homes.nearest(visit.location);
+    const { node } = this.deps.homes.nearest(visit.location, [], visit.timings);
     return node === undefined ? undefined : this.deps.registry.get(node);
   }
 
@@ -340,6 +387,7 @@ export class Gateway {
       facts: { method: request.method, url: request.raw.url ?? '/', headers: request.headers },
       client,
       location: this.deps.locate(client),
+      timings: timingsOf(request),
       ...(await byCookie(this.deps, request.cookies[NETWORK_COOKIE])),
       signal,
     };
@@ -356,6 +404,10 @@ export class Gateway {
   isSecure(): boolean {
     return this.options.networkUrl().startsWith('https:');
   }
+}
+
+function timingsOf(request: FastifyRequest): Timings {
+  return parseTimings(splitTimings(request.raw.url ?? '/').reported ?? request.cookies[TIMINGS_COOKIE]);
 }
 
 /** The node's own address when it has a verified one, else the network's. */

@@ -1,10 +1,11 @@
 /**
- * Where a visitor is: her address against the table of the configuration, then against an optional city database.
+ * Where a visitor is: her address against the table of the configuration, then against a city database.
  * Matching is pure; only `openGeoDatabase` reads a file. Rejected: asking a service on the web, which would tell it every
  * visitor's address and put a stranger between a user and her node.
  */
+import { readFile } from 'node:fs/promises';
 import * as maxmind from 'maxmind';
-import { type Cidr, contains, parseAddress, parseCidr } from '../../protocol/runtime/addresses.js';
+import { bareAddress, type Cidr, contains, parseAddress, parseCidr } from '../../protocol/runtime/addresses.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { coordinatorErrors } from '../errors.js';
 
@@ -27,6 +28,13 @@ export interface Located {
 
 export interface GeoDatabase {
   find(address: string): LatLon | undefined;
+}
+
+const FROM_TABLE = 'the table has';
+
+/** Whether the operator's table gave the location. */
+export function isFromTable({ reason }: Located): boolean {
+  return reason.startsWith(FROM_TABLE);
 }
 
 /** 'LAT,LON' in degrees. Error: `coordinator/bad-location`. */
@@ -52,12 +60,15 @@ export function parseLocationTable(table: Record<string, string>): LocationRule[
 }
 
 /** Reads the table and the database that the options name. Throws for either when it cannot be used. */
-export async function openLocator(options: {
-  locations: Record<string, string>;
-  'geo.database': string | null;
-}): Promise<(address: string) => Located> {
+export async function openLocator(
+  options: {
+    locations: Record<string, string>;
+    'geo.database': string | null;
+  },
+  fallback?: GeoDatabase,
+): Promise<(address: string) => Located> {
   const rules = parseLocationTable(options.locations);
-  const database = options['geo.database'] === null ? undefined : await openGeoDatabase(options['geo.database']);
+  const database = options['geo.database'] === null ? fallback : await openGeoDatabase(options['geo.database']);
   return (address) => locate(address, rules, database);
 }
 
@@ -69,10 +80,23 @@ export function locate(address: string, rules: readonly LocationRule[], database
   for (const rule of rules) {
     if (contains(rule.cidr, parsed) && (best === undefined || rule.cidr.prefix > best.cidr.prefix)) best = rule;
   }
-  if (best !== undefined) return { location: best.location, reason: `the table has ${best.text}` };
+  if (best !== undefined) return { location: best.location, reason: `${FROM_TABLE} ${best.text}` };
   const found = database?.find(address);
   if (found !== undefined) return { location: found, reason: 'the location database' };
   return { location: undefined, reason: database ? 'unknown to the location database' : 'no location database' };
+}
+
+/** Locates a node by the first of these multiaddrs whose IP address is known. */
+export function locateNode(
+  multiaddrs: readonly (string | undefined)[],
+  find: (address: string) => Located,
+): LatLon | undefined {
+  for (const multiaddr of multiaddrs) {
+    const address = /^\/ip[46]\/([^/]+)/.exec(multiaddr ?? '')?.[1];
+    const location = address === undefined ? undefined : find(address).location;
+    if (location !== undefined) return location;
+  }
+  return undefined;
 }
 
 interface CityRecord {
@@ -81,20 +105,26 @@ interface CityRecord {
   longitude?: number | string;
 }
 
-/** Opens an MMDB file; reads both MaxMind's nested and DB-IP's flat records. Error: `coordinator/no-geo-database`. */
+/** Reads the bytes of an MMDB file, with either MaxMind's nested or DB-IP's flat records. */
+export function geoDatabaseOf(bytes: Buffer): GeoDatabase {
+  const reader = new maxmind.Reader(bytes);
+  return {
+    find(address) {
+      const parsed = parseAddress(address);
+      // An IPv4 database would take the first 32 bits of an IPv6 address for an IPv4 address.
+      if (parsed === undefined || (parsed.bits === 128 && reader.metadata.ipVersion === 4)) return undefined;
+      const record = reader.get(bareAddress(address)) as CityRecord | null;
+      const lat = Number(record?.location?.latitude ?? record?.latitude ?? Number.NaN);
+      const lon = Number(record?.location?.longitude ?? record?.longitude ?? Number.NaN);
+      return Number.isFinite(lat) && Number.isFinite(lon) ? { lat, lon } : undefined;
+    },
+  };
+}
+
+/** Error: `coordinator/no-geo-database`. */
 export async function openGeoDatabase(file: string): Promise<GeoDatabase> {
   try {
-    const reader = await maxmind.open(file);
-    return {
-      find(address) {
-        const parsed = parseAddress(address);
-        if (parsed === undefined) return undefined;
-        const record = reader.get(address.split('%')[0] as string) as CityRecord | null;
-        const lat = Number(record?.location?.latitude ?? record?.latitude ?? Number.NaN);
-        const lon = Number(record?.location?.longitude ?? record?.longitude ?? Number.NaN);
-        return Number.isFinite(lat) && Number.isFinite(lon) ? { lat, lon } : undefined;
-      },
-    };
+    return geoDatabaseOf(await readFile(file));
   } catch (error) {
     throw coordinatorErrors('no-geo-database', { file, reason: describeError(error) }, { cause: error });
   }

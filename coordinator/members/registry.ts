@@ -40,6 +40,8 @@ import { type RoutingNode, routingNodeOf } from './routing.js';
 interface Entry {
   record: PeerRecord;
   location: LatLon | undefined;
+  /** From its IP address. It is used when the credential states no location. */
+  estimatedLocation?: LatLon | undefined;
   heard: Heard;
   presence: Presence;
   presenceReason: string;
@@ -77,6 +79,7 @@ export class Registry {
       clock: Clock;
       log: Logger;
       members: MemberList;
+      locate?: (record: PeerRecord) => LatLon | undefined;
     },
     private readonly options: RegistryOptions,
   ) {
@@ -184,6 +187,7 @@ export class Registry {
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     entry.load = load;
+    if (entry.location === undefined) entry.estimatedLocation = this.deps.locate?.(entry.record);
     entry.logPartners = more.logPartners;
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
@@ -435,7 +439,7 @@ export class Registry {
     const { lastHeardMs } = entry.heard;
     return {
       record,
-      location,
+      location: location ?? entry.estimatedLocation,
       presence,
       presenceReason,
       lostAtMs,

@@ -12,6 +12,7 @@
  * any other node. Among siblings the number of their users counts too, since idle ones would otherwise all cost the same.
  */
 
+import { type Timings, timingKey } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import type { Peer, PeerState } from './peer.js';
 
@@ -43,7 +44,7 @@ export interface RoutingNode {
   assigned: number;
   /** Accounts at home there, and visitors who were sent there lately. Weighed between siblings only. */
   users?: number;
-  /** Measured from this client's network, where known. */
+  /** The round trip from this visitor's browser; see `withTimings`. */
   measuredRttMs?: number;
   /** This node follows the account's log and so need not fetch it first. */
   hasLog?: boolean;
@@ -101,6 +102,8 @@ const RTT_MS_PER_KM = (2 * 1.5) / 200;
 const RTT_BASE_MS = 2;
 /** Somebody whose place is unknown is taken to be this far away. */
 const RTT_UNKNOWN_MS = 75;
+/** A node that the browser could not reach costs more than the longest queue that still takes visitors. */
+const RTT_NO_ANSWER_MS = 5000;
 /** A machine with all slots busy is as unattractive as one 2000 km further away. */
 const PENALTY_BUSY_MS = 30;
 /** A waiting job or an expected user, per slot. */
@@ -128,6 +131,22 @@ export function greatCircleKm(a: LatLon, b: LatLon): number {
 
 export function estimatedRttMs(a: LatLon, b: LatLon): number {
   return RTT_BASE_MS + greatCircleKm(a, b) * RTT_MS_PER_KM;
+}
+
+/**
+ * Adds a browser's timings. They change only costs, so false ones cannot lead to a node that the rules exclude. A node that was
+ * not timed is as far away as its sibling, or else no nearer than the slowest node that answered.
+ */
+export function withTimings(nodes: RoutingNode[], timings: Timings | undefined, client?: LatLon): RoutingNode[] {
+  if (!timings?.size) return nodes;
+  const timed = (node: RoutingNode) => timings.get(timingKey(node.peerId));
+  const byName = new Map(nodes.map((node) => [node.name, timed(node)] as const).filter(([, ms]) => ms !== undefined));
+  if (byName.size === 0) return nodes;
+  const slowestMs = Math.max(...[...timings.values()].filter(Number.isFinite));
+  return nodes.map((node) => {
+    const rttMs = timed(node) ?? byName.get(node.name) ?? Math.max(slowestMs + 1, roundTrip(client, node).rttMs);
+    return { ...node, measuredRttMs: Math.min(rttMs, RTT_NO_ANSWER_MS) };
+  });
 }
 
 export function isOverloaded(node: Pick<RoutingNode, 'slots' | 'queued' | 'assigned'>): boolean {

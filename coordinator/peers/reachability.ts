@@ -14,6 +14,7 @@ import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { openToken } from '../../protocol/trust/signed.js';
@@ -29,10 +30,17 @@ export interface ReachabilityDeps {
   fetch: typeof fetch;
 }
 
+export interface UrlRules {
+  allowPlainHttp: boolean;
+  /** The coordinator's own options, which tell whether visitors come from other machines. */
+  publicUrl?: string | null;
+  listen?: string;
+}
+
 export class ReachabilityCheck {
   constructor(
     private readonly deps: ReachabilityDeps,
-    private readonly options: { allowPlainHttp: boolean },
+    private readonly options: UrlRules,
   ) {}
 
   async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<UrlCheck> {
@@ -50,7 +58,7 @@ export class ReachabilityCheck {
         return { status: response.status, text: undefined };
       });
       if (text === undefined) return { verified: false, reason: `it answered with status ${status}`, atMs };
-      const { payload, signer } = openToken(tokenIn(text), REACHABILITY_KIND, reachabilitySchema);
+      const { payload, signer } = proofIn(text);
       if (signer !== peerId) return { verified: false, reason: 'another node answers there', atMs };
       if (payload.nonce !== nonce) return { verified: false, reason: 'it signed another nonce', atMs };
       return { verified: true, reason: 'fetched and signed', atMs };
@@ -78,17 +86,33 @@ export class ReachabilityCheck {
 }
 
 /** Why this URL may not be a redirect target, whatever answers there. */
-export function urlRefusal(publicUrl: string, options: { allowPlainHttp: boolean }): string | undefined {
+export function urlRefusal(publicUrl: string, options: UrlRules): string | undefined {
   let url: URL;
   try {
     url = new URL(publicUrl);
   } catch {
     return 'it is not a URL';
   }
+  const isLocal = isLoopbackHost(url.hostname) || ['0.0.0.0', '[::]'].includes(url.hostname);
+  if (isLocal && hasRemoteVisitors(options))
+    return 'it is a loopback address, which browsers on other machines cannot reach';
   if (url.protocol === 'https:') return undefined;
   if (url.protocol !== 'http:') return 'it is neither https nor http';
   if (options.allowPlainHttp || isLoopbackHost(url.hostname)) return undefined;
   return 'it is plain http, which this network does not allow';
+}
+
+function hasRemoteVisitors({ publicUrl, listen }: UrlRules): boolean {
+  if (publicUrl) return !isLoopbackHost(new URL(publicUrl).hostname);
+  return listen !== undefined && !isLoopbackHost(splitHostPort(listen).host);
+}
+
+function proofIn(text: string) {
+  try {
+    return openToken(tokenIn(text), REACHABILITY_KIND, reachabilitySchema);
+  } catch {
+    throw new Error('another server answers there, without the signature of a node');
+  }
 }
 
 /** The answer is the token itself, as JSON text, or an object that has it. */

@@ -39,6 +39,10 @@ export interface NetworkSummary {
   notices: string[];
   /** The standby and its lag, as a sentence. Absent in a network without a standby. */
   standby?: string | undefined;
+  /** Which nodes cannot receive redirects, why, and what to do. */
+  redirects?: { problem: string; remedy: string }[];
+  /** Whether locations come from DB-IP, whose licence asks for a link. */
+  usesDbIp?: boolean;
   isGameDay: boolean;
   /** The id of the newest event. When it changes, the page asks for the events that it shows. */
   lastEvent: number;

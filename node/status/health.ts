@@ -1,9 +1,9 @@
 /** Is all well? What an administrator has to know of a node's report, the worst first, each with what to do. Pure. */
 import type { Reason } from '../../protocol/ops/monitor/readiness.js';
+import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
 import { counted, inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
 import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
 import type { IsolationProblem } from '../jobs/run-spec.js';
-import { publicUrlMend } from '../network/public-url.js';
 import type { NodeReport } from './node-status.js';
 
 export interface Concern {

@@ -3,9 +3,9 @@
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
 import { printable } from '../../protocol/runtime/errors.js';
+import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
 import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/text/amounts.js';
 import type { RepairStatus } from '../network/network-facts.js';
-import { publicUrlMend } from '../network/public-url.js';
 import type { NodeReport } from './node-status.js';
 import { behindText } from './version-text.js';
 

@@ -116,3 +116,13 @@ export function isLoopbackHost(host: string): boolean {
   if (address === undefined) return false;
   return address.bits === 32 ? address.value >> 24n === 127n : address.value === 1n;
 }
+
+/** Whether this is an address of the public Internet, and not a private, loopback or reserved one. */
+export function isPublicAddress(text: string): boolean {
+  return parseAddress(text) !== undefined && ipaddr.process(bareAddress(text)).range() === 'unicast';
+}
+
+/** A valid address without brackets and zone. An IPv4 address that is mapped into IPv6 becomes plain IPv4. */
+export function bareAddress(text: string): string {
+  return ipaddr.process(text.replace(/^\[|\]$|%.*/g, '')).toString();
+}

@@ -134,6 +134,9 @@ watchEffect(() => {
       <h1 v-if="!summary">Connecting…</h1>
       <NodeView v-else-if="peer" :key="peer" :peer="peer" />
       <component :is="page.view" v-else />
+      <p v-if="summary?.usesDbIp" class="quiet">
+        <a href="https://db-ip.com" rel="noreferrer">IP Geolocation by DB-IP</a>
+      </p>
     </main>
   </div>
 </template>

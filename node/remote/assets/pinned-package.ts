@@ -28,6 +28,9 @@ export interface PackagePin {
 export interface PackageShape {
   /** The one folder of the package that is kept, under the same name. */
   kept: string;
+  /** The whole package is kept instead, in a folder named by `kept`. */
+  isWhole?: boolean;
+  fileBytesMax?: number;
   needed: readonly string[];
   errors: PackageErrors;
 }
@@ -132,11 +135,11 @@ async function unpack(
 ): Promise<void> {
   const kept = join(target, shape.kept);
   await mkdir(kept, { recursive: true });
-  const prefix = `package/${shape.kept}/`;
+  const prefix = shape.isWhole ? 'package/' : `package/${shape.kept}/`;
   let files = 0;
   let bytes = 0;
   const source = createReadStream(archive).pipe(createGunzip());
-  for await (const file of readTar(source, LIMITS)) {
+  for await (const file of readTar(source, { ...LIMITS, fileBytesMax: shape.fileBytesMax ?? LIMITS.fileBytesMax })) {
     options.signal?.throwIfAborted();
     if (!file.path.startsWith(prefix) || file.path === prefix) continue;
     const place = join(kept, file.path.slice(prefix.length));

@@ -22,7 +22,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   // These are saved in ways of their own.
   ...['folder.json', 'store', 'blobs', ...UNDER_WAY],
   // These are made or fetched again. A job that ran begins again, so its folder is not needed.
-  ...['cache', 'conda', 'galaxy-client', 'visualizations', 'jobs', ...Object.values(BUNDLE_STAGING)],
+  ...['cache', 'conda', 'galaxy-client', 'geo', 'visualizations', 'jobs', ...Object.values(BUNDLE_STAGING)],
   // A restored store has a new id, and the usage tables are then filled again from its logs.
   'usage',
   // The copies that an upgrade keeps are the way back for this store alone.

@@ -73,6 +73,13 @@ const figures = computed(() => {
     </div>
   </dl>
   <p v-if="summary?.standby" class="card" data-standby>{{ summary.standby }}</p>
+  <section v-if="summary?.redirects?.length" class="card" aria-label="Redirects">
+    <h2>Redirects</h2>
+    <p class="quiet">
+      The users of a node that cannot receive redirects are served through the coordinator, which is slower.
+    </p>
+    <p v-for="{ problem, remedy } in summary.redirects" :key="problem" class="note warn">{{ problem }} {{ remedy }}</p>
+  </section>
   <div class="columns">
     <section class="card" aria-label="Map">
       <WorldMap :nodes="nodes" :ways="ways" />

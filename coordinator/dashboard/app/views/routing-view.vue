@@ -21,6 +21,7 @@ async function explain(): Promise<void> {
   <form class="card" @submit.prevent="act(explain)">
     <p>
       See where a new visitor would be sent at this moment, and why. A user who has signed in goes to her home instead.
+      A browser also times a few nodes, and its timings replace the distances shown here.
     </p>
     <div class="row fields">
       <label

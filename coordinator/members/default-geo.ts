@@ -1,0 +1,95 @@
+/**
+ * The location database that is used when the operator names none. It costs nothing until a public address is looked up: only then
+ * is it fetched, if the installation lacks it, and only then is the file of that address family read.
+ *
+ *   absent → fetching → ready
+ *                     → failed → fetching, after a pause
+ *   ready → damaged, if a file cannot be read
+ */
+import { readFileSync } from 'node:fs';
+import { isPublicAddress, parseAddress } from '../../protocol/runtime/addresses.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { type GeoDatabase, geoDatabaseOf, type LatLon } from './location.js';
+
+export interface GeoFiles {
+  ipv4: string;
+  ipv6: string;
+}
+
+export interface GeoSource {
+  /** The files, if this machine has them. */
+  find(): Promise<GeoFiles | undefined>;
+  fetch(signal: AbortSignal): Promise<GeoFiles>;
+}
+
+export interface GeoStatus {
+  /** `own`: the operator's geo.database is used. `off`: no database is used. */
+  state: 'absent' | 'fetching' | 'ready' | 'failed' | 'damaged' | 'own' | 'off';
+  problem?: string;
+}
+
+const RETRY = { firstMs: 60_000, mostMs: 6 * 3_600_000 };
+
+export class DefaultGeoDatabase implements GeoDatabase, Part {
+  status: GeoStatus = { state: 'absent' };
+  private files: GeoFiles | undefined;
+  /** By file. Null stands for a damaged one, which is not read again. */
+  private readonly opened = new Map<string, GeoDatabase | null>();
+  private readonly background: Background;
+
+  constructor(private readonly deps: { source: GeoSource; clock: Clock; log: Logger }) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    this.files = await this.deps.source.find();
+    this.transition({ state: this.files ? 'ready' : 'absent' });
+  }
+
+  async stop(): Promise<void> {
+    await this.background.stop();
+  }
+
+  find(address: string): LatLon | undefined {
+    if (!isPublicAddress(address)) return undefined;
+    if (this.status.state === 'absent') {
+      this.transition({ state: 'fetching' });
+      this.background.run('fetching the location database', (signal) => this.fetch(signal));
+    }
+    const file = this.files?.[parseAddress(address)?.bits === 32 ? 'ipv4' : 'ipv6'];
+    if (file === undefined) return undefined;
+    try {
+      // This read blocks once for each file, so that even the first visitor is located.
+      if (!this.opened.has(file)) this.opened.set(file, geoDatabaseOf(readFileSync(file)));
+      return this.opened.get(file)?.find(address);
+    } catch (error) {
+      this.opened.set(file, null);
+      const problem = `The location database ${file} cannot be read (${describeError(error)}). Delete it and restart the coordinator.`;
+      this.transition({ state: 'damaged', problem });
+      return undefined;
+    }
+  }
+
+  private async fetch(signal: AbortSignal): Promise<void> {
+    for (let failures = 0; ; failures++) {
+      try {
+        this.files = await this.deps.source.fetch(signal);
+        return this.transition({ state: 'ready' });
+      } catch (error) {
+        signal.throwIfAborted();
+        this.transition({ state: 'failed', problem: describeError(error) });
+        await sleep(this.deps.clock, pauseAfter(failures, RETRY), signal);
+        this.transition({ state: 'fetching' });
+      }
+    }
+  }
+
+  private transition(status: GeoStatus): void {
+    this.status = status;
+    this.deps.log[status.problem ? 'warn' : 'info']({ ...status }, 'the state of the location database changed');
+  }
+}

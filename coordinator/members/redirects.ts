@@ -1,0 +1,56 @@
+/** Explains to the operator which nodes browsers cannot use directly. Pure. */
+import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
+import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
+import type { PeerRow } from './peer.js';
+
+/** The nodes that have one problem in common. */
+export interface RedirectProblem {
+  problem: string;
+  remedy: string;
+}
+
+const NAMES_MAX = 5;
+const PROBLEMS_MAX = 10;
+
+/** Whether browsers forbid a page of the network to fetch from this URL. */
+export function isMixedContent(publicUrl: string, networkUrl: string): boolean {
+  return networkUrl.startsWith('https:') && /^http:/i.test(publicUrl) && !isLoopbackHost(new URL(publicUrl).hostname);
+}
+
+type Row = Pick<PeerRow, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
+
+export function redirectProblems(rows: readonly Row[], networkUrl: string): RedirectProblem[] {
+  const alive = rows.filter(({ presence, state }) => presence === 'alive' && state !== 'revoked');
+  const byReason = new Map<string, Row[]>();
+  for (const row of alive.filter(({ urlVerified }) => !urlVerified)) {
+    const group = byReason.get(row.urlReason) ?? [];
+    group.push(row);
+    byReason.set(row.urlReason, group);
+  }
+  const problems = [...byReason].slice(0, PROBLEMS_MAX).map(([reason, group]) => ({
+    problem: `${names(group)} cannot receive redirects: ${reason}.`,
+    remedy: publicUrlMend(reason),
+  }));
+  const others = [...byReason.values()].slice(PROBLEMS_MAX).flat();
+  if (others.length > 0) {
+    problems.push({
+      problem: `${names(others)} cannot receive redirects for other reasons.`,
+      remedy: '`galaxy-coordinator peers --json` lists every reason.',
+    });
+  }
+  const plain = alive.filter(
+    ({ urlVerified, publicUrl }) => urlVerified && isMixedContent(publicUrl ?? '', networkUrl),
+  );
+  if (plain.length > 0) {
+    problems.push({
+      problem: `Browsers cannot time ${names(plain)} directly, and lose encryption there: the URL is plain http in an https network.`,
+      remedy: 'Serve the node by https, or turn allowPlainHttp off.',
+    });
+  }
+  return problems;
+}
+
+function names(rows: readonly Row[]): string {
+  const shown = rows.slice(0, NAMES_MAX).map(({ name, publicUrl }) => (publicUrl ? `${name} (${publicUrl})` : name));
+  return shown.join(', ') + (rows.length > NAMES_MAX ? ` and ${rows.length - NAMES_MAX} more` : '');
+}

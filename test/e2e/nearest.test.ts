@@ -1,0 +1,202 @@
+/** New Chromium visitors find the nearest of three real nodes that have no location. The middle one runs 0.2.0 if the clone has it. */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import type { BrowserContextOptions, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect } from 'vitest';
+import { DemoNetwork } from '../../bin/demo/network.js';
+import type { PeerRow } from '../../coordinator/members/peer.js';
+import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
+import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
+
+const it = itWith('chromium');
+const DEEP_LINK = '/login/start?redirect=%2Fa%3Fb&c=d+e&c=%22#part';
+
+/** A TCP relay in front of a node's web port. It listens on the same port of a neighbouring address. */
+class Line {
+  url = '';
+  port = 0;
+  rttMs = 0;
+  /** An extra delay at the start of each connection, as for DNS and TLS. */
+  setUpMs = 0;
+  hangs = false;
+  readonly server = createServer({ noDelay: true }, (client) => {
+    const node = connect({ host: this.address, port: this.port, noDelay: true });
+    for (const socket of [client, node]) socket.on('error', () => {});
+    setTimeout(() => this.pass(client, node), this.setUpMs);
+    this.pass(node, client);
+  });
+
+  constructor(readonly address: string) {}
+
+  async open(): Promise<void> {
+    const front = this.address.replace('.83.', '.84.');
+    await once(this.server.listen(0, front), 'listening');
+    this.port = (this.server.address() as AddressInfo).port;
+    this.url = `http://${front}:${this.port}`;
+  }
+
+  private pass(from: Socket, to: Socket): void {
+    from.on('data', (bytes) => {
+      // The coordinator's own check still gets through, so only the browser can notice the hang.
+      if (!(this.hangs && bytes.includes('Mozilla'))) setTimeout(() => to.write(bytes), this.rttMs / 2);
+    });
+    from.on('close', () => setTimeout(() => to.end(), this.rttMs / 2));
+  }
+}
+
+const scratch = scratchFolder('galaxy-nearest-');
+const lines = { a: new Line('127.0.83.1'), b: new Line('127.0.83.2'), middle: new Line('127.0.83.3') };
+type Id = keyof typeof lines;
+const network = new DemoNetwork({
+  folder: scratch.path,
+  logLevel: 'warn',
+  port: 0,
+  publicUrls: false,
+  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  coordinatorArguments: ['--set', 'locations={}'],
+  packageOf: (id) => (id === 'middle' && hasRelease('0.2.0') ? builtRelease('0.2.0') : undefined),
+});
+let browser: TestBrowser;
+let near: Id;
+let far: Id;
+
+const startNode = (id: Id, more: string[]) =>
+  network.startNode(id, { name: id, at: '', address: lines[id].address }, more);
+const listed = (id: Id, expected: Partial<PeerRow & { accounts: number }>) =>
+  expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
+const coordinator = (command: string) =>
+  runToEnd('galaxy-coordinator', [command, '--data', network.folderOf('coordinator')]);
+const routing = async () => (await fetch(`${network.networkUrl}/api/network/home`)).text();
+
+/** Opens the network's address, and returns the node whose page is shown in the end. */
+async function arrive(page: Page): Promise<{ node: string | undefined; url: string }> {
+  const isNodePage = (status: number, node?: string) => status === 200 && node !== 'coordinator';
+  const shown = page.waitForResponse(
+    (one) => one.request().isNavigationRequest() && isNodePage(one.status(), one.headers()['x-galaxy-node']),
+  );
+  const committed = shown.then(() => page.locator('script[src]').first().waitFor({ state: 'attached' }));
+  await page.goto(network.networkUrl + DEEP_LINK, { waitUntil: 'commit' });
+  await committed;
+  return { node: /^\w+/.exec((await shown).headers()['x-galaxy-node'] ?? '')?.[0], url: page.url() };
+}
+
+/** A visitor with no cookies and no open connections. */
+async function newVisitor(options: BrowserContextOptions = {}) {
+  const context = await browser.context.browser()?.newContext(options);
+  if (context === undefined) throw new Error('the browser cannot open another context');
+  context.setDefaultTimeout(PAGE_WAIT_MS);
+  try {
+    const page = await context.newPage();
+    // Loading the whole client for each visitor would only cost time.
+    const session = await context.newCDPSession(page);
+    await session.send('Network.enable');
+    await session.send('Network.setBlockedURLs', { urls: ['*/static/*'] });
+    return await arrive(page);
+  } finally {
+    await context.close();
+  }
+}
+
+/** A busy machine may mislead one visitor. */
+async function expectVisitorsAt(node: Id, count = 4, origin = lines[node].url): Promise<void> {
+  const arrivals = [];
+  for (let visitor = 0; visitor < count; visitor++) arrivals.push(await newVisitor());
+  const strays = arrivals.filter((one) => one.node !== node || one.url !== origin + DEEP_LINK);
+  console.log('STRAYS', count, strays);
+  expect(strays.length, JSON.stringify(strays)).toBeLessThanOrEqual(1);
+}
+
+beforeAll(async () => {
+  await network.startCoordinator();
+  await Promise.all(
+    (['a', 'b', 'middle'] as const).map(async (id) => {
+      await lines[id].open();
+      const node = await startNode(id, [
+        '--public-url',
+        lines[id].url,
+        '--listen',
+        `${lines[id].address}:${lines[id].port}`,
+      ]);
+      await node.command('join', await network.invite(id, undefined));
+    }),
+  );
+  // Without timings the smallest PeerId wins, so that node must not be the nearest.
+  [near, far] = network.node('a').ready.peerId > network.node('b').ready.peerId ? ['a', 'b'] : ['b', 'a'];
+  lines[near].rttMs = 10;
+  lines.middle.rttMs = 80;
+  lines[far].rttMs = 200;
+  browser = await TestBrowser.open('nearest');
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await endAllPrograms();
+  for (const { server } of Object.values(lines)) server.close();
+  scratch.remove();
+});
+
+it('19 of 20 new visitors land on the nearest of three nodes, with path, query and fragment', async () => {
+  for (const id of [near, 'middle', far] as const)
+    await listed(id, { state: 'serving', urlVerified: true, location: null });
+  await expectVisitorsAt(near, 20);
+});
+
+it('slow connection set-up does not hide the nearest node, and a node that hangs is passed over', async () => {
+  lines[near].setUpMs = 250;
+  await expectVisitorsAt(near);
+  lines[near].setUpMs = 0;
+  lines[near].hangs = true;
+  await expectVisitorsAt('middle');
+  lines[near].hangs = false;
+});
+
+it('a browser without JavaScript goes where a script is sent', async () => {
+  const script = await fetch(network.networkUrl + DEEP_LINK, { headers: { accept: 'text/html' }, redirect: 'manual' });
+  expect((await newVisitor({ javaScriptEnabled: false })).url).toBe(script.headers.get('location'));
+});
+
+it('a visitor who signs up has her home at the nearest node', async () => {
+  const { page } = browser;
+  await page.goto(network.networkUrl);
+  await page.click('#register-toggle');
+  const user = { email: 'ada@example.org', username: 'ada', password: 'an engine', confirm: 'an engine' };
+  for (const [field, value] of Object.entries(user)) await page.fill(`input[name=${field}]`, value);
+  await page.click('button[name=create]');
+  await page.locator('#user', { hasText: 'ada' }).waitFor();
+  await listed(near, { accounts: 1 });
+  expect(browser.unexpected()).toEqual([]);
+  await page.goto('about:blank');
+});
+
+it('visitors land on the next node while the nearest is full', async () => {
+  await network.node(near).command('config', 'set', 'storage.minFreeBytes', String(10 ** 15));
+  await eventually('it is full', async () => (await routing()).includes('disk is full'));
+  await expectVisitorsAt('middle');
+  await network.node(near).command('config', 'set', 'storage.minFreeBytes', '0');
+});
+
+it("a node without a public URL is timed through the network's address, and its operators are told", async () => {
+  await network.node(near).program.stop();
+  const node = await startNode(near, []);
+  await listed(near, { state: 'serving', presence: 'alive', publicUrl: null });
+  await expectVisitorsAt(near, 4, network.networkUrl);
+
+  const problem = `${near} cannot receive redirects: it has no public URL.`;
+  expect((await coordinator('doctor')).stdout).toContain(problem);
+  console.log((await coordinator('doctor')).stdout);
+  expect((await node.command('doctor')).findings).toContainEqual(
+    expect.objectContaining({ level: 'warning', found: expect.stringContaining('cannot receive redirects') }),
+  );
+  await browser.page.goto(/http\S+/.exec((await coordinator('dashboard')).stdout)?.[0] ?? '');
+  await browser.page.getByText(problem).waitFor();
+  await browser.screenshot('operator');
+});
+
+it('visitors land on the next node when the nearest drains', async () => {
+  runProgram('galaxy-node', ['drain', '--json', '--data', network.node(near).folder]);
+  await eventually('it drains', async () => (await routing()).includes(`${near}: it is drain`));
+  await expectVisitorsAt('middle');
+});
