@@ -11,6 +11,11 @@ import type { RequestFacts } from './request-kind.js';
 /** The gateway relays this path to `HEALTH_PATH` of a node, so that a browser can time a node without a URL of its own. */
 export const PING_PATH = '/network/ping';
 export const HEALTH_PATH = '/healthz';
+/**
+ * Browsers time this file, which every release serves. `HEALTH_PATH` would not do: Chromium closes the connection after a JSON
+ * response from another origin, so every sample would include the TCP and TLS handshakes.
+ */
+const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
 export interface FirstVisitDeps {
   homes: Pick<Homes, 'nearest'>;
@@ -40,7 +45,7 @@ export class FirstVisits {
     const networkUrl = this.options.networkUrl();
     const nodes = peers.map(({ record: { peerId, name, publicUrl }, location, url: check }) => {
       const isRelayed = !check.verified || publicUrl === null || isMixedContent(publicUrl, networkUrl);
-      const url = isRelayed ? `${PING_PATH}?node=${peerId}` : publicUrl.replace(/\/$/, '') + HEALTH_PATH;
+      const url = isRelayed ? `${PING_PATH}?node=${peerId}` : publicUrl.replace(/\/$/, '') + SCRIPT_PATH;
       return { peerId, name, location, isRelayed, url };
     });
     const seed = hash('sha256', client, 'buffer').readUInt32BE();

@@ -93,7 +93,7 @@ async function newVisitor(options: BrowserContextOptions = {}) {
     // Loading the whole client for each visitor would only cost time.
     const session = await context.newCDPSession(page);
     await session.send('Network.enable');
-    await session.send('Network.setBlockedURLs', { urls: ['*/static/*'] });
+    await session.send('Network.setBlockedURLs', { urls: ['*/static/dist/*'] });
     return await arrive(page);
   } finally {
     await context.close();
@@ -105,7 +105,6 @@ async function expectVisitorsAt(node: Id, count = 4, origin = lines[node].url): 
   const arrivals = [];
   for (let visitor = 0; visitor < count; visitor++) arrivals.push(await newVisitor());
   const strays = arrivals.filter((one) => one.node !== node || one.url !== origin + DEEP_LINK);
-  console.log('STRAYS', count, strays);
   expect(strays.length, JSON.stringify(strays)).toBeLessThanOrEqual(1);
 }
 
@@ -186,7 +185,6 @@ it("a node without a public URL is timed through the network's address, and its 
 
   const problem = `${near} cannot receive redirects: it has no public URL.`;
   expect((await coordinator('doctor')).stdout).toContain(problem);
-  console.log((await coordinator('doctor')).stdout);
   expect((await node.command('doctor')).findings).toContainEqual(
     expect.objectContaining({ level: 'warning', found: expect.stringContaining('cannot receive redirects') }),
   );

@@ -31,6 +31,7 @@ export const timingKey = (peerId: string): string => peerId.slice(-KEY_LENGTH);
 /**
  * The first sample includes DNS, TCP and TLS, and any sample may meet a busy machine. Both only add time, so the smallest sample
  * counts. Near nodes are sampled further while far ones finish. `no-cors` lets the page time nodes of earlier releases.
+ * Each sample has its own URL, so that no cache in front of a node answers it.
  */
 const SCRIPT = `
 const SAMPLES_MIN = 3, SAMPLES_MAX = 10;
@@ -47,8 +48,10 @@ setTimeout(finish, ${BUDGET_MS});
 nodes.forEach(async (node) => {
   const options = { method: 'HEAD', mode: 'no-cors', cache: 'no-store', credentials: 'omit', signal: stop.signal };
   while (!stop.signal.aborted && node.tries < (node.samples.length ? SAMPLES_MAX : SAMPLES_MIN)) {
+    const url = new URL(node.url, location.href);
+    url.searchParams.set('sample', Math.random());
     const start = performance.now();
-    const answered = await fetch(node.url, options).then(({ status }) => status < 429, () => false);
+    const answered = await fetch(url, options).then(({ status }) => status < 429, () => false);
     if (answered) node.samples.push(performance.now() - start);
     node.tries += 1;
     if (nodes.every(({ tries }) => tries >= SAMPLES_MIN)) finish();
