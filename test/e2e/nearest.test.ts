@@ -1,10 +1,13 @@
 /** New Chromium visitors find the nearest of three real nodes that have no location. The middle one runs 0.2.0 if the clone has it. */
+
 import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import type { PeerRow } from '../../coordinator/members/peer.js';
+import { timingKey } from '../../protocol/runtime/http/timing-page.js';
 import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
 import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
@@ -67,8 +70,8 @@ const startNode = (id: Id, more: string[]) =>
   network.startNode(id, { name: id, at: '', address: lines[id].address }, more);
 const listed = (id: Id, expected: Partial<PeerRow & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
-const coordinator = (command: string) =>
-  runToEnd('galaxy-coordinator', [command, '--data', network.folderOf('coordinator')]);
+const coordinator = (...command: string[]) =>
+  runToEnd('galaxy-coordinator', [...command, '--data', network.folderOf('coordinator')]);
 const routing = async () => (await fetch(`${network.networkUrl}/api/network/home`)).text();
 
 /** Opens the network's address, and returns the node whose page is shown in the end. */
@@ -157,6 +160,23 @@ it('a browser without JavaScript goes where a script is sent', async () => {
   expect((await newVisitor({ javaScriptEnabled: false })).url).toBe(script.headers.get('location'));
 });
 
+it("an entrance routes a first visit to the network's name in the same way", async () => {
+  await coordinator('entrance', 'approve', far);
+  const headers = {
+    host: new URL(network.networkUrl).host,
+    accept: 'text/html',
+    'user-agent': 'Mozilla/5.0 (X11)',
+    'sec-fetch-mode': 'navigate',
+  };
+  const ask = async (path: string) => {
+    const [answer] = await once(get(lines[far].url + path, { headers, agent: false }), 'response');
+    return (answer as IncomingMessage).resume().headers;
+  };
+  await expect.poll(async () => (await ask('/a'))['content-security-policy']).toContain(lines[near].url);
+  const report = await ask(`/a?galaxy_rtt=${timingKey(network.node(near).ready.peerId)}.10`);
+  expect(report.location).toBe(`${lines[near].url}/a`);
+});
+
 it('a visitor who signs up has her home at the nearest node', async () => {
   const { page } = browser;
   await page.goto(network.networkUrl);
@@ -179,7 +199,7 @@ it('visitors land on the next node while the nearest is full', async () => {
 
 it("a node without a public URL is timed through the network's address, and its operators are told", async () => {
   await network.node(near).program.stop();
-  const node = await startNode(near, []);
+  const node = await startNode(near, ['--set', 'publicUrl=null']);
   await listed(near, { state: 'serving', presence: 'alive', publicUrl: null });
   await expectVisitorsAt(near, 4, network.networkUrl);
 
