@@ -254,6 +254,13 @@ const CITIES =
     .map((city) => city.trim().split(/ (?=[-\d])/))
     .map(([name, lat, lon]) => ({ name: `University of ${name}`, lat: Number(lat), lon: Number(lon) }));
 
+const COVERED_LABELS = `[...document.querySelectorAll('.marker .label')].filter((label) =>
+  [...document.querySelectorAll('.marker text, .marker circle, .map-tools')].some((other) => {
+    const [a, b] = [label, other].map((one) => one.getBoundingClientRect());
+    const shared = (from, to) => Math.min(a[to], b[to]) - Math.max(a[from], b[from]);
+    return other !== label && shared('left', 'right') > 2 && shared('top', 'bottom') > 2;
+  })).map((label) => label.textContent)`;
+
 const REPORTS: Reports = {
   list: () => [
     {
@@ -309,6 +316,9 @@ describe('the operator of a large network, on a listener of its own behind nginx
     await shows('is taken for dead');
     expect(await page.title()).toBe('(1) Overview · galaxy-test');
     expect(await faultsOfView(browser, 'overview')).toEqual([]);
+    const labels = await page.locator('.marker .label').allTextContents();
+    for (const city of ['Portland', 'Cape Town', 'Nairobi']) expect(labels.join()).toContain(city);
+    expect(await page.evaluate(COVERED_LABELS)).toEqual([]);
     await page.getByLabel('Colours').selectOption('dark');
     await browser.screenshot('overview-dark');
     await page.getByLabel('Colours').selectOption('system');
@@ -336,6 +346,12 @@ describe('the operator of a large network, on a listener of its own behind nginx
     await eventually('a week is shown', async () => (await row('2026-03').count()) === 7);
     expect((await page.locator('[role=img] .line').first().getAttribute('d'))?.match(/[ML]/g)).toHaveLength(7);
     expect(await faultsOfView(browser, 'lines')).toEqual([]);
+    await page.getByLabel('Period').selectOption('1');
+    await page.locator('[role=img] .bar').first().waitFor();
+    expect((await page.locator('.plot [role=img] text').allTextContents()).join()).toMatch(
+      /^Median,4\S* s,Longest,20\S* s$/,
+    );
+    expect(await faultsOfView(browser, 'one-day')).toEqual([]);
     await goTo(page, 'Game day');
     await shows('Game days are switched off');
 

@@ -12,6 +12,7 @@ const props = defineProps<{
   when: (ms: number) => string;
   height: number;
 }>();
+const DOTTED_TIMES_MAX = 14;
 const EDGE = { left: 62, right: 8, top: 10, bottom: 24 };
 
 const width = useWidth(useTemplateRef('box'));
@@ -36,11 +37,10 @@ function yOf(value: number): number {
   return EDGE.top + (1 - value / (ticks.value.at(-1) ?? 1)) * (props.height - EDGE.top - EDGE.bottom);
 }
 
-// A stroke of no length has round ends, so a lone value shows as a dot.
 function pathOf(values: (number | null)[]): string {
   const step = (value: number, index: number) => {
     const point = `${xOf(index).toFixed(1)} ${yOf(value).toFixed(1)}`;
-    return typeof values[index - 1] === 'number' ? `L${point}` : `M${point}h0`;
+    return typeof values[index - 1] === 'number' ? `L${point}` : `M${point}`;
   };
   return values.map((value, index) => (value === null ? '' : step(value, index))).join('');
 }
@@ -51,6 +51,16 @@ function point({ offsetX }: PointerEvent): void {
 }
 
 const lines = computed(() => props.series.map(({ values }) => pathOf(values)));
+/** A value without neighbours has no line, so it always gets a dot. Later series have smaller dots, so that equal values all show. */
+const dots = computed(() =>
+  props.series.flatMap(({ values }, series) =>
+    values.flatMap((value, index) => {
+      const isAlone = typeof values[index - 1] !== 'number' && typeof values[index + 1] !== 'number';
+      if (value === null || (!isAlone && values.length > DOTTED_TIMES_MAX)) return [];
+      return [{ class: `dot series-${series % 4}`, cx: xOf(index), cy: yOf(value), r: 5 - (series % 4) }];
+    }),
+  ),
+);
 const latest = computed(() =>
   Math.max(0, ...props.series.map(({ values }) => values.findLastIndex((value) => value !== null))),
 );
@@ -82,10 +92,14 @@ const valueAt = (value: number | null | undefined) => (typeof value === 'number'
         <path class="rule" :d="`M${EDGE.left} ${yOf(tick)}H${width - EDGE.right}`" />
         <text :x="EDGE.left - 8" :y="yOf(tick) + 4" text-anchor="end">{{ inUnit(tick, unit) }}</text>
       </g>
-      <text :x="EDGE.left" :y="height - 4">{{ when(times[0] ?? 0) }}</text>
-      <text :x="width - EDGE.right" :y="height - 4" text-anchor="end">{{ when(times.at(-1) ?? 0) }}</text>
+      <text v-if="times.length === 1" :x="xOf(0)" :y="height - 4" text-anchor="middle">{{ when(times[0] ?? 0) }}</text>
+      <template v-else>
+        <text :x="EDGE.left" :y="height - 4">{{ when(times[0] ?? 0) }}</text>
+        <text :x="width - EDGE.right" :y="height - 4" text-anchor="end">{{ when(times.at(-1) ?? 0) }}</text>
+      </template>
       <path v-if="pointed !== undefined" class="rule" :d="`M${xOf(pointed)} ${EDGE.top}V${height - EDGE.bottom}`" />
       <path v-for="(line, index) in lines" :key="index" :class="`line series-${index % 4}`" :d="line" />
+      <circle v-for="(dot, index) in dots" :key="index" v-bind="dot" />
     </svg>
   </div>
 </template>

@@ -5,8 +5,9 @@
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
 import type { NodeRow, Way } from '../../../watch/views.js';
+import { labelTexts, placeLabels } from '../labels.js';
 import { useWidth } from '../size.js';
-import { STANDINGS, standingOf, WORST_FIRST } from '../standing.js';
+import { STANDINGS, type Standing, standingOf, WORST_FIRST } from '../standing.js';
 import { counted } from '../words.js';
 import {
   BORDERS,
@@ -25,7 +26,11 @@ import StateMark from './state-mark.vue';
 const props = defineProps<{ nodes: ReadonlyMap<string, NodeRow>; ways: readonly Way[] }>();
 /** A network in one town still shows the countries around it. */
 const FIRST_SCALE_MAX = 5;
+const FULL_NAMES_MAX = 8;
 const DRAG_PX = 4;
+/** The corner that the zoom buttons cover. */
+const TOOLS_PX = { width: 120, height: 42 };
+const LABEL_FONT = `600 11px ${getComputedStyle(document.body).fontFamily}`;
 const ARROWS: Record<string, Point> = {
   ArrowLeft: [60, 0],
   ArrowRight: [-60, 0],
@@ -48,8 +53,15 @@ function onScreen([x, y]: Point): Point {
   return [Math.round((x - left) * scale + width.value / 2), Math.round((y - top) * scale + height.value / 2)];
 }
 
-function titleOf({ members }: Crowd): string {
-  const lines = members.slice(0, 8).map(({ node }) => `${node.name}: ${STANDINGS[standingOf(node)].label}`);
+const rankOf = (standing: Standing) => WORST_FIRST.indexOf(standing);
+
+function worstFirst({ members }: Crowd): NodeRow[] {
+  return members.map(({ node }) => node).sort((a, b) => rankOf(standingOf(a)) - rankOf(standingOf(b)));
+}
+
+function titleOf(crowd: Crowd): string {
+  const members = worstFirst(crowd);
+  const lines = members.slice(0, 8).map((node) => `${node.name}: ${STANDINGS[standingOf(node)].label}`);
   return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
 }
 
@@ -63,8 +75,31 @@ const crowds = computed(() => crowdsOf(props.nodes.values(), view.value.scale));
 const markers = computed(() =>
   crowds.value
     .map((crowd) => ({ crowd, at: onScreen(crowd.at), mark: STANDINGS[crowd.standing] }))
-    .filter(({ at: [x, y] }) => x >= 0 && y >= 0 && x <= width.value && y <= height.value),
+    .filter(({ at: [x, y] }) => x >= 0 && y >= 0 && x <= width.value && y <= height.value)
+    // Markers of nodes in trouble get their labels first, and then those of many nodes.
+    .sort(
+      ({ crowd: a }, { crowd: b }) => rankOf(a.standing) - rankOf(b.standing) || b.members.length - a.members.length,
+    ),
 );
+
+const ruler = document.createElement('canvas').getContext('2d');
+if (ruler) ruler.font = LABEL_FONT;
+const widthOf = (text: string) => Math.ceil(ruler?.measureText(text).width ?? text.length * 7);
+
+const labels = computed(() => {
+  const labelled = markers.value.map(({ at, crowd }) => ({
+    at,
+    texts: labelTexts(
+      worstFirst(crowd).map(({ name }) => name),
+      markers.value.length > FULL_NAMES_MAX,
+    ),
+  }));
+  const counts = markers.value
+    .filter(({ crowd }) => crowd.members.length > 1)
+    .map(({ at: [x, y], crowd }) => ({ x: x + 8, y: y - 19, width: widthOf(countOf(crowd)), height: 12 }));
+  const covered = [...counts, { x: 0, y: height.value - TOOLS_PX.height, ...TOOLS_PX }];
+  return placeLabels(labelled, { width: width.value, height: height.value, covered }, widthOf);
+});
 const markerOf = computed(
   () => new Map(crowds.value.flatMap(({ at, members }) => members.map(({ node }) => [node.peerId, at]))),
 );
@@ -157,7 +192,7 @@ function enter({ members }: Crowd): void {
       @pointermove="move"
     >
       <g
-        v-for="one in markers"
+        v-for="(one, index) in markers"
         :key="one.crowd.members[0]?.node.peerId"
         class="marker"
         :transform="`translate(${one.at})`"
@@ -166,7 +201,10 @@ function enter({ members }: Crowd): void {
         <title>{{ titleOf(one.crowd) }}</title>
         <circle r="10" />
         <path :class="one.mark.tone" :d="one.mark.shape" />
-        <text v-if="one.crowd.members.length > 1" x="8" y="-7">{{ countOf(one.crowd) }}</text>
+        <text v-if="one.crowd.members.length > 1" x="8" y="-10">{{ countOf(one.crowd) }}</text>
+        <text v-if="labels[index]" class="label" :x="labels[index].x" :y="labels[index].y">
+          {{ labels[index].text }}
+        </text>
       </g>
     </svg>
     <div class="map-tools" role="toolbar" aria-label="Map. The arrow keys move it." @keydown="steer">
@@ -181,6 +219,7 @@ function enter({ members }: Crowd): void {
       ><svg class="way" viewBox="0 0 14 14" aria-hidden="true"><path d="M0 11Q7 0 14 7" stroke-width="2" /></svg>
       Visitors</span
     >
+    <span v-if="labels.includes(undefined)" class="quiet">Zoom in for more names</span>
     <span v-if="unplaced" class="quiet">{{ counted(unplaced, 'node') }} without a place</span>
   </div>
 </template>

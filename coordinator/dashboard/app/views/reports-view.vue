@@ -36,6 +36,12 @@ const plot = computed(() => {
     name: columnTitle(name),
     values: rows.map((row) => row[columns.indexOf(name)]).map((cell) => (typeof cell === 'number' ? cell : null)),
   }));
+  // One day makes no line, so each of its figures gets a named bar.
+  const [first] = rows;
+  if (kind === 'lines' && first !== undefined && rows.length === 1) {
+    const day = { name: dayOf(timeOf(first)), values: series.flatMap(({ values }) => values) };
+    return { kind: 'bars', unit, series: [day], names: series.map(({ name }) => name), times: [] };
+  }
   return { kind, unit, series, names: rows.map(nameOf), times: kind === 'lines' ? rows.map(timeOf) : [] };
 });
 const numeric = computed(
