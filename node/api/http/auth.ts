@@ -20,6 +20,7 @@ import { isAdministration, isDirect } from './administration.js';
 import type { ApiDeps, Caller } from './context.js';
 import { apiErrors } from './errors.js';
 import { forgetMoves, goesInCircles } from './moved.js';
+import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
 /** Before sign-in: a random value to which the sign-in form is bound. */
@@ -378,7 +379,9 @@ async function asVisitor(
   const isThere = known?.get('account', account) !== undefined;
   const needsHistory =
     OWN_HISTORY.test(request.url) || (!SAFE_METHODS.has(request.method) && !ENTRANCE.test(request.url));
-  if (!isThere && !needsHistory) return;
+  // The web client asks for its history and for what needs one, such as a tool's form, in no fixed order.
+  const isClientCall = request.url.startsWith('/api/') && isWebClient(request) && accounts.visitors.mayCome;
+  if (!isThere && !needsHistory && !isClientCall) return;
   const view = isThere ? known : await accounts.visitors.open(account);
   request.caller = { account, view, admin: false, via: 'visitor', request: request.id };
 }

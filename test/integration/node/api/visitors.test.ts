@@ -50,6 +50,17 @@ describe('a visitor', () => {
     expect((await api.anonymous.get('/api/users', { 'x-api-key': MASTER_KEY })).body).toEqual([]);
   });
 
+  it("gets a tool's form when her first page asks for it before her history", async () => {
+    const visitor = browser(await openTestApi());
+    await visitor.get('/?tool_id=cat1');
+    const fromPage = { 'sec-fetch-site': 'same-origin' };
+    const [form, history] = await Promise.all([
+      visitor.get('/api/tools/cat1/build', fromPage),
+      visitor.get('/history/current_history_json', fromPage),
+    ]);
+    expect(form).toMatchObject({ status: 200, body: { id: 'cat1', history_id: history.body.id } });
+  });
+
   it('is asked to sign in for what needs a name', async () => {
     const { visitor, history } = await withVisitor();
     const refused = { status: 403, body: { err_code: 403001 } };
