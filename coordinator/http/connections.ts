@@ -1,6 +1,6 @@
 /** The limits of the network's address for connections. Requests have a bound of their own (client-turns.ts). */
 import type { Server, ServerOptions } from 'node:http';
-import { type Cidr, isAmong } from '../../protocol/runtime/addresses.js';
+import { type Cidr, clientAddress, isAmong } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { RoomLimits } from '../../protocol/runtime/http/connection-room.js';
 import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
@@ -31,5 +31,13 @@ export function boundConnections(
   trustedProxies: readonly Cidr[],
   clock?: Clock,
 ): void {
-  keepRoom(server, { clock, isProxy: (address) => isAmong(address, trustedProxies) }, limits);
+  keepRoom(
+    server,
+    {
+      clock,
+      isProxy: (address) => isAmong(address, trustedProxies),
+      clientBehind: (proxy, forwardedFor) => clientAddress(proxy, forwardedFor, trustedProxies),
+    },
+    limits,
+  );
 }

@@ -13,6 +13,7 @@ import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
+import { shedLoad } from '../../protocol/runtime/http/load-shedding.js';
 import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
 import { BACKLOG } from '../../protocol/runtime/http/web-connections.js';
@@ -85,6 +86,7 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     requestIdHeader: false,
     genReqId: ({ headers }) => settleRequestId(headers, deps.random),
     forceCloseConnections: true,
+    return503OnClosing: false,
     routerOptions: { maxParamLength: 4096 },
     // Headers must come in time (connections.ts); bodies stream for as long as they move.
     connectionTimeout: 0,
@@ -160,6 +162,7 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     // The gateway makes this check itself, once it knows the account.
     if (request.routeOptions.url !== '/*') requireProxy(deps, request.raw);
   });
+  shedLoad(app);
   return app;
 }
 

@@ -9,10 +9,11 @@
 import type { Server } from 'node:http';
 import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
-import { isAmong, parseCidr } from '../../protocol/runtime/addresses.js';
+import { clientAddress, isAmong, parseCidr } from '../../protocol/runtime/addresses.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
+import { shedLoad } from '../../protocol/runtime/http/load-shedding.js';
 import { settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
 import { BACKLOG, keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
@@ -80,7 +81,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Fastify would take a caller's id unchecked.
     requestIdHeader: false,
     genReqId: ({ headers }) => settleRequestId(headers, random),
-    return503OnClosing: true,
+    return503OnClosing: false,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: 512 },
     rewriteUrl: (request) => {
       obeyNamedMethod(request);
@@ -113,6 +114,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Until then a member would answer as if it stood alone. The coordinator's trial of its URL must not wait.
     if (!request.routeOptions.config?.public) await options.opening;
   });
+  shedLoad(app);
   app.addHook('onResponse', (request, reply, done) => {
     if (log.writes?.('debug') === false) return done();
     const data = {
@@ -196,8 +198,16 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       path,
     });
   });
-  const isProxy = (address: string) => isAmong(address, deps.options.trustedProxies.map(parseCidr));
-  keepRoom(app.server, { clock, isProxy }, options.room ?? ROOM_LIMITS);
+  const proxies = () => deps.options.trustedProxies.map(parseCidr);
+  keepRoom(
+    app.server,
+    {
+      clock,
+      isProxy: (address) => isAmong(address, proxies()),
+      clientBehind: (proxy, forwardedFor) => clientAddress(proxy, forwardedFor, proxies()),
+    },
+    options.room ?? ROOM_LIMITS,
+  );
 
   const { host, port } = splitHostPort(options.listen);
   let started = false;

@@ -30,6 +30,11 @@ export class ConnectionRoom<T> {
 
   constructor(private readonly limits: RoomLimits) {}
 
+  /** Whether each client is held to its share. */
+  get isScarce(): boolean {
+    return this.seats.size >= this.limits.connectionsMax * SCARCE_FROM;
+  }
+
   has(connection: T): boolean {
     return this.seats.has(connection);
   }
@@ -73,7 +78,7 @@ export class ConnectionRoom<T> {
   /** Undefined while there is room. */
   private whoMakesRoom(name: string | undefined): ReadonlySet<T> | undefined {
     const { connectionsMax, perClientMax } = this.limits;
-    if (this.seats.size < connectionsMax * SCARCE_FROM) return undefined;
+    if (!this.isScarce) return undefined;
     const client = name === undefined ? undefined : this.clients.get(name);
     if (client !== undefined && client.count >= perClientMax) return client.idle;
     return this.seats.size < connectionsMax ? undefined : this.idle;

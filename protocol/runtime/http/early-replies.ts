@@ -8,7 +8,7 @@ import type { Clock } from '../clock.js';
 import { type DomainError, defineErrors, describeError } from '../errors.js';
 import { REST_BYTES_MAX, REST_MS_MAX } from './rest-of-body.js';
 
-const doorErrors = defineErrors('door', {
+export const doorErrors = defineErrors('door', {
   'address-too-long': {
     kind: 'too-large',
     say: 'The URL of the request is longer than {kib} KiB.',
@@ -28,6 +28,11 @@ const doorErrors = defineErrors('door', {
     kind: 'bad-request',
     say: 'The request could not be read as HTTP.',
     mend: 'Send plain HTTP/1.1 to this port: an address that begins with http://, not https://.',
+  },
+  stopping: {
+    kind: 'unavailable',
+    say: 'This server is stopping, and did not carry out the request.',
+    mend: 'Send it again in a few seconds.',
   },
   'no-room': {
     kind: 'unavailable',

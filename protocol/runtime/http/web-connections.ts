@@ -17,8 +17,17 @@ const REFUSED_MAX = 64;
 export interface WebConnectionsDeps {
   /** Without it a refused connection is closed without a word. */
   clock: Clock | undefined;
-  /** A trusted proxy stands for many clients, and has to bound them itself. */
+  /** A trusted proxy stands for many clients, so its connections have no share. */
   isProxy: (address: string) => boolean;
+  /** The client for whom a trusted proxy sends a request. The share then applies to that client's requests. */
+  clientBehind?: (proxy: string, forwardedFor: string | string[]) => string;
+}
+
+const overShare = new WeakSet<IncomingMessage>();
+
+/** Whether the request came through a proxy, while connections were scarce, for a client that already used its share. */
+export function exceedsShare(request: IncomingMessage): boolean {
+  return overShare.has(request);
 }
 
 /** Call it before the server listens, and after whoever serves WebSockets has begun to listen for upgrades. */
@@ -30,6 +39,23 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
   const room = new ConnectionRoom<Socket>({ connectionsMax, perClientMax });
   const queued = new QueuedAnswers();
   let refused = 0;
+
+  // Caddy has no limit for one address, and opens a connection to this server for each request under way.
+  const proxied = new Map<string, number>();
+  const countProxied = (request: IncomingMessage): (() => void) | undefined => {
+    const forwardedFor = request.headers['x-forwarded-for'];
+    const proxy = forwardedFor && room.has(request.socket) ? request.socket.remoteAddress : undefined;
+    if (!forwardedFor || !proxy || !deps.clientBehind || !deps.isProxy(proxy)) return undefined;
+    const client = clientOf(deps.clientBehind(proxy, forwardedFor));
+    const count = proxied.get(client) ?? 0;
+    if (room.isScarce && count >= perClientMax) overShare.add(request);
+    proxied.set(client, count + 1);
+    return () => {
+      const left = (proxied.get(client) ?? 1) - 1;
+      if (left === 0) proxied.delete(client);
+      else proxied.set(client, left);
+    };
+  };
 
   server.on('connection', (socket: unknown) => {
     // The streams of peers have bounds of their own.
@@ -62,8 +88,13 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
     // An answer that is passed on or streamed has as many listeners as Node.js takes without a warning, before these two.
     response.setMaxListeners(response.getMaxListeners() + 2);
     if (response.socket === null) queued.add(socket, response);
-    // Who is still sending has not read the answer yet.
-    response.on('close', () => (request.complete ? ended() : request.once('end', ended)));
+    const uncount = countProxied(request);
+    response.once('close', () => {
+      uncount?.();
+      // A client that is still sending has not read the answer yet.
+      if (request.complete) ended();
+      else request.once('end', ended);
+    });
   });
 
   // A listener where there is none would keep the server from answering such requests itself.

@@ -1,9 +1,11 @@
 /** What is too long, too deep or too many gets a refusal with its cause, and what users really send does not. */
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { FastifyInstance } from 'fastify';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { isWithin, refuseDeepText } from '../../../../protocol/runtime/json-bounds.js';
 import { openDoor } from '../../../fixtures/node/api/auth/door.js';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
@@ -117,4 +119,53 @@ it('kept connections do not shut a new user out', async () => {
   } finally {
     await door.close();
   }
+});
+
+/** A server with a route that answers only after `release`. */
+async function withHeldRoute(settings: Parameters<typeof openDoor>[0] = {}) {
+  const events = new EventEmitter();
+  const hold = (app: FastifyInstance) => {
+    app.get('/hold', () => {
+      events.emit('held');
+      return once(events, 'released');
+    });
+  };
+  const door = await openDoor({ ...settings, server: { ...settings.server, routes: [hold] } });
+  onTestFinished(() => door.close());
+  const address = await door.server.start();
+  return { ...address, server: door.server, held: () => once(events, 'held'), release: () => events.emit('released') };
+}
+
+it('one client behind a trusted proxy cannot take all connections', async () => {
+  const { url, held, release } = await withHeldRoute({
+    options: { trustedProxies: ['127.0.0.1/32'] },
+    server: { room: { connectionsMax: 8, perClientMax: 1 } },
+  });
+  const get = (path: string, client: string) => fetch(url + path, { headers: { 'x-forwarded-for': client } });
+  const waiting: Promise<Response>[] = [];
+  for (let n = 0; n < 5; n++) {
+    waiting.push(get('/hold', '192.0.2.1'));
+    await held();
+  }
+  expect(await (await get('/api/version', '192.0.2.1')).json()).toMatchObject({ err_code: 503001 });
+  expect((await get('/api/version', '192.0.2.2')).status).toBe(200);
+  release();
+  await Promise.all(waiting);
+  expect((await get('/api/version', '192.0.2.1')).status).toBe(200);
+});
+
+it("a stopping node refuses a request on an open connection in Galaxy's format", async () => {
+  const { port, server, held, release } = await withHeldRoute();
+  const socket = connect(port, '127.0.0.1');
+  socket.write('GET /hold HTTP/1.1\r\nHost: x\r\n\r\n');
+  await held();
+  const stopped = server.stop();
+  while (server.httpServer.listening) await setImmediate();
+  socket.write('GET /api/version HTTP/1.1\r\nHost: x\r\n\r\n');
+  await once(server.httpServer, 'request');
+  release();
+  expect(await text(socket)).toMatch(
+    / 200 .* 503 .*retry-after: 5.*"err_msg":"This server is stopping.*"err_code":503001/s,
+  );
+  await stopped;
 });
