@@ -69,6 +69,7 @@ fi
 if [ -z "$2" ]; then
   echo 'To run a node:        galaxy-node init --name "YOUR INSTITUTION" && systemctl enable --now galaxy-node'
   echo 'To run a coordinator: galaxy-coordinator init --network YOUR-NETWORK && systemctl enable --now galaxy-coordinator'
+  echo 'To run either with HTTPS instead, install caddy and use its command: service install --domain YOUR.HOST.NAME'
 fi
 `;
 

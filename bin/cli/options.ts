@@ -172,7 +172,8 @@ function given(flags: Record<string, unknown> = {}): Record<string, unknown> {
   return Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined));
 }
 
-function setFlags<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): Record<string, unknown> {
+/** The options given with --set. Errors: `flags/bad-set`, `flags/secret`. */
+export function setFlags<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const text of flags.set ?? []) {
     const at = text.indexOf('=');

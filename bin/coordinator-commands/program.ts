@@ -11,6 +11,7 @@ import { addCoordinatorBackupCommands } from './backup.js';
 import { addConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
 import { addEntranceCommands } from './entrances.js';
+import { readEnrolment } from './enrolment.js';
 import { addInviteCommands } from './invite.js';
 import { addMemberCommands } from './members.js';
 import { addReceiptCommands } from './receipt.js';
@@ -56,6 +57,6 @@ Example:
   addCoordinatorBackupCommands(program);
   addUsageCommands(program, 'coordinator', optionsOf);
   addConfigCommands(program);
-  addInstallCommands(program, 'coordinator', COORDINATOR_SOURCE);
+  addInstallCommands(program, 'coordinator', COORDINATOR_SOURCE, readEnrolment);
   return program;
 }

@@ -25,7 +25,10 @@ export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> =
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
     const url = publicUrl ?? network?.url;
     if (!url?.startsWith('https:')) {
-      return warning('Users have no HTTPS address.', 'Before you go public, add a reverse proxy and set publicUrl.');
+      return warning(
+        'Users have no HTTPS address.',
+        'Before you go public, run `galaxy-node service install --domain NAME`, or add a reverse proxy and set publicUrl.',
+      );
     }
     if (!isLoopbackHost(splitHostPort(listen).host)) {
       return warning(

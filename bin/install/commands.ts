@@ -1,20 +1,26 @@
 /** `service`, `completion` and `manual` of both programs, and what comes before each of their commands. */
 import { join, resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { collected } from '../cli/arguments.js';
 import { commandTree } from '../cli/help/command-tree.js';
 import { completionScript, SHELLS, type Shell } from '../cli/help/completion.js';
 import { manPage } from '../cli/help/man-page.js';
 import { type OptionSource, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 import { beforeCommand } from './before-command.js';
+import { serviceErrors } from './errors.js';
 import { findService, ROOT_VARIABLE } from './find-service.js';
+import type { HttpsFlags, StandbySeed } from './https-plan.js';
 import type { Plan } from './service.js';
 import { placesOf, programOf, usualService } from './service-files.js';
 
-interface ServiceFlags {
+type ReadStandby = (file: string) => Promise<StandbySeed>;
+
+interface ServiceFlags extends Partial<HttpsFlags> {
+  standby?: string;
   data?: string;
   user?: string;
   root?: string;
@@ -29,7 +35,12 @@ interface Help {
 
 const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
-export function addInstallCommands(program: Command, kind: FolderKind, source: OptionSource<OptionSpecs>): void {
+export function addInstallCommands(
+  program: Command,
+  kind: FolderKind,
+  source: OptionSource<OptionSpecs>,
+  readStandby?: ReadStandby,
+): void {
   // The tree is read when it is asked for, and so has the commands that are added after these.
   const tree = () => commandTree(program, source.specs);
   const { folder } = usualService(kind);
@@ -44,11 +55,36 @@ export function addInstallCommands(program: Command, kind: FolderKind, source: O
     completion: (shell) => completionScript(shell, tree()),
   };
   program.hook('preAction', (_program, command) => beforeCommand(command, kind, source));
-  addServiceCommands(program, kind, help);
+  addServiceCommands(program, kind, source, help, readStandby);
   addHelpCommands(program, help);
 }
 
-function addServiceCommands(program: Command, kind: FolderKind, help: Help): void {
+/** The flags that have a meaning only with --domain. */
+function domainFlags(kind: FolderKind, canBeStandby: boolean): Option[] {
+  const standby = new Option('--standby <file>', 'make a standby from the file of `standby add`; - is standard input');
+  return [
+    kind === 'node'
+      ? new Option('--name <name>', "the institution's name")
+      : new Option('--network <name>', "a new network's name: lower-case letters, digits and hyphens"),
+    ...(canBeStandby ? [standby.conflicts('network')] : []),
+    new Option('--network-domain <name>', "also answer under the network's DNS name, which other machines share"),
+    new Option('--no-network-domain', 'stop answering under that name'),
+    new Option('--tls-cert <file>', 'use this PEM certificate for the names that it covers'),
+    new Option('--tls-key <file>', "the certificate's key, if it is in a separate file"),
+    new Option('--no-tls-cert', 'let Caddy get all certificates again'),
+    new Option('--set <option=value>', 'write any option into the configuration; may be repeated').argParser<string[]>(
+      (value, earlier = []) => collected(value, earlier),
+    ),
+  ];
+}
+
+function addServiceCommands(
+  program: Command,
+  kind: FolderKind,
+  source: OptionSource<OptionSpecs>,
+  help: Help,
+  readStandby?: ReadStandby,
+): void {
   const name = program.name();
   const usual = usualService(kind);
   const service = program
@@ -62,18 +98,25 @@ function addServiceCommands(program: Command, kind: FolderKind, help: Help): voi
       .option(...JSON_FLAG);
   const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[ROOT_VARIABLE] ?? '/');
 
-  withFlags(service.command('install'))
+  const dependentFlags = domainFlags(kind, readStandby !== undefined);
+  const install = withFlags(service.command('install'))
     .description(
-      'Make the user, the data folder and the unit, with completion and the manual page. Nothing is started.',
+      'Make the user, the data folder and the unit, with completion and the manual page. Only --domain starts anything.',
     )
     .option('--data <folder>', `the data folder, new or existing (by default ${usual.folder})`)
     .option('--user <name>', `who runs it (by default the owner of the data folder, else ${usual.user})`)
-    .addHelpText('after', example(`sudo ${name} service install --data /srv/${kind}`))
+    .option(
+      '--domain <name>',
+      `this machine's DNS name: make the ${kind} if needed, and start it behind Caddy with HTTPS`,
+    )
+    .addHelpText('after', example(`sudo ${name} service install --domain galaxy.example.org`))
     .action((flags: ServiceFlags) =>
       runCommand(async () => {
+        const { domain } = flags;
+        const dependent = dependentFlags.find((flag) => flag.attributeName() in flags);
+        if (domain === undefined && dependent) throw serviceErrors('needs-domain', { flag: `--${dependent.name()}` });
         const { installService, planService } = await import('./service.js');
         const plan = planService({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
-        if (!flags.print) installService(plan);
         const { user, folder, files } = plan;
         const result = {
           installed: !flags.print,
@@ -82,23 +125,41 @@ function addServiceCommands(program: Command, kind: FolderKind, help: Help): voi
           files: files.map(({ path }) => path),
           unit: files[0]?.text,
         };
-        printResult(flags, result, () => (flags.print ? planText(plan) : installedText(plan)));
+        if (domain === undefined) {
+          if (!flags.print) installService(plan);
+          printResult(flags, result, () => (flags.print ? planText(plan) : installedText(plan)));
+          return 0;
+        }
+        const { setUpHttps } = await import('./https-command.js');
+        const standby = flags.standby === undefined ? undefined : await readStandby?.(flags.standby);
+        const https = await setUpHttps(plan, source, { ...flags, domain }, standby);
+        printResult(flags, { ...result, https: https.result }, () => [
+          ...(flags.print ? planText(plan) : []),
+          ...https.text,
+        ]);
         return 0;
       }, flags),
     );
+  for (const flag of dependentFlags) install.addOption(flag.helpGroup('With --domain:'));
 
   withFlags(service.command('uninstall'))
-    .description('Stop the service and remove its unit. The data folder and the user stay.')
+    .description('Stop the service, remove its unit, and undo --domain. The data folder and the user stay.')
     .addHelpText('after', example(`sudo ${name} service uninstall`))
     .action((flags: ServiceFlags) =>
       runCommand(async () => {
-        const { installedFiles, uninstallService } = await import('./service.js');
+        const { installedFiles, isPackaged, uninstallService } = await import('./service.js');
+        const { httpsFiles, uninstallHttps } = await import('./https.js');
+        const { readRecord } = await import('./https-plan.js');
         const root = rootOf(flags);
-        const files = installedFiles(kind, root);
+        const hasHttps = readRecord(kind, root) !== undefined;
+        const unitFiles = hasHttps && isPackaged(kind, root) ? [] : installedFiles(kind, root);
+        const files = [...(hasHttps ? httpsFiles(kind) : []), ...unitFiles];
         const folder = findService(kind, root)?.folder ?? usual.folder;
-        if (!flags.print) uninstallService(kind, root, files);
-        printResult(flags, { removed: !flags.print, files, folder }, () => [
+        const restored = flags.print ? [] : await uninstallHttps({ kind, root, folder }, source);
+        if (!flags.print) uninstallService(kind, root, unitFiles);
+        printResult(flags, { removed: !flags.print, files, folder, restored }, () => [
           ...files.map((path) => `${flags.print ? 'Would remove' : 'Removed'} ${path}`),
+          ...(restored.length > 0 ? [`These options have their former values: ${restored.join(', ')}.`] : []),
           `The data stays in ${folder}.`,
         ]);
         return 0;
@@ -108,6 +169,7 @@ function addServiceCommands(program: Command, kind: FolderKind, help: Help): voi
 
 /** A unit that can be saved as it is: all else is a comment. */
 function planText({ user, folder, files }: Plan): string[] {
+  if (files.length === 0) return ["# Nothing was changed. The package's unit would be used."];
   return [
     `# Nothing was changed. The folder ${folder} would be given to the user ${user}, and these files written:`,
     ...files.map(({ path }) => `#   ${path}`),

@@ -42,6 +42,46 @@ export const serviceErrors = defineErrors('service', {
     say: '{folder} belongs to {user}, and this process cannot become that user: {reason}.',
     mend: 'Run the command as that user.',
   },
+  'bad-domain': {
+    kind: 'bad-request',
+    say: '{domain} is not a host name that can get a certificate; nothing was changed.',
+    mend: 'Give a full DNS name such as galaxy.example.org, without https:// or a path.',
+  },
+  'needs-domain': {
+    kind: 'bad-request',
+    say: '{flag} works only together with --domain; nothing was changed.',
+    mend: "Add --domain with this machine's DNS name.",
+  },
+  'shared-domain': {
+    kind: 'bad-request',
+    say: "{domain} is the network's name, so peers could not find this machine by it; nothing was changed.",
+    mend: 'Give --domain a name that points at this machine alone.',
+  },
+  'bad-certificate': {
+    kind: 'bad-request',
+    say: 'The certificate cannot be used: {reason}; nothing was changed.',
+    mend: 'Give --tls-cert and --tls-key matching PEM files, or let Caddy get a certificate with --no-tls-cert.',
+  },
+  'option-conflict': {
+    kind: 'conflict',
+    say: 'The option {option} cannot be set to {value}: {reason}.',
+    mend: 'Remove the conflicting setting, and run the command again.',
+  },
+  'no-caddy': {
+    kind: 'unavailable',
+    say: '--domain needs the web server Caddy, but {reason}; nothing was changed.',
+    mend: 'Install it (on Debian or Ubuntu: sudo apt install caddy), and run the command again. docs/PROXY.md covers other proxies.',
+  },
+  'caddy-conflict': {
+    kind: 'conflict',
+    say: 'The site cannot be added to {file}: {reason}; nothing was changed.',
+    mend: 'Correct that file, in which every site needs braces, or choose another name. --print shows the site.',
+  },
+  'not-started': {
+    kind: 'unavailable',
+    say: 'The service {unit} did not take the new configuration: {reason}.',
+    mend: 'Correct what `journalctl -u {unit}` reports, and run the command again.',
+  },
   failed: {
     kind: 'unavailable',
     say: '{what} failed: {reason}.',

@@ -14,6 +14,7 @@ import {
   environmentText,
   JOB_GROUPS,
   JOB_GROUPS_FROM_SYSTEMD,
+  type Origin,
   placesOf,
   programOf,
   SERVICE_PATH,
@@ -24,13 +25,14 @@ import {
   userText,
   usualService,
 } from './service-files.js';
-import { attempt, findAccount, run, systemdVersion } from './system.js';
+import { attempt, findAccount, isSystemdAt, run, systemdVersion } from './system.js';
 
 export interface Wishes {
   kind: FolderKind;
   root: string;
   data?: string | undefined;
   user?: string | undefined;
+  domain?: string | undefined;
 }
 
 export interface Plan extends Service {
@@ -59,6 +61,9 @@ export function planService(wishes: Wishes, help: { manual: string; completion(s
     command: [process.execPath, resolve(process.argv[1] ?? '')],
     programsFolder: SERVICE_PATH.split(':').includes(programs) ? undefined : programs,
   };
+  // A copy of the package's unit would hide the units of later packages.
+  const isUnitUnchanged = folder === before?.folder && service.user === before.user;
+  if (wishes.domain !== undefined && isPackaged(kind, root) && isUnitUnchanged) return { ...service, root, files: [] };
   const places = placesOf(kind, 'administrator');
   const file = (path: string, text: string, mode = 0o644): ServiceFile => ({ path, text, mode });
   const hasJobGroups = kind === 'node' && (systemdVersion() ?? 0) >= JOB_GROUPS_FROM_SYSTEMD;
@@ -73,6 +78,12 @@ export function planService(wishes: Wishes, help: { manual: string; completion(s
     ...SHELLS.map((shell) => file(places.completion[shell], help.completion(shell))),
   ];
   return { ...service, root, files };
+}
+
+/** Whether the service's unit is the one of the Debian package. */
+export function isPackaged(kind: FolderKind, root: string): boolean {
+  const has = (origin: Origin) => existsSync(join(root, placesOf(kind, origin).unit));
+  return has('package') && !has('administrator');
 }
 
 function ownerOf(folder: string, root: string): string | undefined {
@@ -140,15 +151,11 @@ export function uninstallService(kind: FolderKind, root: string, paths: readonly
 }
 
 /** Errors: `service/not-root`, `service/foreign-unit`. */
-function refuseOthers(kind: FolderKind, root: string): void {
+export function refuseOthers(kind: FolderKind, root: string): void {
   if (process.getuid?.() !== 0) throw serviceErrors('not-root');
   const file = join(root, placesOf(kind, 'administrator').unit);
   if (textOf(file)?.startsWith(UNIT_MARK) === false)
     throw serviceErrors('foreign-unit', { file, program: programOf(kind) });
-}
-
-function isSystemdAt(root: string): boolean {
-  return root === '/' && existsSync('/run/systemd/system');
 }
 
 export function writeFile(root: string, { path, text, mode }: ServiceFile): void {
@@ -158,9 +165,10 @@ export function writeFile(root: string, { path, text, mode }: ServiceFile): void
   chmodSync(file, mode);
 }
 
-function writing(work: () => void): void {
+/** Turns an error of the file system into `service/failed`. */
+export function writing<T>(work: () => T): T {
   try {
-    work();
+    return work();
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
     throw serviceErrors(

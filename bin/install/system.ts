@@ -74,3 +74,11 @@ export function systemdVersion(): number | undefined {
   const found = asked.problem === undefined ? /^systemd (\d+)/.exec(asked.output) : null;
   return found ? Number(found[1]) : undefined;
 }
+
+export function isSystemdAt(root: string): boolean {
+  return root === '/' && existsSync('/run/systemd/system');
+}
+
+export function isActive(service: string): boolean {
+  return attempt(['systemctl', 'is-active', '--quiet', `${service}.service`]).problem === undefined;
+}

@@ -248,7 +248,7 @@ export class DataFolder {
 function keepOwner(file: number, replaced: string): void {
   if (process.getuid?.() !== 0) return;
   const before = statSync(replaced, { throwIfNoEntry: false });
-  if (before !== undefined && before.uid !== 0) fchownSync(file, before.uid, before.gid);
+  if (before !== undefined && (before.uid !== 0 || before.gid !== 0)) fchownSync(file, before.uid, before.gid);
 }
 
 /** Written whole or not at all: temporary file, fsync, rename, fsync of the folder. */

@@ -1,16 +1,10 @@
 /**
  * docs/TUTORIAL.md, as a newcomer follows it: each `sh` block in order, in one shell, as an ordinary user. A `text` block
  * says what the block before it prints. The page names its addresses and ports, so this test does not take free ones.
- * Between the blocks the same nginx is held to what docs/PROXY.md promises of its example files.
  */
-import { once } from 'node:events';
 import { chownSync, readdirSync, readFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { request } from 'node:https';
-import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { afterAll, expect, onTestFinished } from 'vitest';
-import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { matches, Shell, type Step, stepsOf } from '../support/tutorial.js';
@@ -38,7 +32,7 @@ const RESUMED_UPLOAD: Step = {
   shown: '2000000\n4000000\n2000000\n4000000\n',
 };
 
-/** The feed never ends, so a line of it arrives only if nginx does not collect it. */
+/** The feed never ends, so a line of it arrives only if Caddy does not collect it. */
 const liveUpdates = (link: string): Step => ({
   commands: `
     key=$(curl -fsS -c cookies -H 'x-operator-key: none' -H 'content-type: application/json' \\
@@ -47,54 +41,9 @@ const liveUpdates = (link: string): Step => ({
   shown: 'data: …Melbourne…\n',
 });
 
-/** Stands in for the program behind nginx, before that starts, and sees each piece arrive while the rest is held back. */
-async function expectPassedOn(host: string, port: number, hasWebSockets: boolean): Promise<void> {
-  const behind = createServer();
-  const next = (from: NodeJS.EventEmitter, event: string) =>
-    once(from, event, { signal: AbortSignal.timeout(PROCESS_HANG_MS) });
-  const ca = readFileSync(`${home.path}/galaxy-tutorial/authority.pem`);
-  const front = { host, port: 8443, ca, agent: false, localAddress: '127.0.0.99' };
-  await next(behind.listen(port, host), 'listening');
-  try {
-    const asked = request({ ...front, method: 'PATCH', headers: { 'x-forwarded-host': 'other.example' } });
-    asked.write('first');
-    const [got, reply] = (await next(behind, 'request')) as [IncomingMessage, ServerResponse];
-    expect(got.headers).toMatchObject({
-      host: `${host}:8443`,
-      'x-forwarded-host': `${host}:8443`,
-      'x-forwarded-for': '127.0.0.99',
-      'x-forwarded-proto': 'https',
-      'x-request-id': expect.stringMatching(/^\w{32}$/),
-    });
-    expect(got.headers.connection).toBeUndefined();
-    expect(got.socket.remoteAddress).toBe('127.0.0.1');
-    expect(String(await next(got, 'data'))).toBe('first');
-    asked.end();
-    await next(got, 'end');
-    reply.write('early');
-    const [answer] = (await next(asked, 'response')) as [IncomingMessage];
-    expect(String(await next(answer, 'data'))).toBe('early');
-    reply.end();
-    await next(answer, 'end');
-    if (!hasWebSockets) return;
-
-    const headers = { connection: 'Upgrade', upgrade: 'websocket' };
-    const opening = request({ ...front, path: '/interactivetool/x', headers }).end();
-    const [, inner] = (await next(behind, 'upgrade')) as [IncomingMessage, Socket];
-    inner.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
-    const [, outer] = (await next(opening, 'upgrade')) as [IncomingMessage, Socket];
-    outer.write('ping');
-    expect(String(await next(inner, 'data'))).toBe('ping');
-    for (const socket of [outer, inner]) socket.destroy();
-  } finally {
-    behind.close().closeAllConnections();
-  }
-}
-
 itWith(
   'bash',
-  'nginx',
-  'openssl',
+  'caddy',
   'curl',
   'jq',
   'setpriv',
@@ -115,11 +64,6 @@ itWith(
     for (const step of steps.splice(0, last + 1)) await play(step);
   };
 
-  await playThrough('nginx.conf');
-  // nginx writes the id of its process when it has its ports.
-  await shell.run('until [ -s nginx/nginx.pid ]; do sleep 0.05; done');
-  await expectPassedOn('127.0.0.10', 8070, false);
-  await expectPassedOn('127.0.0.11', 8080, true);
   await playThrough('galaxy-coordinator dashboard');
   await play(liveUpdates(printed));
   await play(RESUMED_UPLOAD);

@@ -1,0 +1,140 @@
+/** Caddy's configuration. Each program has a file of its own, which the administrator's Caddyfile imports. */
+import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { type FolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
+import { serviceErrors } from './errors.js';
+import { textOf } from './find-service.js';
+import { hostOf, SITE_MARK } from './https-settings.js';
+import { programOf } from './service-files.js';
+import { attempt, isActive, isSystemdAt } from './system.js';
+
+export const CADDYFILE = '/etc/caddy/Caddyfile';
+
+const CADDY_HOME = '/var/lib/caddy';
+/** By default Caddy takes a new configuration from every local process, and so from users' jobs. Only Caddy and root can use this socket. */
+export const PRIVATE_ADMIN = `admin unix/${CADDY_HOME}/admin.sock`;
+const ADMIN_LINE = `\t${PRIVATE_ADMIN} ${SITE_MARK}\n`;
+const ADMIN_BLOCK = `{ ${SITE_MARK}\n${ADMIN_LINE}}\n`;
+
+/** The extension is unusual so that an existing `import *.caddy` does not import the file a second time. */
+export function sitePath(kind: FolderKind): string {
+  return `/etc/caddy/${programOf(kind)}.site`;
+}
+
+function importPattern(kind: FolderKind): RegExp {
+  return new RegExp(`(^|\\n)[ \\t]*import[ \\t]+(?:/etc/caddy/)?${programOf(kind)}\\.site(?!\\S)[^\\n]*\\n?`);
+}
+
+export function withImport(caddyfile: string, kind: FolderKind): string {
+  return importPattern(kind).test(caddyfile) ? caddyfile : `${caddyfile}\nimport ${basename(sitePath(kind))}\n`;
+}
+
+/** The exact inverse of `withImport`, which also keeps whatever was added around the line since. */
+function withoutImport(caddyfile: string, kind: FolderKind): string {
+  const found = importPattern(kind).exec(caddyfile);
+  if (found === null) return caddyfile;
+  const [before, after] = [caddyfile.slice(0, found.index), caddyfile.slice(found.index + found[0].length)];
+  const wouldJoinLines = /[^\n]$/.test(before) && /^[^\n]/.test(after);
+  return `${before}${wouldJoinLines ? '\n' : ''}${after}`;
+}
+
+/** The option goes into the global block, which must come first. */
+export function withPrivateAdmin(caddyfile: string): string {
+  const [opening] = /^(?:\s|#[^\n]*\n)*\{(?=\s)[^\n]*\n/.exec(caddyfile) ?? [];
+  return opening === undefined ? ADMIN_BLOCK + caddyfile : opening + ADMIN_LINE + caddyfile.slice(opening.length);
+}
+
+/** The option stays while the other program has a site. */
+export function withoutSite(caddyfile: string, kind: FolderKind): string {
+  const rest = withoutImport(caddyfile, kind);
+  const isShared = importPattern(kind === 'node' ? 'coordinator' : 'node').test(rest);
+  return isShared ? rest : rest.replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
+}
+
+/** Latin-1 maps each byte to one character, so a file in any encoding is written back unchanged. */
+export function readCaddyfile(root: string): string {
+  return existsSync(join(root, CADDYFILE)) ? readFileSync(join(root, CADDYFILE), 'latin1') : '';
+}
+
+/** Caddy refuses a file that has only comments. */
+function isBlank(caddyfile: string): boolean {
+  return caddyfile.replace(/#.*/g, '').trim() === '';
+}
+
+/** Returns the new Caddyfile, once Caddy has accepted it. Errors: `service/no-caddy`, `service/foreign-unit`, `service/caddy-conflict`. */
+export function draftCaddyfile(
+  kind: FolderKind,
+  root: string,
+  domains: readonly string[],
+  site: string,
+): { caddyfile: string; isAdminOpen: boolean } {
+  const { problem } = attempt(['caddy', 'version']);
+  if (problem !== undefined) throw serviceErrors('no-caddy', { reason: problem });
+  const file = join(root, sitePath(kind));
+  if (textOf(file)?.startsWith(SITE_MARK) === false) {
+    throw serviceErrors('foreign-unit', { file, program: programOf(kind) });
+  }
+  const conflict = (reason: string) => serviceErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
+  if (isSystemdAt(root) && isActive('caddy-api')) throw conflict('the running service caddy-api does not read it');
+
+  // The draft is beside the Caddyfile because imports are relative to it.
+  const draft = join(existsSync(dirname(file)) ? dirname(file) : tmpdir(), `.galaxy-draft-${process.pid}`);
+  const adapt = (...parts: Buffer[]) => {
+    writeFileSync(draft, Buffer.concat(parts), { mode: 0o600, flag: 'wx' });
+    // Unlike `validate`, `adapt` creates no log files or keys, which would belong to root.
+    const adapted = attempt(['caddy', 'adapt', '--adapter', 'caddyfile', '--config', draft]);
+    rmSync(draft);
+    if (adapted.problem === undefined) return adapted.output;
+    throw conflict(adapted.problem.replace(/^Error: /, '').replaceAll(draft, 'Caddyfile'));
+  };
+  const current = readCaddyfile(root);
+  const others = withoutImport(current, kind);
+  const config: { admin?: { disabled?: boolean; listen?: string } } = isBlank(others)
+    ? {}
+    : JSON.parse(adapt(Buffer.from(others, 'latin1')));
+  const served = hostsIn(config);
+  const taken = domains.map(hostOf).find((host) => served.includes(host));
+  if (taken !== undefined) throw conflict(`it already has a site for ${taken}`);
+  if (config.admin?.disabled) throw conflict('with `admin off` Caddy cannot reload it');
+  // Where Caddy is already in use, the administrator's own tools may depend on its API.
+  const isUnused = served.length === 0 && config.admin === undefined && !/^\s*(import|reverse_proxy)\s/m.test(others);
+  const movesAdmin = isUnused && existsSync(join(root, CADDY_HOME));
+  const base = movesAdmin ? withPrivateAdmin(current) : current;
+  adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${site}`));
+  return { caddyfile: withImport(base, kind), isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/') };
+}
+
+function hostsIn(config: unknown): string[] {
+  if (typeof config !== 'object' || config === null) return [];
+  return Object.entries(config).flatMap(([key, value]) =>
+    key === 'host' && Array.isArray(value) ? value.map((host) => String(host).toLowerCase()) : hostsIn(value),
+  );
+}
+
+/** Writes the site, or removes it if it is undefined. At no moment does the Caddyfile import a missing file. */
+export function writeSite(kind: FolderKind, root: string, site: string | undefined, caddyfile: string): void {
+  const file = join(root, sitePath(kind));
+  if (site !== undefined) replaceFile(file, site);
+  if (caddyfile !== readCaddyfile(root)) replaceFile(join(root, CADDYFILE), Buffer.from(caddyfile, 'latin1'));
+  if (site === undefined) rmSync(file, { force: true });
+}
+
+/** Replaces a file atomically. A link, the owner and the permissions stay. */
+export function replaceFile(file: string, content: string | Buffer): void {
+  const [target, mode] = existsSync(file) ? [realpathSync(file), statSync(file).mode & 0o777] : [file, 0o644];
+  mkdirSync(dirname(target), { recursive: true });
+  writeDurably(dirname(target), basename(target), content, mode);
+  chmodSync(target, mode);
+}
+
+/** Makes Caddy serve the Caddyfile `after`, which has replaced `before` on disk. Error: `service/not-started`. */
+export function loadCaddy(before: string, after: string): void {
+  // A reload would call the API at its new address, where nothing listens yet.
+  const verb = before.includes(ADMIN_LINE) === after.includes(ADMIN_LINE) ? 'reload-or-restart' : 'restart';
+  const { problem } = attempt(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
+  if (problem !== undefined) {
+    const reason = `${problem}. Another web server may have port 80 or 443, or the user caddy may be unable to read a certificate`;
+    throw serviceErrors('not-started', { unit: 'caddy', reason });
+  }
+}

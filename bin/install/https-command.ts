@@ -1,0 +1,86 @@
+/** Runs `service install --domain`, and reports the result with the commands that remain. */
+import { join } from 'node:path';
+import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import type { OptionSource } from '../cli/options.js';
+import { CADDYFILE, PRIVATE_ADMIN, sitePath } from './caddy.js';
+import { httpsFiles, installHttps } from './https.js';
+import { type HttpsFlags, type HttpsPlan, planHttps, type StandbySeed } from './https-plan.js';
+import { publicPorts } from './https-settings.js';
+import type { Plan } from './service.js';
+import { programOf } from './service-files.js';
+import { problemOfAddress } from './service-process.js';
+import { isSystemdAt } from './system.js';
+
+export async function setUpHttps(
+  service: Plan,
+  source: OptionSource<OptionSpecs>,
+  flags: HttpsFlags & { print?: boolean },
+  standby?: StandbySeed,
+): Promise<{ result: object; text: string[] }> {
+  const { kind, root, user, folder } = service;
+  const plan = planHttps(service, source, flags, standby);
+  const { record, options, site } = plan;
+  const url = `https://${record.domain}`;
+  const ports = publicPorts(kind, record, options);
+  const planned = { url, options, site, ports, files: httpsFiles(kind), started: false, warnings: [] };
+  if (flags.print) return { result: planned, text: previewText(service, plan) };
+
+  const { isAdminOpen } = await installHttps(service, source, plan);
+  const started = isSystemdAt(root);
+  const problem = started ? await problemOfAddress(url) : null;
+  const warnings: string[] = [];
+  if (problem !== null) {
+    warnings.push(
+      `${url} does not work from this machine: ${problem}. Check the name's DNS record, the firewall and \`journalctl -u caddy\`.`,
+    );
+  }
+  if (record.networkDomain !== undefined && !record.certificate?.domains.includes(record.networkDomain)) {
+    warnings.push(
+      `Caddy can get a certificate for ${record.networkDomain} only while that name points at this machine alone. Otherwise pass one with --tls-cert and --tls-key.`,
+    );
+  }
+  if (isAdminOpen) {
+    warnings.push(
+      `Every local process, including a user's job, can reconfigure Caddy. Add \`${PRIVATE_ADMIN}\` to the global options in ${CADDYFILE}, and restart Caddy.`,
+    );
+  }
+  const name = programOf(kind);
+  const text = [
+    `The service ${name} ${started ? 'runs' : 'will run'} as ${user} on ${folder}, behind Caddy at ${url}`,
+    ...record.changes.map(({ option, after }) => `  ${option}: ${JSON.stringify(after)}`),
+    `A firewall must admit the TCP ports ${ports.join(', ')}.`,
+    ...warnings.map((warning) => `Warning: ${warning}`),
+    ...(started
+      ? nextSteps(service)
+      : [
+          'Nothing was started or restarted, because systemd does not run on that system.',
+          `Next: sudo systemctl enable --now ${name} caddy`,
+        ]),
+  ];
+  return { result: { ...planned, started, warnings }, text };
+}
+
+function nextSteps({ kind, root, folder }: Plan): string[] {
+  if (kind === 'node') {
+    return [
+      "Join a network: sudo galaxy-node join 'INVITATION'",
+      'Become admin:   sudo galaxy-node user create --admin --email YOU@EXAMPLE.ORG',
+    ];
+  }
+  if (DataFolder.open(join(root, folder), kind).info.enrolment) return ['Next: sudo galaxy-coordinator status'];
+  return [
+    'Invite a node:            sudo galaxy-coordinator invite --name "INSTITUTION"',
+    "Open the operator's page: sudo galaxy-coordinator dashboard",
+  ];
+}
+
+/** The preview follows the unit as comments, so the whole output can still be saved as a unit. */
+function previewText({ kind }: Plan, { record, options, site }: HttpsPlan): string[] {
+  return [
+    `${record.configFile} would have these options:`,
+    ...Object.entries(options).map(([option, value]) => `  ${option}: ${JSON.stringify(value)}`),
+    `${CADDYFILE} would import ${sitePath(kind)}:`,
+    ...site.split('\n').map((line) => `  ${line}`),
+  ].map((line) => `# ${line}`.trimEnd());
+}

@@ -1,0 +1,186 @@
+/** What `service install --domain` will do. Planning reads the machine and changes nothing. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { isDeepStrictEqual, parseEnv } from 'node:util';
+import { z } from 'zod';
+import { environmentName, loadConfig, type OptionSpecs } from '../../protocol/runtime/config/config.js';
+import { DataFolder, type FolderKind, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { reasonText } from '../../protocol/runtime/errors.js';
+import type { NodeKey } from '../../protocol/trust/identity.js';
+import { type OptionSource, setFlags } from '../cli/options.js';
+import { serviceErrors } from './errors.js';
+import { findService, textOf } from './find-service.js';
+import {
+  type Certificate,
+  domainsOf,
+  hostOf,
+  httpsOptions,
+  type Names,
+  parseDomain,
+  siteText,
+  type Values,
+} from './https-settings.js';
+import type { Plan } from './service.js';
+import { placesOf, programOf } from './service-files.js';
+
+export interface HttpsFlags {
+  domain: string;
+  /** For this flag and the next, undefined keeps the value of the last installation, and false drops it. */
+  networkDomain?: string | false;
+  tlsCert?: string | false;
+  tlsKey?: string;
+  name?: string;
+  network?: string;
+  set?: string[];
+}
+
+export interface StandbySeed {
+  key: NodeKey;
+  roster: string;
+  options: Values;
+}
+
+const recordSchema = z.object({
+  domain: z.string(),
+  networkDomain: z.string().optional(),
+  certificate: z.object({ cert: z.string(), key: z.string(), domains: z.array(z.string()) }).optional(),
+  configFile: z.string(),
+  changes: z.array(z.object({ option: z.string(), before: z.unknown(), after: z.unknown() })),
+});
+
+/** What an installation changed, for the next one and for `uninstall`. Its paths are without `--root`. */
+export type HttpsRecord = z.infer<typeof recordSchema>;
+
+export interface HttpsPlan {
+  record: HttpsRecord;
+  /** The options that must be in force afterwards. */
+  options: Values;
+  /** Those among them that describe a new node or coordinator. They stay when HTTPS is removed. */
+  initial: Values;
+  site: string;
+  standby: StandbySeed | undefined;
+}
+
+export function recordPath(kind: FolderKind): string {
+  return `/etc/distributed-galaxy/${programOf(kind)}.https.json`;
+}
+
+export function readRecord(kind: FolderKind, root: string): HttpsRecord | undefined {
+  const file = join(root, recordPath(kind));
+  if (!existsSync(file)) return undefined;
+  try {
+    return recordSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
+  } catch (cause) {
+    throw serviceErrors('failed', { what: `Reading ${file}`, reason: 'it is damaged, so delete it' }, { cause });
+  }
+}
+
+/** The former values of the changed options, except those that the administrator has changed since. */
+export function formerOptions({ changes }: Pick<HttpsRecord, 'changes'>, current: Values): Values {
+  const untouched = changes.filter(({ option, after }) => isDeepStrictEqual(current[option], after));
+  return Object.fromEntries(untouched.map(({ option, before }) => [option, before]));
+}
+
+export function optionsInFile(source: OptionSource<OptionSpecs>, file: string, flags: Values = {}): Values {
+  return loadConfig(source.specs, {
+    file,
+    mayLackFile: true,
+    environment: {},
+    environmentPrefix: source.prefix,
+    flags,
+  });
+}
+
+/** Errors: `service/bad-domain`, `bad-certificate`, `option-conflict`, `shared-domain`, `folder/…` and `config/…`. */
+export function planHttps(
+  { kind, root, folder }: Pick<Plan, 'kind' | 'root' | 'folder'>,
+  source: OptionSource<OptionSpecs>,
+  flags: HttpsFlags,
+  standby?: StandbySeed,
+): HttpsPlan {
+  const domain = parseDomain(flags.domain);
+  const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind).info : undefined;
+  if (existing && standby && existing.enrolment !== standby.roster) {
+    throw folderErrors('already-initialised', { folder, kind });
+  }
+  const configFile = findService(kind, root)?.config ?? join(folder, source.configName);
+  const last = readRecord(kind, root);
+  const current = optionsInFile(source, join(root, configFile));
+  const given: Values = {
+    ...setFlags(source, flags),
+    ...(flags.name !== undefined && { name: flags.name }),
+    ...(flags.network !== undefined && { networkName: flags.network }),
+  };
+  if (existing && 'networkName' in given && given.networkName !== current.networkName) {
+    throw conflict('networkName', given.networkName, `the network is already named ${current.networkName}`);
+  }
+  if ('dataFolder' in given) throw conflict('dataFolder', given.dataFolder, 'a service takes its folder from --data');
+  const initial = { ...(existing ? {} : standby?.options), ...given };
+  const own = optionsInFile(source, join(root, configFile), { ...(last && formerOptions(last, current)), ...initial });
+
+  // Users and members know a coordinator's HTTPS address, and a standby inherits it, so it stays the network's name.
+  const url = kind === 'coordinator' ? String(own.publicUrl) : '';
+  const inherited = url.startsWith('https://') ? new URL(url).host : undefined;
+  const wanted = flags.networkDomain ?? (last && existing ? last.networkDomain : inherited) ?? false;
+  const shared = wanted === false ? undefined : parseDomain(wanted);
+  if (shared === domain && (kind === 'node' || standby || existing?.enrolment)) {
+    throw serviceErrors('shared-domain', { domain });
+  }
+  const names: Names = { domain, networkDomain: shared === domain ? undefined : shared };
+
+  const needed = httpsOptions(kind, names, own);
+  for (const option of ['listen', 'publicUrl']) {
+    if (option in given && given[option] !== needed[option]) {
+      throw conflict(option, given[option], `--domain needs ${needed[option]}`);
+    }
+  }
+  const options = { ...Object.fromEntries(Object.keys(initial).map((option) => [option, own[option]])), ...needed };
+  refuseOverrides(join(root, placesOf(kind, 'administrator').environment), source.prefix, options);
+  const changes = Object.entries(needed)
+    .map(([option, after]) => ({ option, before: own[option], after }))
+    .filter(({ before, after }) => !isDeepStrictEqual(before, after));
+  const certificate = certificateFor(names, flags, last?.certificate, root);
+  const site = siteText(kind, names, String(needed.listen), certificate);
+  return { record: { ...names, certificate, configFile, changes }, options, initial, site, standby };
+}
+
+function conflict(option: string, value: unknown, reason: string): Error {
+  return serviceErrors('option-conflict', { option, value: JSON.stringify(value), reason });
+}
+
+/** The service's environment wins over its configuration file, and could keep the plain port public. */
+function refuseOverrides(file: string, prefix: string, options: Values): void {
+  const environment = parseEnv(textOf(file) ?? '');
+  for (const [option, value] of Object.entries(options)) {
+    const variable = environmentName(prefix, option);
+    if (variable in environment) throw conflict(option, value, `${variable} in ${file} overrides it`);
+  }
+}
+
+function certificateFor(
+  names: Names,
+  { tlsCert, tlsKey }: HttpsFlags,
+  last: Certificate | undefined,
+  root: string,
+): Certificate | undefined {
+  const certFile = tlsCert ?? last?.cert ?? false;
+  const refusal = (reason: string) => serviceErrors('bad-certificate', { reason });
+  if (tlsKey !== undefined && !tlsCert) throw refusal('--tls-key needs --tls-cert');
+  if (certFile === false) return undefined;
+  const [cert, key] = [resolve(certFile), resolve((tlsCert ? tlsKey : last?.key) ?? certFile)];
+  const read = <T>(file: string, what: string, parse: (pem: string) => T): T => {
+    if (/["\\{}\p{Cc}]/u.test(file)) throw refusal('a path has a quote, a backslash, a brace or a control character');
+    try {
+      return parse(readFileSync(join(root, file), 'utf8'));
+    } catch (cause) {
+      throw refusal(`no ${what} could be read from ${file} (${reasonText(cause)})`);
+    }
+  };
+  const parsed = read(cert, 'certificate', (pem) => new X509Certificate(pem));
+  if (!parsed.checkPrivateKey(read(key, 'key', createPrivateKey))) throw refusal(`${key} is not the key of ${cert}`);
+  if (new Date(parsed.validTo) < new Date()) throw refusal(`${cert} expired on ${parsed.validTo}`);
+  const domains = domainsOf(names).filter((domain) => parsed.checkHost(hostOf(domain), { subject: 'never' }));
+  if (domains.length === 0) throw refusal(`${cert} is not valid for ${domainsOf(names).join(' or ')}`);
+  return { cert, key, domains };
+}

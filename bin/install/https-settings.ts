@@ -1,0 +1,111 @@
+/** What a host name implies: the options of a program behind Caddy, and Caddy's site for it. Pure. */
+import { domainToASCII } from 'node:url';
+import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
+import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
+import { serviceErrors } from './errors.js';
+import { programOf } from './service-files.js';
+
+export type Values = Record<string, unknown>;
+
+export interface Names {
+  /** The name that points at this machine alone. Both names may end with a port. */
+  domain: string;
+  /** The network's name, which may point at other machines too. */
+  networkDomain?: string | undefined;
+}
+
+export interface Certificate {
+  cert: string;
+  key: string;
+  /** The names of this machine that it is valid for. */
+  domains: string[];
+}
+
+export const SITE_MARK = '# Part of Distributed Galaxy.';
+
+const WEB_PORTS: Record<FolderKind, number> = { node: 8080, coordinator: 8070 };
+const PEER_PORTS: Record<FolderKind, Record<string, number>> = {
+  node: { network: 4072 },
+  coordinator: { network: 4070, lobby: 4071 },
+};
+const HOST_NAME = /^(?=.{1,253}$)((?!-)[a-z0-9-]{1,63}(?<!-)\.)+[a-z][a-z0-9-]{0,62}(?<!-)$/;
+
+/** Returns the name as browsers send it: in lower-case ASCII, without port 443. Error: `service/bad-domain`. */
+export function parseDomain(text: string): string {
+  const [, name = '', port = '443'] = /^([\p{L}\p{M}\p{N}.-]+)(?::([1-9]\d{0,4}))?$/u.exec(text) ?? [];
+  const host = domainToASCII(name).replace(/\.$/, '');
+  if (!HOST_NAME.test(host) || port === '80' || Number(port) > 65_535) {
+    throw serviceErrors('bad-domain', { domain: JSON.stringify(text) });
+  }
+  return port === '443' ? host : `${host}:${port}`;
+}
+
+export function hostOf(domain: string): string {
+  return domain.replace(/:\d+$/, '');
+}
+
+export function domainsOf({ domain, networkDomain }: Names): string[] {
+  return networkDomain === undefined ? [domain] : [domain, networkDomain];
+}
+
+function caddyPorts(names: Names): number[] {
+  return [80, ...domainsOf(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
+}
+
+/** The options that HTTPS needs. Ports, proxies and announced addresses that the administrator chose in `own` are kept. */
+export function httpsOptions(kind: FolderKind, names: Names, own: Values): Values {
+  const { host, port } = splitHostPort(String(own.listen));
+  const loopback = host.startsWith('127.') && isLoopbackHost(host) ? host : '127.0.0.1';
+  const options: Values = {
+    listen: `${loopback}:${[0, 443, ...caddyPorts(names)].includes(port) ? WEB_PORTS[kind] : port}`,
+    publicUrl: `https://${kind === 'coordinator' ? (names.networkDomain ?? names.domain) : names.domain}`,
+    trustedProxies: [...new Set([...(own.trustedProxies as string[]), '127.0.0.1/32'])],
+  };
+  for (const [group, fixedPort] of Object.entries(PEER_PORTS[kind])) {
+    const listen = (own[`${group}.listen`] as string[]).map((one) => one.replace(/\/tcp\/0$/, `/tcp/${fixedPort}`));
+    const byName = listen.map((one) => one.replace(/^\/ip([46])\/[^/]+/, `/dns$1/${hostOf(names.domain)}`));
+    const announced = own[`${group}.announce`] as string[];
+    options[`${group}.listen`] = listen;
+    options[`${group}.announce`] = announced.length > 0 ? announced : [...new Set(byName)];
+  }
+  return options;
+}
+
+/** The TCP ports that the firewall must admit. */
+export function publicPorts(kind: FolderKind, names: Names, options: Values): number[] {
+  const addresses = Object.keys(PEER_PORTS[kind]).flatMap((group) => options[`${group}.listen`] as string[]);
+  const peerPorts = addresses.flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? []);
+  return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
+}
+
+/** Caddy's defaults already stream bodies, pass WebSockets, and replace a visitor's X-Forwarded headers. */
+export function siteText(kind: FolderKind, names: Names, listen: string, certificate?: Certificate): string {
+  const tls = (domain: string) => {
+    if (certificate?.domains.includes(domain)) return `\ttls "${certificate.cert}" "${certificate.key}"\n`;
+    if (domain === names.domain) return '';
+    return '\t# This name may point elsewhere now, so its certificate is requested when the first visitor arrives.\n\ttls {\n\t\ton_demand\n\t}\n';
+  };
+  const failure = JSON.stringify({
+    err_msg: `The Galaxy ${kind} does not answer. Try again shortly.`,
+    err_code: 502001,
+  });
+  const sites = domainsOf(names).map(
+    (domain) => `${domain} {
+${tls(domain)}	reverse_proxy ${listen} {
+		transport http {
+			# The ${kind} closes an idle connection after 130 s.
+			keepalive 60s
+			compression off
+		}
+	}
+	# Caddy would log an unhandled error with the request's API key.
+	handle_errors {
+		header Content-Type application/json
+		respond \`${failure}\` 502
+	}
+}
+`,
+  );
+  return [`${SITE_MARK} \`${programOf(kind)} service install --domain\` replaces this file.`, ...sites].join('\n');
+}

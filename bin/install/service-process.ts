@@ -1,0 +1,85 @@
+/** Starts and stops the service on the running system, and waits for the result, so that the administrator's next command finds it. */
+import { isDeepStrictEqual } from 'node:util';
+import { sleep, systemClock } from '../../protocol/runtime/clock.js';
+import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import { askControl, callControl } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { reasonText } from '../../protocol/runtime/errors.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { serviceErrors } from './errors.js';
+import type { Values } from './https-settings.js';
+import { programOf, type Service } from './service-files.js';
+import { isActive, run } from './system.js';
+
+type Target = Pick<Service, 'kind' | 'folder'>;
+
+const STOP_MS = 180_000;
+/** A start may upgrade the data folder first. */
+const START_MS = 600_000;
+const CERTIFICATE_MS = 30_000;
+const REQUEST_MS = 5000;
+const POLL_MS = 250;
+
+/** Makes the service run with these options, and restarts it only if it has others. Errors: `service/not-started`, `option-conflict`. */
+export async function runService(service: Target, options: Values): Promise<void> {
+  const unit = programOf(service.kind);
+  const ask = () => askControl(service.folder, 'options').catch(() => undefined) as Promise<InForce | undefined>;
+  const differing = (inForce: InForce | undefined) =>
+    Object.keys(options).find((option) => !isDeepStrictEqual(inForce?.options[option]?.value, options[option]));
+  if (isActive(unit) && differing(await ask()) === undefined) return;
+
+  await stopService(service);
+  run(['systemctl', 'start', `${unit}.service`], { timeout: START_MS });
+  let inForce: InForce | undefined;
+  await poll(START_MS, async () => {
+    inForce = await ask();
+    return inForce !== undefined || !isActive(unit);
+  });
+  if (inForce === undefined) {
+    const reason = isActive(unit) ? 'it does not answer' : 'it exited. Another program may have one of its ports';
+    throw serviceErrors('not-started', { unit, reason });
+  }
+  const option = differing(inForce);
+  if (option !== undefined) {
+    const reason = `the unit overrides it (see \`systemctl cat ${unit}\`)`;
+    throw serviceErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
+  }
+}
+
+/** The program is ended by a command, because systemd's signal makes some nodes drain. */
+export async function stopService({ kind, folder }: Target): Promise<void> {
+  const hasEnded = async () => DataFolder.running(folder) === undefined;
+  const send = (command: string) =>
+    within(systemClock, STOP_MS, undefined, (limit) => callControl(folder, command, {}, undefined, limit));
+  if (!(await hasEnded())) {
+    await (kind === 'node' ? send('away').catch(() => send('stop')) : send('stop'));
+    await poll(STOP_MS, hasEnded);
+    if (!(await hasEnded())) throw serviceErrors('failed', { what: `Stopping the ${kind}`, reason: 'it still runs' });
+  }
+  run(['systemctl', 'stop', `${programOf(kind)}.service`], { timeout: STOP_MS });
+}
+
+/** Why the address does not work from this machine, or null if it does. It waits while Caddy has no certificate. */
+export async function problemOfAddress(url: string): Promise<string | null> {
+  let problem: string | null = null;
+  await poll(CERTIFICATE_MS, async () => {
+    try {
+      const { ok, status } = await within(systemClock, REQUEST_MS, undefined, (signal) =>
+        fetch(`${url}/healthz`, { signal, redirect: 'manual' }),
+      );
+      problem = ok ? null : `it answers with status ${status}`;
+      return true;
+    } catch (error) {
+      const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
+      const isPending = cause.code === 'ERR_SSL_TLSV1_ALERT_INTERNAL_ERROR';
+      problem = isPending ? 'Caddy has no certificate yet' : reasonText(cause);
+      return !isPending;
+    }
+  });
+  return problem;
+}
+
+async function poll(limitMs: number, isDone: () => Promise<boolean>): Promise<void> {
+  const end = systemClock.monotonic() + limitMs;
+  while (!(await isDone()) && systemClock.monotonic() < end) await sleep(systemClock, POLL_MS);
+}

@@ -1,0 +1,121 @@
+/**
+ * The site that `service install` writes for Caddy, and the example files for nginx, do what docs/PROXY.md asks of any proxy. A plain
+ * server takes the program's place, so the test sees each piece arrive while the rest is held back.
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { request } from 'node:https';
+import type { AddressInfo, Socket } from 'node:net';
+import { connect } from 'node:tls';
+import { expect, onTestFinished } from 'vitest';
+import { siteText } from '../../bin/install/https-settings.js';
+import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { eventually } from '../support/stand-alone.js';
+
+const NAME = 'galaxy.test';
+const CERTIFICATE = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${NAME} -addext subjectAltName=DNS:${NAME} -keyout galaxy.key -out galaxy.pem`;
+
+const next = (from: NodeJS.EventEmitter, event: string) =>
+  once(from, event, { signal: AbortSignal.timeout(PROCESS_HANG_MS) });
+
+async function listen(server: Server): Promise<number> {
+  await next(server.listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+const PROXIES = {
+  caddy: {
+    args: 'run --adapter caddyfile --config proxy.conf',
+    config(kind: FolderKind, port: number, upstream: string): string {
+      const domain = `${NAME}:${port}`;
+      const site = siteText(kind, { domain }, upstream, { cert: 'galaxy.pem', key: 'galaxy.key', domains: [domain] });
+      return `{\nadmin off\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n${site}`;
+    },
+  },
+  nginx: {
+    args: '-p . -c proxy.conf -e stderr',
+    config(kind: FolderKind, port: number, upstream: string): string {
+      const site = readFileSync(`${packageRoot()}/docs/nginx/${kind}.conf`, 'utf8')
+        .replace(/127\.0\.0\.1:\d+/, upstream)
+        .replace('listen 443', `listen 127.0.0.1:${port}`)
+        .replaceAll('/etc/ssl/', '');
+      const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`);
+      return `daemon off; master_process off; pid pid; events {} http { access_log off; ${paths.join(' ')}\n${site}}`;
+    },
+  },
+};
+
+/** Returns the options with which a client connects to the proxy. */
+async function startProxy(proxy: keyof typeof PROXIES, kind: FolderKind, upstream: string) {
+  const { path: cwd, remove } = scratchFolder('galaxy-proxy-');
+  execFileSync('openssl', CERTIFICATE.split(' '), { cwd, stdio: 'ignore' });
+  const probe = createServer();
+  const port = await listen(probe);
+  await next(probe.close(), 'close');
+  writeFileSync(`${cwd}/proxy.conf`, PROXIES[proxy].config(kind, port, upstream));
+  const child = spawn(proxy, PROXIES[proxy].args.split(' '), {
+    cwd,
+    env: { PATH: process.env.PATH, HOME: cwd },
+    stdio: 'ignore',
+  });
+  onTestFinished(() => {
+    child.kill('SIGKILL');
+    remove();
+  });
+  const address = { host: '127.0.0.1', port, servername: NAME, ca: readFileSync(`${cwd}/galaxy.pem`) };
+  await eventually('the proxy listens', async () => {
+    const socket = connect(address);
+    return next(socket, 'secureConnect').finally(() => socket.destroy());
+  });
+  return { ...address, agent: false, localAddress: '127.0.0.99' };
+}
+
+itWith('caddy', 'nginx', 'openssl').each([
+  ['caddy', 'node'],
+  ['caddy', 'coordinator'],
+  ['nginx', 'node'],
+  ['nginx', 'coordinator'],
+] as const)('%s in front of a %s passes on headers and streams', async (proxy, kind) => {
+  const behind = createServer();
+  onTestFinished(() => behind.close().closeAllConnections());
+  const front = await startProxy(proxy, kind, `127.0.0.1:${await listen(behind)}`);
+  const domain = `${NAME}:${front.port}`;
+  const asked = request({ ...front, method: 'PATCH', headers: { host: domain, 'x-forwarded-host': 'other.example' } });
+  asked.write('first');
+  const [got, reply] = (await next(behind, 'request')) as [IncomingMessage, ServerResponse];
+  expect(got.headers).toMatchObject({
+    host: domain,
+    'x-forwarded-host': domain,
+    'x-forwarded-for': '127.0.0.99',
+    'x-forwarded-proto': 'https',
+    ...(proxy === 'nginx' && { 'x-request-id': expect.stringMatching(/^\w{32}$/) }),
+  });
+  expect(got.headers.connection).toBeUndefined();
+  expect(got.socket.remoteAddress).toBe('127.0.0.1');
+  expect(String(await next(got, 'data'))).toBe('first');
+  asked.end();
+  await next(got, 'end');
+  reply.write('early');
+  const [answer] = (await next(asked, 'response')) as [IncomingMessage];
+  expect(String(await next(answer, 'data'))).toBe('early');
+  reply.end();
+  await next(answer, 'end');
+  if (kind === 'coordinator') return;
+
+  const headers = { host: domain, connection: 'Upgrade', upgrade: 'websocket' };
+  const opening = request({ ...front, path: '/interactivetool/x', headers }).end();
+  const [, inner] = (await next(behind, 'upgrade')) as [IncomingMessage, Socket];
+  inner.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+  const [, outer] = (await next(opening, 'upgrade')) as [IncomingMessage, Socket];
+  outer.write('ping');
+  expect(String(await next(inner, 'data'))).toBe('ping');
+  inner.write('pong');
+  expect(String(await next(outer, 'data'))).toBe('pong');
+  for (const socket of [outer, inner]) socket.destroy();
+});
