@@ -7,7 +7,7 @@ import { serviceErrors } from './errors.js';
 import { textOf } from './find-service.js';
 import { hostOf, SITE_MARK } from './https-settings.js';
 import { programOf } from './service-files.js';
-import { attempt, isActive, isSystemdAt } from './system.js';
+import { attempt, isActive, isSystemdAt, type Outcome } from './system.js';
 
 export const CADDYFILE = '/etc/caddy/Caddyfile';
 
@@ -69,7 +69,7 @@ export function draftCaddyfile(
   domains: readonly string[],
   site: string,
 ): { caddyfile: string; isAdminOpen: boolean } {
-  const { problem } = attempt(['caddy', 'version']);
+  const { problem } = runCaddy('version');
   if (problem !== undefined) throw serviceErrors('no-caddy', { reason: problem });
   const file = join(root, sitePath(kind));
   if (textOf(file)?.startsWith(SITE_MARK) === false) {
@@ -83,7 +83,7 @@ export function draftCaddyfile(
   const adapt = (...parts: Buffer[]) => {
     writeFileSync(draft, Buffer.concat(parts), { mode: 0o600, flag: 'wx' });
     // Unlike `validate`, `adapt` creates no log files or keys, which would belong to root.
-    const adapted = attempt(['caddy', 'adapt', '--adapter', 'caddyfile', '--config', draft]);
+    const adapted = runCaddy('adapt', '--adapter', 'caddyfile', '--config', draft);
     rmSync(draft);
     if (adapted.problem === undefined) return adapted.output;
     throw conflict(adapted.problem.replace(/^Error: /, '').replaceAll(draft, 'Caddyfile'));
@@ -103,6 +103,11 @@ export function draftCaddyfile(
   const base = movesAdmin ? withPrivateAdmin(current) : current;
   adapt(Buffer.from(withoutImport(base, kind), 'latin1'), Buffer.from(`\n${site}`));
   return { caddyfile: withImport(base, kind), isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/') };
+}
+
+/** Without STEPPATH, a library in Debian's Caddy creates ~/.step at every start. */
+function runCaddy(...args: string[]): Outcome {
+  return attempt(['caddy', ...args], { env: { ...process.env, STEPPATH: '/' } });
 }
 
 function hostsIn(config: unknown): string[] {

@@ -95,8 +95,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(await curl('http://127.0.0.2/')).toBe('welcome');
   });
 
-  it("redirects a browser to the node, signs it in with secure cookies, and knows the client's address", async () => {
-    const browser = `curl -fsSL -b jar -c jar --interface 127.0.0.77 -H 'x-forwarded-for: 127.0.0.66'`;
+  it('redirects a browser to the node, and signs it in with secure cookies', async () => {
+    const browser = 'curl -fsSL -b jar -c jar';
     const visit = `${browser} -H 'accept: text/html' -H 'sec-fetch-mode: navigate' -o page -w '%{url_effective}'`;
     expect(await main.run(`${visit} ${NETWORK}/`)).toContain(`${NODE}/login/start`);
     const [, token] = /session_csrf_token\W+([\w.-]+)/.exec(main.read('/var/lib/page')) ?? [];
@@ -110,10 +110,15 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(await main.run(`awk -F '\\t' 'NF == 7 { print $1, $4 }' jar | sed s/#HttpOnly_// | sort -u`)).toBe(
       'galaxy.test TRUE\nuppsala.test TRUE',
     );
-    await main.run(`curl -s --interface 127.0.0.78 -u ada:long-password ${NETWORK}/api/authenticate/baseauth`);
-    const audit = await main.run('galaxy-node audit --json');
-    for (const address of ['127.0.0.77', '127.0.0.78']) expect(audit).toContain(address);
-    expect(audit).not.toContain('127.0.0.66');
+  });
+
+  it("counts wrong passwords by the client's own address, at both names", async () => {
+    const signIn = (from: string, password: string, base: string) =>
+      main.run(`curl -s -o /dev/null -w '%{http_code}' --interface ${from} -H 'x-forwarded-for: 127.0.0.66' \\
+        -u ada:${password} ${base}/api/authenticate/baseauth`);
+    await eventually('the address must wait', async () => (await signIn('127.0.0.77', 'mistyped', NODE)) === '429');
+    for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.77', 'long-password', base)).toBe('429');
+    for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.78', 'long-password', base)).toBe('200');
   });
 
   it.each([NODE, NETWORK])('resumes a large upload that broke off, and serves ranges of it, at %s', async (base) => {
@@ -147,10 +152,11 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
 
   it("passes on the operator's event stream while it is open", async () => {
     const secret = (await json('galaxy-coordinator dashboard')).url.split('=')[1];
-    const line = await main.run(`
+    // The stream stays open, so the following tests reload a Caddy that is in use.
+    await main.run(`
       key=$(curl -fsS -c operator -H 'x-operator-key: none' --json '{"secret":"${secret}"}' ${NETWORK}/operator/api/session | jq -r .key)
-      grep -m 1 Uppsala < <(curl -sN -b operator -H "x-operator-key: $key" ${NETWORK}/operator/api/feed 2>&1)`);
-    expect(line).toMatch(/^data: /);
+      curl -sN -b operator -H "x-operator-key: $key" ${NETWORK}/operator/api/feed > feed 2>&1 &`);
+    await eventually('an event has arrived', async () => /^data: .*Uppsala/m.test(main.read('/var/lib/feed')));
   });
 
   it('changes no file and does not restart the node when it is repeated', async () => {
@@ -184,7 +190,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     await second.run('galaxy-coordinator service uninstall');
   });
 
-  it("restores everything if Caddy rejects a site, and serves the network's name at a node with a given certificate", async () => {
+  it("restores everything if the node or Caddy fails, and serves the network's name at a node with a given certificate", async () => {
     await second.run(`galaxy-node service install; galaxy-node init --listen 0.0.0.0:8081
       openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shared \\
         -addext subjectAltName=DNS:galaxy.test -keyout shared.key -out shared.pem`);
@@ -194,6 +200,11 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
 
     const state = () => second.run('galaxy-node config show --json; cat /etc/caddy/*; curl -sS http://127.0.0.3/');
     const before = await state();
+    const onTakenPort = await json(
+      'galaxy-node service install --domain standby.test --set listen=127.0.0.1:8080',
+      second,
+    );
+    expect(onTakenPort.error.message).toContain('Another program may have one of its ports');
     // Only root can read the key so far.
     expect((await json(`${install} --network-domain galaxy.test`, second)).error.code).toBe('service/not-started');
     expect(await state()).toBe(before);
