@@ -13,7 +13,7 @@ import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
-import { shedLoad } from '../../protocol/runtime/http/load-shedding.js';
+import { loadShedding } from '../../protocol/runtime/http/load-shedding.js';
 import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
 import { BACKLOG } from '../../protocol/runtime/http/web-connections.js';
@@ -162,7 +162,8 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     // The gateway makes this check itself, once it knows the account.
     if (request.routeOptions.url !== '/*') requireProxy(deps, request.raw);
   });
-  shedLoad(app);
+  const shedding = loadShedding();
+  app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);
   return app;
 }
 

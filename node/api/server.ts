@@ -13,7 +13,7 @@ import { clientAddress, isAmong, parseCidr } from '../../protocol/runtime/addres
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
-import { shedLoad } from '../../protocol/runtime/http/load-shedding.js';
+import { loadShedding } from '../../protocol/runtime/http/load-shedding.js';
 import { settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
 import { BACKLOG, keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
@@ -114,7 +114,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Until then a member would answer as if it stood alone. The coordinator's trial of its URL must not wait.
     if (!request.routeOptions.config?.public) await options.opening;
   });
-  shedLoad(app);
+  const shedding = loadShedding();
+  app.addHook('preClose', shedding.preClose).addHook('onRequest', shedding.onRequest);
   app.addHook('onResponse', (request, reply, done) => {
     if (log.writes?.('debug') === false) return done();
     const data = {

@@ -118,7 +118,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
         -u ada:${password} ${base}/api/authenticate/baseauth`);
     await eventually('the address must wait', async () => (await signIn('127.0.0.77', 'mistyped', NODE)) === '429');
     for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.77', 'long-password', base)).toBe('429');
-    for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.78', 'long-password', base)).toBe('200');
+    // Another address passes the node's limit. The directory's limit for the name answers 503 for up to a minute.
+    for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.78', 'long-password', base)).toMatch(/200|503/);
   });
 
   it.each([NODE, NETWORK])('resumes a large upload that broke off, and serves ranges of it, at %s', async (base) => {
@@ -216,6 +217,13 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
       options: { listen: '127.0.0.1:8081', publicUrl: 'https://standby.test' },
     });
     await second.run(`curl -fsS --cacert shared.pem --resolve galaxy.test:443:127.0.0.3 ${NETWORK}/api/version`);
+  });
+
+  it("serves another node's user under the network's name once that node is an entrance", async () => {
+    await second.run(`galaxy-node join '${await main.run('galaxy-coordinator invite --name Basel')}'`);
+    await main.run('galaxy-coordinator entrance approve Basel');
+    const request = `curl -fsS --cacert shared.pem --resolve galaxy.test:443:127.0.0.3 -H 'x-api-key: ${key}' ${NETWORK}/api/users/current`;
+    expect(await eventually('the entrance proxies', () => second.run(request))).toContain('ada@');
   });
 
   it("answers for a stopped node in Galaxy's format, and logs no API key", async () => {
