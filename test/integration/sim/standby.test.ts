@@ -146,6 +146,22 @@ describe('a standby', () => {
   );
 
   it(
+    'knows the approved and withdrawn entrances after a takeover',
+    staged(async ({ world, pair, first }) => {
+      const set = (name: string, isApproved: boolean) =>
+        world.until(first.command((coordinator) => coordinator.setEntrance(name, isApproved)));
+      await set('Uppsala', true);
+      const second = await pair.enrol();
+      await set('Freiburg', true);
+      await set('Uppsala', false);
+      pair.lose(first);
+      await world.until(pair.promote());
+      expect(second.running.entrances()).toMatchObject([{ name: 'Freiburg' }]);
+      await world.pass(20_000);
+    }),
+  );
+
+  it(
     'collects what was acknowledged while it was down, even if the home is lost too',
     staged(
       async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {

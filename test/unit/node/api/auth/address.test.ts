@@ -48,6 +48,21 @@ describe("a visitor's address", () => {
     await door.close();
   });
 
+  it('is counted apart for each member that states it, and by its /64', async () => {
+    const app = fastify();
+    const deps = { options: { trustedProxies: [] } } as unknown as Parameters<typeof installAuth>[1];
+    installAuth(app, deps, { coordinator: () => 'coordinator' });
+    app.get('/:remotePeer', { config: { public: true } }, async (request) => {
+      Object.assign(request.raw.socket, request.params);
+      return request.clientAddress;
+    });
+    const counted = async (peer: string, address: string) =>
+      (await app.inject({ url: `/${peer}`, headers: { 'x-forwarded-for': address } })).body;
+    expect(await counted('coordinator', '2001:db8::1')).toBe('2001:db8::1');
+    expect(await counted('lyon', '2001:db8::1')).toBe(await counted('lyon', '2001:db8::2'));
+    expect(await counted('lyon', '2001:db8::1')).not.toBe(await counted('porto', '2001:db8::1'));
+  });
+
   it('is not guessed when an option names a range that is none: the node does not start', () => {
     const deps = { options: { trustedProxies: ['localhost'] } } as unknown as Parameters<typeof installAuth>[1];
     expect(() => installAuth(fastify(), deps)).toThrow(expect.objectContaining({ code: 'address/bad-range' }));
