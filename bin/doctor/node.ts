@@ -1,6 +1,7 @@
 /** The checks of `galaxy-node doctor`. What concerns the network is asked of the running node. */
 
 import { readFileSync, statSync } from 'node:fs';
+import { isMixedContent } from '../../coordinator/members/redirects.js';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { Diagnosis } from '../../node/network/network-facts.js';
@@ -46,7 +47,8 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
   const report = await patient.ask<NodeReport>('status');
   const network = report?.network ?? undefined;
   const diagnosis = network && (await patient.ask<Diagnosis>('diagnosis'));
-  const checklist = await publicChecks(options, folder, patient, network);
+  const inForce = await optionsInForce(options, patient);
+  const checklist = await publicChecks(inForce, folder, patient, network);
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
   const shared = options['storage.sharedFolder'];
   const passwordFile = options['mail.passwordFile'];
@@ -67,7 +69,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
     },
     peers: () => network && judgePeers(report?.peers ?? []),
     'fast lane': () => diagnosis?.fastLane && judgeFastLane(diagnosis.fastLane),
-    'public URL': () => network && judgePublicUrl(network.reachable, options.publicUrl !== null),
+    'public URL': () => network && judgeRedirects(network, inForce.publicUrl === null ? undefined : report?.node.url),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkKey(folder),
     credential: () => diagnosis && judgeCredential(diagnosis.credential, systemClock.now()),
@@ -86,15 +88,32 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
 }
 
 /** A running node is judged by its options in force, which include its flags and environment. */
+async function optionsInForce(configured: NodeOptions, patient: Patient): Promise<NodeOptions> {
+  const inForce = Object.entries((await patient.ask<InForce>('options'))?.options ?? {});
+  return { ...configured, ...Object.fromEntries(inForce.map(([name, { value }]) => [name, value])) };
+}
+
+function judgeRedirects(
+  { reachable, url }: NonNullable<NodeReport['network']>,
+  publicUrl: string | undefined,
+): Verdict {
+  if (reachable?.ok && isMixedContent(publicUrl ?? '', url)) {
+    return warning(
+      'It is plain http in an https network, so browsers cannot time this node directly.',
+      'Serve it by https.',
+    );
+  }
+  return judgePublicUrl(reachable, publicUrl !== undefined);
+}
+
 async function publicChecks(
-  configured: NodeOptions,
+  options: NodeOptions,
   folder: DataFolder,
   patient: Patient,
   network: PublicFacts['network'],
 ): Promise<Checks> {
-  const inForce = Object.entries((await patient.ask<InForce>('options'))?.options ?? {});
   const facts: PublicFacts = {
-    options: { ...configured, ...Object.fromEntries(inForce.map(([name, { value }]) => [name, value])) },
+    options,
     isRoot: statSync(folder.path).uid === 0,
     quotaBytes: (await patient.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
     lastBackupAt: backupStatus(folder.path).lastBackupAt,
