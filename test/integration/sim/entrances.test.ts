@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { waited } from '../../../protocol/runtime/waiting/waited.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -94,6 +95,21 @@ describe('an entrance', () => {
       expect(failed).toEqual([]);
       const histories = (await request('GET', '/api/histories?limit=10000', freiburg)).body as { name: string }[];
       expect(histories.flatMap(({ name }) => (name.startsWith('write') ? [name] : [])).sort()).toEqual(sent.sort());
+    }));
+
+  it('sends a write on whose account left after the caller was authenticated', () =>
+    play(async ({ scene, world, web, uppsala, lyon, anna, request }) => {
+      const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
+      const move = waited();
+      const paused = vi.spyOn(uppsala.parts.accounts, 'refreshRights').mockImplementationOnce(() => move.ended);
+      const response = web.call('POST', '/api/histories', { key, at: uppsala, body: { name: 'Ångström' } });
+      await scene.until('the request is authenticated', () => paused.mock.calls.length > 0);
+      await scene.rehome(anna, lyon);
+      await world.pass(2000);
+      move.end();
+      expect(await world.until(response)).toMatchObject({ status: 200 });
+      const histories = (await request('GET', '/api/histories', lyon)).body as { name: string }[];
+      expect(histories.filter(({ name }) => name === 'Ångström')).toHaveLength(1);
     }));
 
   it('serves while it is cut off from the home or from the coordinator, and after the home has died', () =>
