@@ -36,7 +36,12 @@ export function createPlacement(deps: JoinedDeps & Pick<SeparateLogsDeps, 'lease
   policy.use({ members, statusOf: (peer) => peers.status(peer) });
   const storeOf = (peer: string) =>
     peer === record.coordinator ? later.repositoryStore() : peers.status(peer)?.storeId;
-  const blobRules = new BlobRules({ policy, store, askOwners: (blobs) => askOwners(network, blobs) });
+  const blobRules = new BlobRules({
+    policy,
+    store,
+    askOwners: (blobs) => askOwners(network, blobs),
+    producersOf: (blob) => deps.domain.jobs.across.producersOf(blob),
+  });
   const eviction = createEviction(deps, blobRules);
   const exchange = new RuleExchange({ host, rules: policy.rules, answers: eviction.answers(), clock, log: logger });
   const ownRule = new OwnRule(

@@ -23,6 +23,8 @@ export interface BlobRulesDeps {
   store: Pick<Store, 'iterate'>;
   /** Asks the repository about one page of blobs. The repository itself has nobody to ask. */
   askOwners?(blobs: string[]): Promise<BlobOwner[][]>;
+  /** The accounts whose jobs made the blob here, and whose homes fetch it before any log names it. */
+  producersOf?(blob: string): AsyncIterable<string>;
 }
 
 const UNKNOWN_OWNER: BlobRule = {
@@ -108,7 +110,10 @@ export class BlobRules {
     const owners = await this.localOwners(blob);
     const reason = this.ruleFor(owners).whyNot(peer);
     if (reason === undefined && (owners.length > 0 || this.policy.knowsRules(peer))) return undefined;
-
+    for await (const account of this.deps.producersOf?.(blob) ?? []) {
+      await this.policy.learn(account);
+      if (this.policy.mayPlace(account, peer)) return undefined;
+    }
     const [all = owners] = await this.allOwners([blob]).catch(() => []);
     return this.ruleFor(all).whyNot(peer);
   }

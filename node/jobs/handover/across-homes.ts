@@ -183,6 +183,11 @@ export class AcrossHomes {
     return true;
   }
 
+  /** The accounts to whose homes this node reports an outcome with that blob. */
+  producersOf(blob: string): AsyncIterable<string> {
+    return this.deps.outbox.producersOf(blob);
+  }
+
   /** This node has registered: homes that could not reach it may have ended jobs whose outcomes it has. */
   backInNetwork(): void {
     this.deps.outbox.repeatDelivered();

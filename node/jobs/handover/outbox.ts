@@ -11,7 +11,7 @@
  * Rejected: to ask the home when its entry is safe, which is one more thing to wait for.
  */
 
-import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
+import { blobsNamedBy, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -27,7 +27,7 @@ import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { jobErrors } from '../errors.js';
 import { isFenced } from '../lending/fence.js';
 import { JOB_NAMESPACES } from '../namespaces.js';
-import { type FoundList, foundDrafts, readFound } from '../outputs/found.js';
+import { blobsOfFound, type FoundList, foundDrafts, readFound } from '../outputs/found.js';
 import { withoutRun } from '../outputs/outcome.js';
 import { withNewAccess } from '../submit/new-access.js';
 import { isOutranked, rankedOutcome } from './ranked-outcome.js';
@@ -140,6 +140,15 @@ export class Outbox implements Part {
       await this.deps.store.commit([removal(key)]);
       this.kept.delete(key);
       this.delivered.delete(key);
+    }
+  }
+
+  /** The accounts that have an outcome here with that blob among its files. */
+  async *producersOf(blob: string): AsyncIterable<string> {
+    for (const { account, outcome } of [...this.kept.values(), ...this.delivered.values()]) {
+      const found = await readFound(this.deps.blobs, outcome).catch(() => undefined);
+      const named = blobsNamedBy(draftOf('job.outcome', outcome));
+      if (named.some((one) => one.blob === blob) || blobsOfFound(found).includes(blob)) yield account;
     }
   }
 

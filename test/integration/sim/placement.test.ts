@@ -67,6 +67,30 @@ describe('replication.maySendTo', () => {
       },
     ));
 
+  it('does not keep a result from its new home because a restricted user has the same bytes', () =>
+    play(
+      async (scene) => {
+        const former = scene.node('Uppsala');
+        const { user, files } = await anna(scene);
+        const { text } = await scene.result(user, (await scene.run(user, 'caller', files[0]?.dataset ?? '')).output);
+        const bob = await scene.user('bob', scene.node('Lyon'));
+        const input = await storeFile(scene, bob, 'reads of anna\n');
+        await scene.rehome(bob, former);
+        former.runMs = 20_000;
+        const { output } = await scene.run(bob, 'caller', input.dataset);
+        await scene.world.pass(2000);
+        await scene.rehome(bob, scene.node('Lyon'));
+        expect(await scene.result(bob, output)).toEqual({ state: 'ok', text });
+      },
+      {
+        nodes: 3,
+        setups: {
+          Uppsala: { tools: [{ id: 'caller' }], options: { 'replication.maySendTo': ['Freiburg'] } },
+          Lyon: { tools: [{ id: 'caller' }] },
+        },
+      },
+    ));
+
   it('does not keep a rebuilt coordinator from finding an account whose home is down', () => {
     const setup = { options: { 'replication.maySendTo': ['Uppsala', 'Freiburg', 'Lyon'] } };
     return play(
