@@ -186,7 +186,12 @@ export const COORDINATOR_OPTIONS = {
   'etcd.endpoints': option(
     z
       .array(
-        z.url({ protocol: /^https?$/ }).refine((url) => !url.includes('@'), 'must not hold a user name or password'),
+        z
+          .url({ protocol: /^https?$/ })
+          .refine(
+            (url) => !url.includes('@'),
+            'must not hold a user name or password (use etcd.user and etcd.passwordFile)',
+          ),
       )
       .max(9),
     [],
@@ -208,6 +213,8 @@ export const COORDINATOR_OPTIONS = {
     'A PEM file with the client certificate for etcd. null: none is sent.',
   ),
   'etcd.keyFile': option(z.string().min(1).nullable(), null, 'A PEM file with the key of etcd.certFile.'),
+  'etcd.user': option(z.string().min(1).nullable(), null, 'The user for an etcd that has authentication enabled.'),
+  'etcd.passwordFile': option(z.string().min(1).nullable(), null, 'A file that holds the password of etcd.user.'),
   'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
   'liveness.deadMs': liveOption(
     milliseconds,

@@ -18,6 +18,7 @@ const rangeAnswer = z.object({
   header: z.object({}),
   kvs: z.array(z.object({ value: z.string(), mod_revision: z.string() })).default([]),
 });
+const tokenAnswer = z.object({ token: z.string() });
 const grantAnswer = z.object({ ID: z.string() });
 const keepAliveAnswer = z.object({ result: z.object({ TTL: z.string().default('0') }) });
 const txnAnswer = z.object({ header: z.object({ revision: z.string() }), succeeded: z.boolean().default(false) });
@@ -30,6 +31,7 @@ export class EtcdLeaderKey implements LeaderKey {
   /** The revision at which the key was written under the present lease. */
   private written: string | undefined;
   private endpoint = 0;
+  private token: string | undefined;
 
   constructor(
     private readonly deps: { coordinator: string; clock: Clock },
@@ -79,7 +81,7 @@ export class EtcdLeaderKey implements LeaderKey {
       const url = new URL(`/v3/${path}`, endpoints[this.endpoint]);
       try {
         const text = await within(this.deps.clock, REQUEST_MS, signal, (limit) =>
-          orAborted(this.post(url, body, limit), limit),
+          orAborted(this.postAsUser(url, body, limit), limit),
         );
         const { data, problem } = check(schema, JSON.parse(text));
         if (problem !== undefined) throw new Error(`unexpected answer (${sentenceOf(problem)})`);
@@ -93,13 +95,33 @@ export class EtcdLeaderKey implements LeaderKey {
     throw standbyErrors('etcd', { reason: reasons.join('; ') });
   }
 
-  private async post(url: URL, body: object, signal: AbortSignal): Promise<string> {
+  private async postAsUser(url: URL, body: object, signal: AbortSignal): Promise<string> {
+    const { 'etcd.user': name, 'etcd.passwordFile': file } = this.options;
+    if (!name && !file) return this.post(url, body, signal);
+    if (!name || !file) throw new Error('etcd.user and etcd.passwordFile must be set together');
+    if (this.token !== undefined) {
+      try {
+        return await this.post(url, body, signal, this.token);
+      } catch {
+        // Tokens expire, and etcd's versions report that in different ways.
+        signal.throwIfAborted();
+        this.token = undefined;
+      }
+    }
+    const password = (await readFile(file, 'utf8')).replace(/\r?\n$/, '');
+    const answer = await this.post(new URL('/v3/auth/authenticate', url), { name, password }, signal);
+    this.token = tokenAnswer.parse(JSON.parse(answer)).token;
+    return this.post(url, body, signal, this.token);
+  }
+
+  private async post(url: URL, body: object, signal: AbortSignal, token?: string): Promise<string> {
     // The files are read each time, so a renewed certificate needs no restart.
     const files = [this.options['etcd.caFile'], this.options['etcd.certFile'], this.options['etcd.keyFile']];
     const [ca, cert, key] = await Promise.all(files.map((file) => (file === null ? undefined : readFile(file))));
+    const headers = token === undefined ? {} : { authorization: token };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       (url.protocol === 'https:' ? https : http)
-        .request(url, { method: 'POST', ca, cert, key, signal }, resolve)
+        .request(url, { method: 'POST', headers, ca, cert, key, signal }, resolve)
         .on('error', reject)
         .end(JSON.stringify(body));
     });

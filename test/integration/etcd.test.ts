@@ -1,6 +1,6 @@
-/** The leader key against a real etcd that demands a client certificate. */
+/** The leader key against a real etcd that demands a client certificate or a password. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -29,6 +29,8 @@ itWith('etcd', 'openssl')('one machine gets the key, and the other when its leas
         'etcd.caFile': cert,
         'etcd.certFile': cert,
         'etcd.keyFile': key,
+        'etcd.user': null,
+        'etcd.passwordFile': null,
         ...more,
       },
     );
@@ -46,4 +48,45 @@ itWith('etcd', 'openssl')('one machine gets the key, and the other when its leas
   await expect(client({ 'etcd.certFile': null, 'etcd.keyFile': null }).read(signal)).rejects.toMatchObject({
     code: 'standby/etcd',
   });
+});
+
+itWith('etcd')('a user signs in with a password, and again when the token has become invalid', async ({ signal }) => {
+  const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const etcd = await startEtcd(folder);
+  onTestFinished(etcd.stop);
+  const administer = async (path: string, body: object, headers = {}) => {
+    const response = await fetch(`${etcd.url}/v3/auth/${path}`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(body),
+    });
+    expect(response.status).toBe(200);
+    return (await response.json()) as { token: string };
+  };
+  const root = { name: 'root', password: 'the first password' };
+  await administer('user/add', { ...root, options: {} });
+  await administer('user/grant', { user: 'root', role: 'root' });
+  await administer('enable', {});
+  const file = join(folder, 'password');
+  writeFileSync(file, `${root.password}\n`);
+  const client = new EtcdLeaderKey(
+    { coordinator: 'test', clock: systemClock },
+    {
+      'etcd.endpoints': [etcd.url],
+      'etcd.leaseSeconds': 600,
+      'etcd.caFile': null,
+      'etcd.certFile': null,
+      'etcd.keyFile': null,
+      'etcd.user': root.name,
+      'etcd.passwordFile': file,
+    },
+  );
+  expect(await client.hold('first', undefined, signal)).toBe(true);
+
+  const { token } = await administer('authenticate', root);
+  await administer('user/changepw', { ...root, password: 'another' }, { authorization: token });
+  await expect(client.read(signal)).rejects.toThrow('authentication failed');
+  writeFileSync(file, 'another');
+  expect(await client.hold('second', await client.read(signal), signal)).toBe(true);
 });
