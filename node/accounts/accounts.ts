@@ -33,7 +33,7 @@ import type { Hasher, PasswordOptions } from './auth/passwords.js';
 import { PresentedLinks } from './auth/presented-links.js';
 import { type AskRevocations, applyMissedRevocations, nextCutoff } from './auth/revocations.js';
 import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions, sessionCutoff } from './auth/session.js';
-import type { Directory, DirectoryAccount } from './directory.js';
+import { acrossTakeover, type Directory, type DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedAccounts, type Sought } from './homed-accounts.js';
 import type { Institutions } from './institution/institutions.js';
@@ -164,8 +164,8 @@ export class Accounts implements Part {
     const username = checkUsername(wish.username);
     const password = checkPassword(wish.password, wish.confirm);
     // Looked up first: a taken name must not cost a hash.
-    if (await this.deps.directory.find(email)) throw accountErrors('email-exists', { email });
-    if (await this.deps.directory.find(username)) throw accountErrors('username-exists');
+    if (await this.byLogin(email)) throw accountErrors('email-exists', { email });
+    if (await this.byLogin(username)) throw accountErrors('username-exists');
     const passwordHash = await this.logins.hash(password);
     const account = visitor ?? this.deps.ids.next();
     const claimed = await this.deps.directory
@@ -268,7 +268,7 @@ export class Accounts implements Part {
     change: { current?: string; password: string; confirm?: string | null },
   ): Promise<void> {
     const password = checkPassword(change.password, change.confirm);
-    const known = await this.deps.directory.byId(account);
+    const known = await acrossTakeover(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
     // Without `current` the caller is an administrator; the door has made sure of it.
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
@@ -367,7 +367,7 @@ export class Accounts implements Part {
   }
 
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
-    return this.deps.directory.find(login);
+    return acrossTakeover(this.deps.directory, () => this.deps.directory.find(login));
   }
 
   /** Whose name or address this is by the logs that are here, without asking the directory. */
@@ -377,7 +377,7 @@ export class Accounts implements Part {
 
   /** The account with this public name, wherever it is at home. */
   async named(username: string): Promise<string | undefined> {
-    const found = await this.deps.directory.find(username);
+    const found = await this.byLogin(username);
     return found?.username === username ? found.account : undefined;
   }
 

@@ -7,7 +7,13 @@
  * the network's word.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Directory, DirectoryAccount, PasswordCheck, VerifiedSignIn } from './directory.js';
+import {
+  acrossTakeover,
+  type Directory,
+  type DirectoryAccount,
+  type PasswordCheck,
+  type VerifiedSignIn,
+} from './directory.js';
 
 type Change = { email?: string; username?: string; passwordHash?: string };
 
@@ -32,7 +38,7 @@ export class CurrentDirectory implements Directory {
 
   claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount> {
     this.changing();
-    return (this.network ?? this.own).claim(claim);
+    return this.retryDuringTakeover(() => (this.network ?? this.own).claim(claim));
   }
 
   find(login: string): Promise<DirectoryAccount | undefined> {
@@ -56,12 +62,12 @@ export class CurrentDirectory implements Directory {
 
   putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
     this.changing();
-    return this.of(key.account).putKey(key);
+    return this.retryDuringTakeover(() => this.of(key.account).putKey(key));
   }
 
   update(account: string, change: Change): Promise<void> {
     this.changing();
-    return this.of(account).update(account, change);
+    return this.retryDuringTakeover(() => this.of(account).update(account, change));
   }
 
   async signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn> {
@@ -79,11 +85,15 @@ export class CurrentDirectory implements Directory {
 
   async endSessions(account: string): Promise<boolean> {
     this.changing();
-    return (await this.of(account).endSessions?.(account)) ?? true;
+    return this.retryDuringTakeover(async () => (await this.of(account).endSessions?.(account)) ?? true);
   }
 
   handOff(account: string): Promise<string | undefined> {
     return this.of(account).handOff(account);
+  }
+
+  retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
+    return acrossTakeover(this.network, request);
   }
 
   private of(account: string): Directory {

@@ -39,7 +39,7 @@ export interface Directory {
   /** By SHA-256 of an API key; undefined: nobody ever had it. */
   byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined>;
   /** Remembers (or, with `revoked`, forgets for ever) a key's hash; acknowledged once durable. */
-  putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void>;
+  putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void>;
   update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void>;
   /**
    * Whose name and password these are. Whether they match is the directory's word: a network's shows nobody the hashes of
@@ -51,4 +51,14 @@ export interface Directory {
   endSessions?(account: string): Promise<boolean>;
   /** For somebody who is signed in here, at her home; undefined outside a network. Errors: `directory/away`. */
   handOff(account: string): Promise<string | undefined>;
+  /** Repeats an idempotent request that fails with `directory/away` while the coordinator's standby may be taking over. */
+  retryDuringTakeover?<T>(request: () => Promise<T>): Promise<T>;
+}
+
+/** For a user's request that only the directory can answer. A request that has a fallback should use that at once instead. */
+export function acrossTakeover<T>(
+  directory: Pick<Directory, 'retryDuringTakeover'> | undefined,
+  request: () => Promise<T>,
+): Promise<T> {
+  return directory?.retryDuringTakeover?.(request) ?? request();
 }

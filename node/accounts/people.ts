@@ -2,6 +2,7 @@
 import { isPurged } from '../../protocol/account/records.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts, AccountsDeps } from './accounts.js';
+import { acrossTakeover } from './directory.js';
 
 export interface PeopleDeps extends Pick<AccountsDeps, 'accountLog' | 'directory' | 'isErased'> {
   accounts: Pick<Accounts, 'isHome' | 'record'>;
@@ -15,14 +16,15 @@ export class People {
     const { accounts, directory } = this.deps;
     const isId = /^[0-9a-f]{16}$/.test(addressOrId);
     if (!isId && !addressOrId.includes('@')) return undefined;
-    const found = await (isId ? directory.byId(addressOrId) : directory.find(addressOrId)).catch(
-      async (error: unknown) => {
-        // While the directory is away, a log that is held here still shows whose an id is.
-        const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));
-        if (!email) throw error;
-        return { account: addressOrId, email };
-      },
-    );
+    const found = await (isId
+      ? directory.byId(addressOrId)
+      : acrossTakeover(directory, () => directory.find(addressOrId))
+    ).catch(async (error: unknown) => {
+      // While the directory is away, a log that is held here still shows whose an id is.
+      const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));
+      if (!email) throw error;
+      return { account: addressOrId, email };
+    });
     if (found === undefined) return undefined;
     const isGone = accounts.isHome(found.account) && (await accounts.record(found.account)).deleted;
     return isGone ? undefined : { account: found.account, email: found.email };

@@ -32,7 +32,7 @@ import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { MemberList } from '../../protocol/trust/members.js';
-import { activeSeatOf } from '../../protocol/trust/roster.js';
+import { activeSeatOf, standbySeatOf } from '../../protocol/trust/roster.js';
 import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
@@ -54,6 +54,7 @@ import { PeerRights, type PeerRightsOptions } from './peer-rights.js';
 import { servePeers } from './peer-services.js';
 import { type DigestFields, type Hello, Registration, type Welcome } from './registration.js';
 import { RemoteDirectory } from './remote-directory.js';
+import { TakeoverWait } from './takeover-wait.js';
 import { WrittenHeads } from './written-heads.js';
 
 /** What a node says of itself from second to second. */
@@ -237,7 +238,13 @@ export class Network implements Part {
       clock,
       log,
     });
+    const takeover = new TakeoverWait({
+      hasStandby: () => standbySeatOf(this.coordinators.roster) !== undefined,
+      stopping: () => this.background.signal,
+      clock,
+    });
     this.directory = new RemoteDirectory({
+      takeover,
       host,
       coordinator: record.coordinator,
       onLease: async (account, epoch, token) => {
@@ -331,6 +338,7 @@ export class Network implements Part {
       },
       { heartbeatMs: options.heartbeatMs },
     );
+    this.registration.onChange(() => takeover.noteChange());
   }
 
   async start(): Promise<void> {

@@ -9,6 +9,7 @@ import type { CallDef } from '../../protocol/wire/rpc.js';
 import { call } from '../../protocol/wire/rpc.js';
 import type { Directory, DirectoryAccount } from '../accounts/directory.js';
 import type { WaitingChanges } from '../network/homes/waiting.js';
+import type { TakeoverWait } from './takeover-wait.js';
 
 export interface Located {
   home: string;
@@ -23,6 +24,7 @@ export class RemoteDirectory implements Directory {
     private readonly deps: {
       host: Pick<Host, 'openStream' | 'isConnected'>;
       coordinator: string;
+      takeover?: Pick<TakeoverWait, 'retry'>;
       /** A lease that came with an answer: kept before the answer is used. */
       onLease: (account: string, epoch: number, token: string) => Promise<void>;
     },
@@ -55,7 +57,7 @@ export class RemoteDirectory implements Directory {
     return account ?? (revoked === false ? undefined : 'revoked');
   }
 
-  async putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
+  async putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void> {
     await this.ask(directoryCalls.putKey, key);
   }
 
@@ -75,6 +77,10 @@ export class RemoteDirectory implements Directory {
 
   async handOff(account: string): Promise<string> {
     return (await this.ask(directoryCalls.handOff, { account })).handOff;
+  }
+
+  retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
+    return this.deps.takeover?.retry(request) ?? request();
   }
 
   /** The node that her account prefers; with `node` she chooses it. */

@@ -73,13 +73,10 @@ itWith('etcd')(
     };
     const signedUp: string[] = [];
     const keepSigningUp = async () => {
-      // Sign-ups need a coordinator, so they are refused until the takeover.
       for (let count = 0; isLoaded; await pause(500)) {
         const name = `user-${count++}`;
-        await signUp(name, 'freiburg').then(
-          () => signedUp.push(name),
-          () => {},
-        );
+        await signUp(name, 'freiburg');
+        signedUp.push(name);
       }
     };
     const load = Promise.all(

@@ -9,7 +9,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Directory } from '../directory.js';
+import { acrossTakeover, type Directory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
 export interface Identity {
@@ -27,7 +27,7 @@ export class Identities {
   constructor(
     private readonly deps: {
       accountLog: Pick<AccountLog, 'append' | 'view'>;
-      directory: Pick<Directory, 'putKey' | 'byKeyHash'>;
+      directory: Pick<Directory, 'retryDuringTakeover' | 'putKey' | 'byKeyHash'>;
       ids: { next(): string };
       clock: Clock;
     },
@@ -36,7 +36,9 @@ export class Identities {
   /** Whose it is, wherever that account is at home. */
   async accountOf(identity: Pick<Identity, 'issuer' | 'subject'>): Promise<string | undefined> {
     for (let link = 0; link < LINKS_MAX; link += 1) {
-      const found = await this.deps.directory.byKeyHash(hashOf(identity, link));
+      const found = await acrossTakeover(this.deps.directory, () =>
+        this.deps.directory.byKeyHash(hashOf(identity, link)),
+      );
       // Its next hash is only taken when this one was taken back.
       if (found !== 'revoked') return found?.account;
     }
