@@ -216,6 +216,7 @@ export class Joined implements NetworkNeighbours, Part {
       heardAt: network.registration.heardAt,
       problem: network.registration.refusal?.message,
       coordinatorVersion: network.registration.coordinatorVersion,
+      coordinatorSites: network.coordinators.roster?.seats.flatMap(({ institution }) => institution ?? []),
       reachable: network.reachable,
       diagnosis: {
         ...network.registration.diagnosis,

@@ -1,6 +1,7 @@
 /** Builds the status reports that the API and the control socket share. Called by node.ts. */
 
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { whyNotAtStandby } from '../../protocol/placement/verdict.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
 import { leftHere } from '../network/away/absence.js';
@@ -65,6 +66,11 @@ export function createReports(
       areJobsLocked: jobs.isLocked,
       isolationProblem: jobs.isolationProblem,
       lagMs: replication.lagMs(),
+      excludedSites: neighbours.now
+        .facts()
+        ?.coordinatorSites?.filter(
+          (site) => whyNotAtStandby(core.placement.factsOf(core.placement.ownUsers), site) !== undefined,
+        ),
     }),
     options,
   });

@@ -15,6 +15,8 @@ export interface NetworkFacts {
   registered: boolean;
   /** When the coordinator was last heard, ms since 1970; 0: never since the start. */
   heardAt: number;
+  /** The institutions of the coordinator's machines, except that of the first one. */
+  coordinatorSites?: string[] | undefined;
   /** Why the coordinator refuses this node, while it does. */
   problem: string | undefined;
   /** The coordinator's version; undefined until this process has registered. */

@@ -32,6 +32,8 @@ export interface HealthFacts {
   hasHours: boolean;
   /** The age of the oldest file that nobody else has. */
   lagMs: number;
+  /** Institutions that have a machine of the coordinator, although `replication.maySendTo` omits them. */
+  excludedSites?: string[] | undefined;
 }
 
 const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
@@ -70,6 +72,13 @@ export function concernsOf(
     }
     if (copies.paused) note('notice', 'Copying is switched off, so new data is only here.', 'Switch it on again.');
     if (network.isBehind) note('notice', 'The coordinator runs a newer version than this node.', 'Upgrade this node.');
+    for (const site of more.excludedSites ?? []) {
+      note(
+        'notice',
+        `The coordinator has a machine at ${site}, which replication.maySendTo omits. While it is the active one, it gets your users' data as the main repository.`,
+        "Allow that institution, ask the network's operator to move the machine, or make the accounts local-only.",
+      );
+    }
     const usualMs = more.hasHours && more.lagMs <= AT_RISK_USUAL_MS ? AT_RISK_WITH_HOURS_MS : AT_RISK_USUAL_MS;
     if (copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > usualMs) {
       note(

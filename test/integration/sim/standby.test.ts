@@ -15,43 +15,15 @@ import { call } from '../../../protocol/wire/rpc.js';
 import { Chance } from '../../sim/chance.js';
 import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
 import { Process } from '../../sim/machine.js';
-import { Scene } from '../../sim/mends/scene.js';
 import { SimHost } from '../../sim/network.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 import { Acknowledgements, checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
 import type { SimulatedEtcd } from '../../sim/standby/etcd.js';
-import { CoordinatorPair } from '../../sim/standby/pair.js';
 import { simulateTakeovers } from '../../sim/standby/takeovers.js';
-import type { WorldOptions } from '../../sim/world.js';
-import { World } from '../../sim/world.js';
+import type { World } from '../../sim/world.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { localOnly, storeFile } from '../../support/placement-scene.js';
-
-interface Stage {
-  world: World;
-  scene: Scene;
-  pair: CoordinatorPair;
-  done: Acknowledgements;
-  first: CoordinatorMachine;
-  nodes: [NodeMachine, NodeMachine, NodeMachine, ...NodeMachine[]];
-}
-
-function staged(play: (stage: Stage) => Promise<void>, options: Partial<WorldOptions> & { etcd?: boolean } = {}) {
-  return async () => {
-    const world = await World.create({ seed: 'standby', nodes: 3, ...options });
-    try {
-      const pair = new CoordinatorPair(world, options.etcd);
-      const [scene, done] = [new Scene(world, undefined), new Acknowledgements(world)];
-      await world.found();
-      await play({ world, scene, pair, done, first: world.coordinator, nodes: [...world.nodes] as Stage['nodes'] });
-      await world.until(done.check());
-      await scene.check();
-    } finally {
-      vi.restoreAllMocks();
-      await world.end();
-    }
-  };
-}
+import { type Stage, staged } from '../../support/standby-stage.js';
 
 /** Makes single calls in the name of a node. */
 async function callerAs(world: World, { name, key }: NodeMachine, coordinator: CoordinatorMachine) {
@@ -291,6 +263,9 @@ describe('a standby', () => {
           [true, true],
         ]);
         expect(statusOf(first)?.withheldBy).toEqual(['Uppsala']);
+        const isWarned = async (node: NodeMachine) =>
+          JSON.stringify(await world.until(node.command('overview'))).includes('a machine at Basel');
+        expect([await isWarned(uppsala), await isWarned(freiburg)]).toEqual([true, false]);
         second.kill();
         await localOnly(scene, freiburg, ben, true);
         scene.forget(ben);
