@@ -252,7 +252,7 @@ export class Directory {
 
   /**
    * Merges a version of an account that the coordinator's other machine wrote. A name that another account has here is not taken
-   * over. An unknown account with such a name is dropped as a sign-up that was repeated, unless its home says that it `isInUse`.
+   * over. An unknown account gets a substitute, since its sign-up may have been acknowledged. `isInUse`: its home has the lease.
    */
   async merge(other: Account, isInUse = false): Promise<void> {
     const { account: id } = other;
@@ -267,7 +267,6 @@ export class Directory {
           ['username', NAMESPACES.usernames, `user-${id}`],
         ] as const) {
           if ((before && fold(before[field]) === fold(after[field])) || !(await this.taken(ns, after[field]))) continue;
-          if (before === undefined && !isInUse) return;
           after[field] = before?.[field] ?? substitute;
         }
         if (JSON.stringify(after) === JSON.stringify(before)) return;

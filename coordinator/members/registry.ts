@@ -177,6 +177,15 @@ export class Registry {
     this.emit(entry);
   }
 
+  /** Takes the record of a member that has only ever registered with the coordinator's other machine. */
+  async registeredElsewhere(record: PeerRecord): Promise<void> {
+    const entry = this.peers.get(record.peerId);
+    if (entry?.record.state !== 'joined') return;
+    this.become(entry, record);
+    await this.deps.store.commit([this.op(record)]);
+    this.emit(entry);
+  }
+
   /** A digest on the open registration stream; an older one than the last is ignored. */
   heard(
     peerId: string,

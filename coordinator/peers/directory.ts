@@ -110,12 +110,12 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       const { sessionsAfter } = await homed(account, peer);
       return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
-    answer(directoryCalls.putKey, async (key, { peer }) => {
+    answer(directoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
       await homed(key.account, peer);
-      // After a takeover every home repeats all its keys.
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
-      if (!isKnown) await secure(NAMESPACES.keys, key.hash);
+      // A known key may be left from a request that failed because no second machine had confirmed it.
+      if (!isKnown || !isReminder) await secure(NAMESPACES.keys, key.hash);
       return {};
     }),
     answer(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {

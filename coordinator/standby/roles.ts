@@ -120,6 +120,8 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
         // A drain announces itself again, and which homes lack entries is not known here.
         for (const ns of [NAMESPACES.drains, NAMESPACES.inventories, NAMESPACES.comparisons])
           await deleteRows(store, ns, {});
+        // Operators' sessions from an earlier term may have been ended at the other machine since.
+        await deleteRows(store, NAMESPACES.operators, {});
         await store.commit([FORWARD_ALL]);
         const counters = new Counters({ store });
         await counters.start();

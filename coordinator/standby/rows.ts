@@ -15,6 +15,7 @@ import { storedAccount, storedKey } from '../directory/account-rows.js';
 import type { Counters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import { verifyReceipt } from '../drains/receipts.js';
+import { storedPeer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import { NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
@@ -24,6 +25,7 @@ export const MERGED_NAMESPACES: readonly string[] = [
   TOMBSTONES_NAMESPACE,
   ERASED_FILES_NAMESPACE,
   NAMESPACES.members,
+  NAMESPACES.peers,
   RULES_NAMESPACE,
   NAMESPACES.accounts,
   NAMESPACES.keys,
@@ -35,13 +37,11 @@ export const COPIED_NAMESPACES: readonly string[] = [
   NAMESPACES.emails,
   NAMESPACES.usernames,
   NAMESPACES.homes,
-  NAMESPACES.peers,
   NAMESPACES.invitations,
   NAMESPACES.demands,
   NAMESPACES.spent,
   NAMESPACES.erasures,
   NAMESPACES.events,
-  NAMESPACES.operators,
   NAMESPACES.meta,
 ];
 
@@ -97,10 +97,15 @@ export interface RowMergeDeps extends SignedRowDeps {
 export async function mergeRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
   for (const row of rows) {
     const { ns, key, value } = row;
-    if (value === null || (await mergeSignedRow(deps, row))) continue;
-    if (ns === NAMESPACES.accounts) await deps.directory.merge(storedAccount.parse(JSON.parse(value)));
+    if (value === null) continue;
+    if (await mergeSignedRow(deps, row)) {
+      // The next row may be a new account with the erased one's name, so this cannot wait for the eraser.
+      const isErased = ns === TOMBSTONES_NAMESPACE && deps.tombstones.has(key);
+      if (isErased && deps.directory.homeOf(key) !== undefined) await deps.directory.erase(key);
+    } else if (ns === NAMESPACES.accounts) await deps.directory.merge(storedAccount.parse(JSON.parse(value)));
     else if (ns === NAMESPACES.keys) await mergeKey(deps, key, value);
     else if (ns === NAMESPACES.members) await deps.members.merge([value]);
+    else if (ns === NAMESPACES.peers) await deps.registry.registeredElsewhere(storedPeer.parse(JSON.parse(value)));
     else if (ns === NAMESPACES.receipts) await mergeReceipt(deps, value);
     else if (ns === ERASED_FILES_NAMESPACE) await deps.store.commit([{ ns, key, value }]);
   }

@@ -5,7 +5,7 @@
 
 import type { Deposit } from '../../protocol/calls/standby.js';
 import { depositCalls, directoryRows, standbyErrors } from '../../protocol/calls/standby.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { Background } from '../../protocol/runtime/lifecycle.js';
@@ -15,11 +15,13 @@ import { readJson } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { memberKey } from '../../protocol/trust/members.js';
 import { call } from '../../protocol/wire/rpc.js';
 import { allowsUpgrade } from '../../protocol/wire/versions.js';
 import { openSealed, sealFor } from '../directory/sealing.js';
 import type { Seat } from '../directory/seat.js';
-import { type Authority, majorityOf } from './authority.js';
+import { NAMESPACES } from '../namespaces.js';
+import { type Authority, isVoter, majorityOf } from './authority.js';
 import type { StandbyFeeds } from './feed.js';
 import type { RowMergeDeps, RowName } from './rows.js';
 import { directoryRow, mergeRows } from './rows.js';
@@ -49,6 +51,7 @@ export class SecondMachine implements Part {
   private readonly merged = new Set<number>();
   private readonly background: Background;
   private readonly wakeup: Wakeup;
+  private unsubscribe: Cancel | undefined;
 
   constructor(private readonly deps: SecondMachineDeps) {
     this.background = new Background(deps);
@@ -56,6 +59,7 @@ export class SecondMachine implements Part {
   }
 
   async start(): Promise<void> {
+    this.unsubscribe = this.watchVoters();
     this.background.run('release deposits', async (signal) => {
       while (!signal.aborted) {
         await this.wakeup.wait(signal, this.holders.size > 0 ? RELEASE_MS : undefined);
@@ -65,6 +69,7 @@ export class SecondMachine implements Part {
   }
 
   stop(): Promise<void> {
+    this.unsubscribe?.();
     return this.background.stop();
   }
 
@@ -89,7 +94,7 @@ export class SecondMachine implements Part {
 
   /** Tells the member this term, and merges its deposits. An interrupted collection continues where it stopped. */
   async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
-    const { seat, authority } = this.deps;
+    const { seat } = this.deps;
     for (let after = this.holders.get(peer) ?? 0; ; ) {
       const { deposits } = await call(host, peer, depositCalls.collect, { roster: seat.activeToken(), after }, signal);
       const last = deposits.at(-1)?.number ?? 0;
@@ -99,6 +104,39 @@ export class SecondMachine implements Part {
       this.noteHolder(peer, last);
     }
     this.collected.add(peer);
+    await this.checkAcceptance();
+  }
+
+  /** A successor that did not know of a new member would count too small a majority, and would not dial it. */
+  private watchVoters(): Cancel {
+    const { registry, authority, seat } = this.deps;
+    const voters = new Set(authority.voters().map(({ record }) => record.peerId));
+    return registry.onChange(({ record, presence }) => {
+      const { peerId } = record;
+      if (isVoter(record) === voters.has(peerId)) return;
+      const hasLeft = voters.delete(peerId);
+      if (!hasLeft) voters.add(peerId);
+      // A new member that is not present was merged from the other machine's rows.
+      if (seat.partner === undefined || (!hasLeft && presence !== 'alive')) return;
+      const rows = [
+        { ns: NAMESPACES.members, key: memberKey(peerId) },
+        { ns: NAMESPACES.peers, key: peerId },
+      ];
+      this.background.run('note a change of the members', () =>
+        hasLeft
+          ? this.checkAcceptance()
+          : this.secure(rows, 'mergeable').catch((error: unknown) => {
+              this.deps.log.warn(
+                { peer: peerId, reason: describeError(error) },
+                'no second machine knows of a new member yet',
+              );
+            }),
+      );
+    });
+  }
+
+  private async checkAcceptance(): Promise<void> {
+    const { seat, authority } = this.deps;
     if (seat.isTermAccepted) return;
     const voters = authority.voters();
     const accepting = voters.filter(({ record }) => this.collected.has(record.peerId));

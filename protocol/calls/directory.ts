@@ -76,7 +76,13 @@ export const directoryCalls = {
   putKey: defineCall({
     protocol,
     name: 'putKey',
-    request: z.object({ account: entityId, hash: hex64, revoked: z.boolean() }),
+    request: z.object({
+      account: entityId,
+      hash: hex64,
+      revoked: z.boolean(),
+      /** The home repeats what was acknowledged in an earlier term. */
+      isReminder: z.boolean().optional(),
+    }),
     response: z.object({}),
   }),
   /** Errors: `directory/not-home`, `directory/email-taken`, `directory/username-taken`. */

@@ -29,6 +29,9 @@ export interface ReminderDeps {
   logger: Logger;
 }
 
+/** The node is not registered until it has told all its accounts, and each costs several round trips. */
+const REMINDERS_AT_ONCE = 8;
+
 type Listed = Map<string, { epoch: number; token: string }>;
 
 /** `listed`: leases by the directory's word; brought in line with what it learns here. */
@@ -40,11 +43,11 @@ export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewT
     await directory.wentOn(account, moved);
     listed.delete(account);
   }
-  for (const account of leases.accounts()) {
+  const remindOf = async (account: string) => {
     const lease = leases.current(account);
-    if (lease === undefined || lease.epoch === 0) continue;
+    if (lease === undefined || lease.epoch === 0) return;
     const isKnown = (listed.get(account)?.epoch ?? -1) >= lease.epoch;
-    if (isKnown && !isNewTerm) continue;
+    if (isKnown && !isNewTerm) return;
     try {
       const now = await remind(deps, account, lease.token);
       const { epoch, token } = lease;
@@ -56,6 +59,11 @@ export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewT
         'the restored directory does not take an account back',
       );
     }
+  };
+  const accounts = [...leases.accounts()];
+  for (let from = 0; from < accounts.length; from += REMINDERS_AT_ONCE) {
+    const results = await Promise.allSettled(accounts.slice(from, from + REMINDERS_AT_ONCE).map(remindOf));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 }
 
@@ -86,7 +94,7 @@ async function remind(
   const { email, username, passwordHash } = record;
   const now = await directory.restore({ account, email, username, passwordHash, lease });
   for (const { hash, revoked } of keyHashesOf(view)) {
-    await directory.putKey({ account, hash, revoked }).catch((error: unknown) => {
+    await directory.putKey({ account, hash, revoked, isReminder: true }).catch((error: unknown) => {
       // Taken back there, which wins; or at home elsewhere by now.
       if (!isDomainError(error, 'directory/key-revoked') && !isDomainError(error, 'directory/not-home')) throw error;
     });

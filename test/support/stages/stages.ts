@@ -64,6 +64,7 @@ export function listStages(scratch: string): Stage[] {
     stage('e2e', 15, vitest('package')),
     stage('e2e', 70, vitest('e2e')),
     { ...stage('long', 30, check('simulator', 'dist/test/sim/sim.js --for 8m')), inBackground: true },
+    stage('long', 15, check('takeovers', 'dist/test/sim/sim.js --standby --seeds 1-10 --workers 1')),
     stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
     ...otherMajors.map((major) =>
       stage('long', 20, counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major))),
