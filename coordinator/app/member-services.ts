@@ -89,6 +89,7 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
     seat,
     registry,
     holdsLease: () => base.election?.status().holdsLease ?? false,
+    isFollowed: () => base.feeds.directory.isFollowed && base.feeds.directory.lag !== null,
     clock,
   });
   return { authority, counters, members, directory, registry };

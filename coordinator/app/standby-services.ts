@@ -5,7 +5,6 @@ import { SOLE_SEAT } from '../../protocol/trust/roster.js';
 import { allowsUpgrade, isUpgradedVersion } from '../../protocol/wire/versions.js';
 import type { RegistrationsDeps } from '../peers/registration.js';
 import { requireUpgraded } from '../standby/authority.js';
-import { PARTNER_SILENT_MS } from '../standby/feed.js';
 import type { StandbyStatus } from '../standby/status.js';
 import { surveyRosters } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
@@ -74,7 +73,7 @@ export function standbyStatusOf({
     role: 'active',
     term: seat.term,
     institution,
-    isConnected: (feeds.directory.silentMs ?? Number.POSITIVE_INFINITY) < PARTNER_SILENT_MS,
+    isConnected: feeds.directory.isFollowed,
     directoryLagMs: feeds.directory.lag?.ms ?? null,
     repositoryLagMs: feeds.repository.lag?.ms ?? null,
     hasAuthority: authority.isHeld,

@@ -1,7 +1,7 @@
 /** Decides between two versions of an account that the coordinator's two machines wrote. All functions are pure. */
 
 import { z } from 'zod';
-import { epochOf } from '../../protocol/trust/epoch.js';
+import { epochOf, termOf } from '../../protocol/trust/epoch.js';
 
 const FIELDS = ['email', 'username', 'passwordHash'] as const;
 type Field = (typeof FIELDS)[number];
@@ -31,4 +31,17 @@ export function mergedAccount<T extends Revised & { epoch: number; sessionsAfter
   }
   const sessionsAfter = Math.max(own.sessionsAfter, other.sessionsAfter);
   return { ...(other.epoch > own.epoch ? other : own), ...fields, sessionsAfter };
+}
+
+export const NAME_FIELDS = ['email', 'username'] as const;
+type NameField = (typeof NAME_FIELDS)[number];
+
+/** A coordinator knows every name that was acknowledged before its term, so the earlier of two claims was not acknowledged. */
+export function isLaterClaim(claimant: Revised, holder: Revised, field: NameField): boolean {
+  const [later, earlier] = [claimant.revisions?.[field], holder.revisions?.[field]];
+  return later !== undefined && earlier !== undefined && termOf(later) > termOf(earlier);
+}
+
+export function substituteName(account: string, field: NameField): string {
+  return field === 'email' ? `${account}@name-conflict.invalid` : `user-${account}`;
 }

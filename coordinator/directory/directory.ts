@@ -22,7 +22,7 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { NAMESPACES } from '../namespaces.js';
-import { mergedAccount, revised } from './account-merge.js';
+import { isLaterClaim, mergedAccount, NAME_FIELDS, revised, substituteName } from './account-merge.js';
 import type { Account } from './account-rows.js';
 import { accountOp, homeOp, leftOp, parseAccount, storedKey } from './account-rows.js';
 import type { Counters } from './counters.js';
@@ -100,6 +100,7 @@ export class Directory {
         origin: home,
         createdAt: this.deps.clock.now(),
         sessionsAfter: 0,
+        ...(this.deps.counters.isSeated && { revisions: { email: epoch, username: epoch } }),
       };
       await this.write(account, [
         op,
@@ -251,23 +252,31 @@ export class Directory {
   }
 
   /**
-   * Merges a version of an account that the coordinator's other machine wrote. A name that another account has here is not taken
-   * over. An unknown account gets a substitute, since its sign-up may have been acknowledged. `isInUse`: its home has the lease.
+   * Merges a version of an account that the coordinator's other machine wrote. Of two accounts with one name, the later term's
+   * keeps it and the other gets a substitute. `isInUse` says that the account's home has its lease.
    */
   async merge(other: Account, isInUse = false): Promise<void> {
     const { account: id } = other;
     if (this.deps.isErased?.(id)) return;
+    const holderOf = async (field: 'email' | 'username', names: Account) => {
+      const holder = await this.deps.store.get(NAMESPACES[`${field}s`], fold(names[field]));
+      return holder && text(holder);
+    };
+    const locked = new Set([id]);
+    for (const field of NAME_FIELDS) locked.add((await holderOf(field, other)) ?? id);
     await this.turns.take(
-      [`email/${fold(other.email)}`, `username/${fold(other.username)}`, `account/${id}`],
+      [`email/${fold(other.email)}`, `username/${fold(other.username)}`, ...[...locked].map((one) => `account/${one}`)],
       async () => {
         const before = await this.byId(id);
         const after = before === undefined ? { ...other } : mergedAccount(before, other);
-        for (const [field, ns, substitute] of [
-          ['email', NAMESPACES.emails, `${id}@name-conflict.invalid`],
-          ['username', NAMESPACES.usernames, `user-${id}`],
-        ] as const) {
-          if ((before && fold(before[field]) === fold(after[field])) || !(await this.taken(ns, after[field]))) continue;
-          after[field] = before?.[field] ?? substitute;
+        for (const field of NAME_FIELDS) {
+          const holderId = await holderOf(field, after);
+          if (holderId === undefined || holderId === id) continue;
+          const holder = locked.has(holderId) ? await this.byId(holderId) : undefined;
+          if (holder !== undefined && isLaterClaim(after, holder, field)) {
+            const renamed = { ...holder, [field]: substituteName(holderId, field) };
+            await this.write(renamed, [accountOp(renamed), ...(await this.renameOps(holder, renamed))]);
+          } else after[field] = before?.[field] ?? substituteName(id, field);
         }
         if (JSON.stringify(after) === JSON.stringify(before)) return;
         const left = before !== undefined && before.home !== after.home ? [leftOp(before)] : [];

@@ -84,7 +84,7 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       // A node on its way out must not gather accounts that it then has to hand over.
       const state = deps.registry.get(peer)?.record.state;
       if (state === 'draining' || state === 'drained') throw directoryErrors('away');
-      await orAway(deps.authority?.require());
+      await orAway(deps.authority?.require('name'));
       const account = await directory.claim(claim, peer);
       await secure(NAMESPACES.accounts, account.account, true);
       return {
@@ -128,7 +128,7 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       await homed(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       const isNewName = change.email !== undefined || change.username !== undefined;
-      if (isNewName) await orAway(deps.authority?.require());
+      if (isNewName) await orAway(deps.authority?.require('name'));
       const updated = await directory.update(account, change, { endSessions });
       await secure(NAMESPACES.accounts, account, isNewName);
       return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };

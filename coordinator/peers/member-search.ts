@@ -15,7 +15,7 @@ import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { call } from '../../protocol/wire/rpc.js';
 import type { PeerRecord } from '../members/peer.js';
 import type { Authority } from '../standby/authority.js';
-import { PARTNER_SILENT_MS, type StandbyFeeds } from '../standby/feed.js';
+import type { StandbyFeeds } from '../standby/feed.js';
 import type { SurveyDeps } from '../standby/survey.js';
 import { surveyRosters } from '../standby/survey.js';
 
@@ -43,8 +43,8 @@ export class MemberSearch implements Part {
       for (let round = 0; seat.isActive; round++) {
         await Promise.all(this.missing().map((member) => this.places.run(() => this.dial(member, signal))));
         await sleep(clock, pauseAfter(round, PAUSES), signal);
-        const isFollowed = (feeds.directory.silentMs ?? Number.POSITIVE_INFINITY) < PARTNER_SILENT_MS;
-        if (seat.partner !== undefined && !isFollowed) await surveyRosters(this.deps, this.missing(), signal);
+        if (seat.partner !== undefined && !feeds.directory.isFollowed)
+          await surveyRosters(this.deps, this.missing(), signal);
       }
     });
   }

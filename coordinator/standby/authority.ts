@@ -29,6 +29,8 @@ export interface AuthorityDeps {
   seat: Seat;
   registry: Pick<Registry, 'list'>;
   holdsLease(): boolean;
+  /** Whether the standby confirms changes at present. */
+  isFollowed(): boolean;
   clock: Clock;
 }
 
@@ -36,14 +38,20 @@ export class Authority {
   constructor(private readonly deps: AuthorityDeps) {}
 
   get isHeld(): boolean {
+    return this.allows('decision');
+  }
+
+  /** The lease alone does not do for a name, because a successor would not learn that it was given. */
+  allows(what: 'decision' | 'name'): boolean {
     const { seat } = this.deps;
     if (!seat.isActive) return false;
-    if (seat.partner === undefined || this.isLeased) return true;
+    if (seat.partner === undefined) return true;
+    if (this.isLeased && (what !== 'name' || this.deps.isFollowed())) return true;
     const { heard, members } = this.contact();
     return heard >= majorityOf(members);
   }
 
-  get isLeased(): boolean {
+  private get isLeased(): boolean {
     return this.deps.seat.isTermAccepted && this.deps.holdsLease();
   }
 
@@ -52,8 +60,8 @@ export class Authority {
   }
 
   /** Errors: `standby/no-authority`, `standby/superseded`. */
-  async require(): Promise<void> {
-    for (let waitedMs = 0; !this.isHeld; waitedMs += LOOK_MS) {
+  async require(what: 'decision' | 'name' = 'decision'): Promise<void> {
+    for (let waitedMs = 0; !this.allows(what); waitedMs += LOOK_MS) {
       this.deps.seat.requireActive();
       if (waitedMs >= WAIT_MS) throw standbyErrors('no-authority', this.contact());
       await sleep(this.deps.clock, LOOK_MS);

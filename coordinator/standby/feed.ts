@@ -37,9 +37,8 @@ export class ChangeFeed<T> {
     return this.name !== undefined;
   }
 
-  /** Undefined if the standby has not asked since this process started. */
-  get silentMs(): number | undefined {
-    return this.polledAtMs === undefined ? undefined : this.deps.clock.monotonic() - this.polledAtMs;
+  get isFollowed(): boolean {
+    return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < PARTNER_SILENT_MS;
   }
 
   get lag(): FeedLag {

@@ -74,7 +74,7 @@ export class SecondMachine implements Part {
   }
 
   /**
-   * Resolves when a second machine has the rows as they are now. An `exclusive` change needs the standby, the lease or a majority,
+   * Resolves when a second machine has the rows as they are now. An `exclusive` change needs the standby or a majority,
    * so that the next coordinator is sure to learn of it. Errors: `standby/no-second-machine`, `standby/superseded`.
    */
   async secure(names: readonly RowName[], kind: 'exclusive' | 'mergeable'): Promise<void> {
@@ -88,8 +88,7 @@ export class SecondMachine implements Part {
     const majority = Math.max(1, majorityOf(voters.length));
     const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
     const holding = await this.deposit(await this.seal(names), peers, majority);
-    if (holding < (kind === 'exclusive' && !authority.isLeased ? majority : 1))
-      throw standbyErrors('no-second-machine');
+    if (holding < (kind === 'exclusive' ? majority : 1)) throw standbyErrors('no-second-machine');
   }
 
   /** Tells the member this term, and merges its deposits. An interrupted collection continues where it stopped. */

@@ -60,7 +60,7 @@ export function standbyWarnings(status: StandbyStatus): { problem: string; remed
     [
       isActive && !isConnected,
       'The standby does not answer.',
-      'Start it. If it is lost, run `galaxy-coordinator standby remove`.',
+      'Start it. If it is lost, run `galaxy-coordinator standby remove`. Until then sign-ups need more than half of the members.',
     ],
     [
       !isActive && !isConnected,

@@ -29,7 +29,7 @@ export interface ReminderDeps {
   logger: Logger;
 }
 
-/** The node is not registered until it has told all its accounts, and each costs several round trips. */
+/** In a new term the node is not registered until it has told all its accounts, and each costs several round trips. */
 const REMINDERS_AT_ONCE = 8;
 
 type Listed = Map<string, { epoch: number; token: string }>;
@@ -61,8 +61,9 @@ export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewT
     }
   };
   const accounts = [...leases.accounts()];
-  for (let from = 0; from < accounts.length; from += REMINDERS_AT_ONCE) {
-    const results = await Promise.allSettled(accounts.slice(from, from + REMINDERS_AT_ONCE).map(remindOf));
+  const atOnce = isNewTerm ? REMINDERS_AT_ONCE : 1;
+  for (let from = 0; from < accounts.length; from += atOnce) {
+    const results = await Promise.allSettled(accounts.slice(from, from + atOnce).map(remindOf));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -17,7 +17,7 @@ import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
 import { Process } from '../../sim/machine.js';
 import { SimHost } from '../../sim/network.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
-import { Acknowledgements, checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
+import { checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
 import type { SimulatedEtcd } from '../../sim/standby/etcd.js';
 import { simulateTakeovers } from '../../sim/standby/takeovers.js';
 import type { World } from '../../sim/world.js';
@@ -381,7 +381,7 @@ describe('with etcd', () => {
   );
 
   it(
-    'both accounts stay if a manual promotion without etcd has given a name twice',
+    'the lease alone gives no name, because the other machine may have the majority',
     staged(
       async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
         const second = await pair.enrol();
@@ -389,13 +389,11 @@ describe('with etcd', () => {
         world.network.cut(second.name, 'etcd');
         await world.until(pair.promote());
         await world.pass(20_000);
-        const { account } = await world.until(new Acknowledgements(world).signUp('ada', uppsala));
+        expect(statusOf(first)?.etcd?.holdsLease).toBe(true);
+        await expect(world.until(done.signUp('ada', uppsala))).rejects.toMatchObject({ code: 'directory/away' });
         await world.until(done.signUp('ada', lyon));
         for (const heal of heals) heal();
         await world.pass(60_000);
-        expect(await world.until(second.parts.directory.find(`user-${account}`))).toMatchObject({
-          home: uppsala.key.peerId,
-        });
       },
       { etcd: true },
     ),

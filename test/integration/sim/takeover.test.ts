@@ -132,23 +132,20 @@ describe('a standby that was away', () => {
 });
 
 it(
-  'an account whose name was given twice stays, even if its home is lost',
-  staged(
-    async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
-      const second = await pair.enrol();
-      const heals = [first, uppsala].map((one) => scene.cutOff(one, [second, freiburg, lyon]));
-      world.network.cut(second.name, 'etcd');
-      await world.until(pair.promote());
-      await world.pass(20_000);
-      const { account } = await world.until(new Acknowledgements(world).signUp('ada', uppsala));
-      await world.until(done.signUp('ada', lyon));
-      scene.lose(uppsala);
-      for (const heal of heals) heal();
-      await pair.untilFollowing();
-      expect(await world.until(second.parts.directory.find(`user-${account}`))).toMatchObject({ account });
-    },
-    { etcd: true },
-  ),
+  'an acknowledged sign-up keeps its name against one that a partition interrupted',
+  staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+    const second = await pair.enrol();
+    const heals = [first, uppsala].map((one) => scene.cutOff(one, [second, freiburg, lyon]));
+    await expect(world.until(done.signUp('ada', uppsala))).rejects.toMatchObject({ code: 'directory/away' });
+    const account = (await world.until(first.parts.directory.find('ada')))?.account;
+    await world.until(pair.promote());
+    await world.pass(20_000);
+    await world.until(done.signUp('ada', lyon));
+    pair.lose(second);
+    for (const heal of heals) heal();
+    await world.until(pair.promote(first));
+    expect(await world.until(first.parts.directory.find(`user-${account}`))).toMatchObject({ account });
+  }),
 );
 
 it(

@@ -118,7 +118,7 @@ class TakeoverRun {
     const { world, pair, operator, chance } = this;
     const kind = chance.float();
     if (kind < 0.35) this.partition();
-    else if (kind < 0.65) this.promoteByMistake();
+    else if (kind < 0.65) this.attempt(pair.promote(this.pick(world.coordinators)));
     else if (kind < 0.75 && pair.etcd !== undefined) this.cut([pair.etcd], world.coordinators);
     else {
       const machine = this.pick<Machine>(chance.is(0.7) ? world.coordinators : world.nodes);
@@ -127,14 +127,6 @@ class TakeoverRun {
       else machine.cutPower();
       operator.startLater(machine, 'crashes');
     }
-  }
-
-  private promoteByMistake(): void {
-    const { world, pair } = this;
-    const machine = this.pick(world.coordinators);
-    // docs/STANDBY.md names the one case in which a name can be given twice: a manual promotion that cannot reach etcd.
-    if (pair.etcd === undefined || world.network.passes(machine.name, pair.etcd.name))
-      this.attempt(pair.promote(machine));
   }
 
   /** The coordinators are on different sides. Any other machine is on one of them, or still reaches both. */
