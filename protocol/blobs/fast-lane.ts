@@ -28,6 +28,8 @@ interface Invitation {
   name: string;
   key: string;
   addresses: string[];
+  /** Releases before 0.3.0 ignore and omit it, and use one connection. */
+  stripes?: number | undefined;
 }
 
 /** The stream on which a lane is agreed, as both sides see it. */
@@ -92,7 +94,7 @@ export class FastLane {
       const lane = await within(clock, LIMITS.lane.deadlineMs, undefined, async (limit) => {
         const theirs = await control.receive(limit);
         if (theirs?.type !== 'ask') throw broken('a lane begins with asking for it');
-        return this.invite(lanes, control.peer, async (ours, expected) => {
+        return this.invite(lanes, control.peer, theirs.stripes ?? 1, async (ours, expected) => {
           await control.send({ type: 'agree', ...ours });
           return this.meet({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
         });
@@ -112,10 +114,11 @@ export class FastLane {
     const { host, clock } = this.deps;
     const control = await openChannel(host, peer, laneChannel, limit, clock);
     try {
-      const lane = await this.invite(lanes, peer, async (ours, expected) => {
+      const lane = await this.invite(lanes, peer, lanes.stripesFor?.(peer) ?? 1, async (ours, expected) => {
         await control.send({ type: 'ask', receives, ...ours });
         const theirs = await control.receive(limit);
         if (theirs?.type !== 'agree') throw broken('a lane was neither agreed to nor refused');
+        expected.narrow?.(theirs.stripes ?? 1);
         return this.meet({ lanes, control, expected, theirs, receives }, limit);
       });
       void tie(lane, control);
@@ -135,6 +138,7 @@ export class FastLane {
   private async invite(
     lanes: Lanes,
     peer: string,
+    stripes: number,
     agree: (ours: Invitation, expected: ExpectedLane) => Promise<{ lane: Lane; hasComeIn: boolean }>,
   ): Promise<Lane> {
     const { host, random } = this.deps;
@@ -142,6 +146,7 @@ export class FastLane {
       name: randomHex(random, LANE_NAME_BYTES),
       key: randomHex(random, LANE_KEY_BYTES),
       addresses: host.addresses().slice(0, LANE_ADDRESSES_MAX),
+      ...(stripes > 1 && { stripes }),
     };
     const expected = lanes.expect(peer, PROTOCOLS.blob, passOf(ours));
     let isTaken = false;
@@ -207,6 +212,6 @@ function tie(lane: Lane, control: Control): Promise<void> {
   );
 }
 
-function passOf({ name, key }: Invitation) {
-  return { name, key: Buffer.from(key, 'hex') };
+function passOf({ name, key, stripes }: Invitation) {
+  return { name, key: Buffer.from(key, 'hex'), stripes };
 }

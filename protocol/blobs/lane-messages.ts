@@ -1,5 +1,6 @@
 /** `/galaxy/lane/1`: how two peers agree on a fast lane for blobs. See docs/protocol/blob.md. */
 import { z } from 'zod';
+import { STRIPES_MAX } from '../runtime/p2p/host.js';
 import { defineChannel } from '../wire/channel.js';
 
 export const LANE_NAME_BYTES = 16;
@@ -11,6 +12,7 @@ const invitation = {
   name: z.string().regex(/^[0-9a-f]{32}$/),
   key: z.string().regex(/^[0-9a-f]{64}$/),
   addresses: z.array(z.string().min(1).max(512)).max(LANE_ADDRESSES_MAX),
+  stripes: z.number().int().min(1).max(STRIPES_MAX).optional(),
 };
 
 const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });

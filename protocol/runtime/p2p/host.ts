@@ -11,13 +11,15 @@ import type { Clock } from '../clock.js';
 export const DHT_PROTOCOL = '/galaxy/kad/1.0.0';
 /** A write waits while this many bytes are buffered on its stream. */
 export const STREAM_BUFFER_BYTES_MAX = 1024 * 1024;
+/** The TCP connections of one lane. */
+export const STRIPES_MAX = 4;
 
 export interface ByteStream {
   readonly remotePeer: string;
   readonly protocol: string;
   /**
-   * Pull-based: while nobody pulls, the sender is paused; what is held then is bounded (1 MiB here and the muxer's
-   * window of 2 MiB). Ends at the remote's half-close; throws when the stream is aborted or its connection lost.
+   * Pull-based: while nobody pulls, the sender is paused; what is held then is bounded (about twice the stream's
+   * receive window). Ends at the remote's half-close; throws when the stream is aborted or its connection lost.
    * One reader at a time; leaving the loop before the end aborts the stream, so that the sender does not wait for ever.
    */
   source(): AsyncGenerator<Uint8Array>;
@@ -47,10 +49,14 @@ export interface Lane extends ByteStream {
 export interface LanePass {
   name: string;
   key: Uint8Array;
+  /** The number of TCP connections that carry the lane. The default is one. */
+  stripes?: number | undefined;
 }
 
 export interface ExpectedLane {
   readonly arrived: Promise<Lane>;
+  /** Expects only so many stripes, because the other side agreed to no more. Call it before reading `arrived`. */
+  narrow?(stripes: number): void;
   /** The key opens nothing any more, and a lane that it has opened is aborted. */
   withdraw(): void;
 }
@@ -67,6 +73,8 @@ export interface LaneCounts {
 
 export interface Lanes {
   readonly counts: LaneCounts;
+  /** The number of connections that a lane to this peer should have. */
+  stripesFor?(peer: string): number;
   /** Lets in the first who proves the key, as that peer. */
   expect(peer: string, protocol: string, pass: LanePass): ExpectedLane;
   /** Dials only the machine that the peer's connection leads to; the addresses that it told supply at most a port. */

@@ -10,6 +10,7 @@ export interface OpenConnection {
   address: string;
   /** We have dialled it, so its port is one that the peer listens on. */
   isOutbound: boolean;
+  roundTripMs?: number | undefined;
 }
 
 /**

@@ -10,9 +10,10 @@ import { connect, createSecureContext, createServer, type SecureContext, type Se
 import type { Cancel, Clock } from '../clock.js';
 import { asError } from '../errors.js';
 import { orAborted } from '../waiting/deadline.js';
-import type { ExpectedLane, Lane, LaneCounts, LanePass, Lanes } from './host.js';
+import { type ExpectedLane, type Lane, type LaneCounts, type LanePass, type Lanes, STRIPES_MAX } from './host.js';
 import { laneAddress, type OpenConnection } from './lane-address.js';
 import { LaneStream } from './lane-stream.js';
+import { StripedLane } from './striped-lane.js';
 
 /** A TLS connection begins with a record of the handshake; one of libp2p with 0x13, the length of its greeting. */
 const TLS_FIRST_BYTE = 0x16;
@@ -21,6 +22,8 @@ const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA
 /** Past this number the oldest goes, so that those who stay silent cannot keep anybody out. */
 export const UNPROVEN_MAX = 256;
 export const UNPROVEN_MS = 10_000;
+/** From this round trip on, the kernel's default buffers limit one connection to less than a gigabit line. */
+const LONG_LINE_MS = 40;
 
 export interface LaneSocketsDeps {
   clock: Pick<Clock, 'after'>;
@@ -82,14 +85,58 @@ export class LaneSockets implements Lanes {
     });
   }
 
-  expect(peer: string, protocol: string, { name, key }: LanePass): ExpectedLane {
+  stripesFor(peer: string): number {
+    const times = this.deps.connectionsTo(peer).flatMap(({ roundTripMs }) => roundTripMs ?? []);
+    return times.length > 0 && Math.min(...times) >= LONG_LINE_MS ? STRIPES_MAX : 1;
+  }
+
+  expect(peer: string, protocol: string, pass: LanePass): ExpectedLane {
+    const stripes = namesOf(pass).map((name) => this.expectOne(peer, protocol, { ...pass, name }));
+    const narrow = (count: number) => {
+      for (const stripe of stripes.splice(count)) stripe.withdraw();
+    };
+    void stripes[0]?.arrived.then(() => {
+      this.counts.opened.accepted += 1;
+    });
+    let arrived: Promise<Lane> | undefined;
+    return {
+      get arrived() {
+        arrived ??= Promise.all(stripes.map((stripe) => stripe.arrived)).then(joined);
+        return arrived;
+      },
+      narrow,
+      withdraw: () => {
+        for (const stripe of stripes) stripe.withdraw();
+      },
+    };
+  }
+
+  async dial(
+    peer: string,
+    protocol: string,
+    pass: LanePass & { addresses: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<Lane> {
+    const dials = await Promise.allSettled(
+      namesOf(pass).map((name) => this.dialOne(peer, protocol, { ...pass, name }, signal)),
+    );
+    const lanes = dials.flatMap((dial) => (dial.status === 'fulfilled' ? [dial.value] : []));
+    const failed = dials.find((dial) => dial.status === 'rejected');
+    if (failed !== undefined) {
+      for (const lane of lanes) lane.abort(asError(failed.reason));
+      throw failed.reason;
+    }
+    this.counts.opened.dialled += 1;
+    return joined(lanes);
+  }
+
+  private expectOne(peer: string, protocol: string, { name, key }: LanePass): ExpectedLane {
     let lane: LaneStream | undefined;
     const arrived = new Promise<Lane>((resolve) => {
       const admit = (socket: TLSSocket) => {
         const stream = new LaneStream(() => socket, { peer, protocol, counts: this.counts.bytes });
         socket.on('data', (bytes: Buffer) => stream.take(bytes));
         lane = stream;
-        this.counts.opened.accepted += 1;
         resolve(this.keep(stream));
       };
       this.expected.set(name, { key, admit });
@@ -101,7 +148,7 @@ export class LaneSockets implements Lanes {
     return { arrived, withdraw };
   }
 
-  async dial(
+  private async dialOne(
     peer: string,
     protocol: string,
     { name, key, addresses }: LanePass & { addresses: readonly string[] },
@@ -134,7 +181,6 @@ export class LaneSockets implements Lanes {
       lane.abort(asError(error));
       throw error;
     }
-    this.counts.opened.dialled += 1;
     return lane;
   }
 
@@ -192,4 +238,13 @@ export class LaneSockets implements Lanes {
 
 function endsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}
+
+/** Each connection of a lane has its own identity, which admits it once. */
+function namesOf({ name, stripes = 1 }: LanePass): string[] {
+  return Array.from({ length: stripes }, (_, index) => (index === 0 ? name : `${name}.${index}`));
+}
+
+function joined(stripes: Lane[]): Lane {
+  return stripes.length === 1 ? (stripes[0] as Lane) : new StripedLane(stripes);
 }

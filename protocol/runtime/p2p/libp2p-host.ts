@@ -38,7 +38,7 @@ import {
 } from './libp2p-node.js';
 import { hostListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
-import { spareWindowUpdates, type Windowed } from './window-updates.js';
+import { ReceiveWindows, type SizedStream } from './receive-windows.js';
 
 /** Codes of multiformats' table. */
 const RAW_CODEC = 0x55;
@@ -62,15 +62,28 @@ function dhtKey(text: string): CID {
 /** More than a member list holds. */
 const PEER_IDS_MAX = 20_000;
 
+/** The shortest time in which a stream was opened on each connection: its round trip without queues. */
+type RoundTrips = WeakMap<Connection, number>;
+
+interface YamuxStream extends SizedStream {
+  getRTT(): number;
+  onMuxerNeedsDrain(): void;
+}
+
 export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<Host> {
+  const roundTrips: RoundTrips = new WeakMap();
   const connectionsTo = (peer: string) =>
     node
       .getConnections(peerIdFromString(peer))
       .filter(isUsable)
-      .map(({ remoteAddr, direction }) => ({ address: remoteAddr.toString(), isOutbound: direction === 'outbound' }));
+      .map((connection) => ({
+        address: connection.remoteAddr.toString(),
+        isOutbound: connection.direction === 'outbound',
+        roundTripMs: roundTrips.get(connection),
+      }));
   const lanes = options.fastLane ? new LaneSockets({ clock: deps.clock, connectionsTo }) : undefined;
   const node: Libp2p<Services> = await createNode(deps, options, lanes?.sort.bind(lanes));
-  return new Libp2pHost(node, lanes, deps, options);
+  return new Libp2pHost(node, lanes, roundTrips, deps, options);
 }
 
 class Libp2pHost implements Host {
@@ -84,17 +97,20 @@ class Libp2pHost implements Host {
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private readonly topicCounts = new Map<string, TopicCounts>();
   private readonly dhtCounts: DhtCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
+  private readonly windows: ReceiveWindows;
   private running = false;
   private stopping: Promise<void> | undefined;
 
   constructor(
     private readonly node: Libp2p<Services>,
     readonly lanes: LaneSockets | undefined,
+    private readonly roundTrips: RoundTrips,
     private readonly deps: Libp2pHostDeps,
     private readonly options: Libp2pHostOptions,
   ) {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
+    this.windows = new ReceiveWindows(deps.clock);
     node.addEventListener('peer:connect', (event) => this.tellPeer(event.detail.toString(), true));
     node.addEventListener('peer:disconnect', (event) => this.tellPeer(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
@@ -220,8 +236,11 @@ class Libp2pHost implements Host {
     const connection = this.connectionTo(peer);
     if (connection === undefined) throw hostErrors('not-connected', { peer });
     try {
+      const since = this.clock.monotonic();
       const stream = await connection.newStream(protocol, { signal, maxOutboundStreams: OUTBOUND_STREAMS_MAX });
-      return this.wrap(stream, peer);
+      const ms = this.clock.monotonic() - since;
+      this.roundTrips.set(connection, Math.min(ms, this.roundTrips.get(connection) ?? ms));
+      return this.wrap(stream, connection);
     } catch (cause) {
       if (signal.aborted && !isTimeout(signal.reason)) throw signal.reason;
       if ((cause as Error).name === 'UnsupportedProtocolError') {
@@ -236,9 +255,7 @@ class Libp2pHost implements Host {
       protocol,
       (stream, connection) => {
         const ended = new AbortController();
-        const wrapped = this.wrap(stream, connection.remotePeer.toString(), () =>
-          ended.abort(new Error('stream over')),
-        );
+        const wrapped = this.wrap(stream, connection, () => ended.abort(new Error('stream over')));
         const handled = this.handleOne(wrapped, (given) => handler(given, ended.signal));
         const run: Promise<void> = handled.finally(() => this.handling.delete(run));
         this.handling.add(run);
@@ -360,11 +377,15 @@ class Libp2pHost implements Host {
     return this.node.getConnections(id).find(isUsable);
   }
 
-  private wrap(stream: Stream, peer: string, onClosed?: () => void): MuxedStream {
-    spareWindowUpdates(stream as unknown as Windowed);
+  private wrap(stream: Stream, connection: Connection, onClosed?: () => void): MuxedStream {
+    const yamux = stream as unknown as YamuxStream;
+    const release = this.windows.manage(yamux, () => this.roundTrips.get(connection) ?? yamux.getRTT());
+    // yamux stops all streams when one fills the connection, and resumes the oldest first. Here only the sender waits.
+    yamux.onMuxerNeedsDrain = () => {};
     const wrapped = new MuxedStream(stream, {
-      peer,
+      peer: connection.remotePeer.toString(),
       onClosed: (closed) => {
+        release();
         this.open.delete(closed);
         onClosed?.();
       },

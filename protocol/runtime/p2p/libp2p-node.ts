@@ -2,7 +2,7 @@
  * The js-libp2p node behind a `Host`: TCP, Noise, yamux, and for members gossipsub and a Kademlia DHT of our own, all set
  * up alike on every host of the network. What is built on it is libp2p-host.ts; these two alone import libp2p.
  *
- * What was measured and is avoided here: yamux windows above libp2p's read buffer reset a paused reader, and windows
+ * What was measured and is avoided here: yamux windows above libp2p's read buffer reset a paused reader, and initial windows
  * that differ between nodes reset streams, so every host uses the same ones. Gating single protocols by middleware
  * leaves gossip dead after a reconnect, so who may connect is decided by PeerId before there is a muxer.
  */
@@ -23,6 +23,7 @@ import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
 import { DHT_PROTOCOL, type Gate, type GossipVerdict } from './host.js';
 import { joinWrites, type TcpConnection } from './joined-writes.js';
+import { WINDOW_BYTES_MIN, WINDOW_BYTES_OWN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
   /** Structural, because a key is the business of protocol/trust, which stands above. */
@@ -50,8 +51,8 @@ const CONNECTIONS_PER_PEER = 2;
 const PEERS_MAX = 1000;
 
 const KiB = 1024;
-/** The same on every host of the network: different windows reset streams. */
-const YAMUX_STREAMS = { initialStreamWindowSize: 256 * KiB, maxStreamWindowSize: 2048 * KiB };
+/** libp2p's own streams keep these windows. Ours are sized by receive-windows.ts. */
+const YAMUX_STREAMS = { initialStreamWindowSize: WINDOW_BYTES_MIN, maxStreamWindowSize: WINDOW_BYTES_OWN };
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
  * What gossipsub sends at once: new messages, and all those of the last seconds that a peer has missed and asks for. More

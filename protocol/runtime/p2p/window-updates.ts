@@ -12,10 +12,11 @@ export interface Windowed {
 }
 
 /** In every other state an update also acknowledges the stream, or yamux holds it back itself. */
-const ESTABLISHED = 3;
+export const ESTABLISHED = 3;
 /** An eighth of the smallest window, so that no sender waits for it. */
-const UNANSWERED_BYTES_MAX = 32 * 1024;
+export const UNANSWERED_BYTES_MAX = 32 * 1024;
 
+/** @deprecated The host uses `ReceiveWindows`, which also sizes the window. */
 export function spareWindowUpdates(stream: Windowed): void {
   const send = stream.sendWindowUpdate.bind(stream);
   stream.sendWindowUpdate = () => {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeRequest, readConfirm, readOfferReply } from '../../../../protocol/blobs/frames.js';
 import { laneChannel } from '../../../../protocol/blobs/lane-messages.js';
-import type { ByteStream } from '../../../../protocol/runtime/p2p/host.js';
+import { type ByteStream, STRIPES_MAX } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../../protocol/wire/channel.js';
 import { LANE_BYTES_MIN, LANE_DIAL_MS, LANE_REST_MS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
@@ -179,5 +179,37 @@ describe('a lane', () => {
     await until(() => expect(holder.lanes()?.open).toBe(1));
     await control.close();
     await until(() => expect(holder.lanes()?.open).toBe(0));
+  });
+});
+
+describe('on a long line', () => {
+  async function farPair() {
+    const made = await pairWithBlob();
+    for (const { host } of [made.home, made.holder]) Object.assign(host.lanes ?? {}, { stripesFor: () => STRIPES_MAX });
+    return made;
+  }
+
+  it.each(['passes', 'is refused'] as const)(
+    'a push uses several connections when TLS to the sender %s',
+    async (tls) => {
+      const { home, holder, id } = await farPair();
+      home.firewall.tls = tls;
+      expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
+      await expectWhole(holder, id);
+      expect((tls === 'passes' ? home : holder).firewall.tries).toBe(STRIPES_MAX);
+      expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
+      for (const node of [home, holder]) await until(() => expect(node.lanes()).toMatchObject({ open: 0, missed: 0 }));
+    },
+  );
+
+  it('a fetch goes on over libp2p when one of the connections is cut', async () => {
+    const { home, holder, id } = await farPair();
+    let cuts = 0;
+    home.firewall.onTls = (_bytes, passed) => passed < MiB / 2 || cuts++ > 0;
+    holdWritesUntilLane(holder);
+    await holder.fetcher.fetch({ id, sources: [{ peer: home.peer }] });
+    await expectWhole(holder, id);
+    expect(cuts).toBeGreaterThan(0);
+    for (const node of [home, holder]) await until(() => expect(node.lanes()?.open).toBe(0));
   });
 });

@@ -1,0 +1,90 @@
+/**
+ * Sizes the receive window of each yamux stream for its line. A window must hold a round trip of data, or it limits the
+ * rate. Anything beyond that queues up in the connection, in front of heartbeats and small requests. So a window follows
+ * what its reader has recently consumed. Only the receiver decides, which works with senders of every release.
+ */
+import type { Clock } from '../clock.js';
+import { ESTABLISHED, UNANSWERED_BYTES_MAX } from './window-updates.js';
+
+const MiB = 2 ** 20;
+/** Both ends assume this window when a stream opens, so it must be the same on every host. */
+export const WINDOW_BYTES_MIN = MiB / 4;
+export const WINDOW_BYTES_MAX = 16 * MiB;
+/** Every stream may grow to this size. The rest comes from a pool that the host's streams share. */
+export const WINDOW_BYTES_OWN = 2 * MiB;
+export const WINDOW_POOL_BYTES = 128 * MiB;
+/** Noise and yamux carry about this much, so a short line gains nothing from the pool. */
+const BYTES_PER_MS_MAX = 200_000;
+/** Over a shorter period, a busy event loop would look like a slow line. */
+const PERIOD_MS_MIN = 100;
+
+/** The members of a yamux stream that are used here. Its public type omits most of them. */
+export interface SizedStream {
+  readonly state: number;
+  readonly recvWindowCapacity: number;
+  recvWindow: number;
+  maxStreamWindowSize: number;
+  maxReadBufferLength: number;
+  sendWindowUpdate(): void;
+}
+
+export class ReceiveWindows {
+  private pool = WINDOW_POOL_BYTES;
+
+  constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
+
+  /** Replaces yamux's own sizing. Call the result when the stream has closed. */
+  manage(stream: SizedStream, roundTripMs: () => number): () => void {
+    const send = stream.sendWindowUpdate.bind(stream);
+    const consumed = new RecentBytes(this.clock.monotonic());
+    let credit = stream.recvWindowCapacity;
+    let borrowed = 0;
+    let isClosed = false;
+    const borrow = (bytes: number) => {
+      this.pool += borrowed - bytes;
+      borrowed = bytes;
+    };
+    // libp2p resets a paused stream whose buffer exceeds this.
+    stream.maxReadBufferLength = 2 * WINDOW_BYTES_MAX;
+    stream.sendWindowUpdate = () => {
+      if (stream.state !== ESTABLISHED || isClosed) return send();
+      const bytes = credit - stream.recvWindowCapacity;
+      if (bytes < UNANSWERED_BYTES_MAX) return;
+      const ms = roundTripMs();
+      const wanted = WINDOW_BYTES_MIN + 2 * consumed.add(bytes, this.clock.monotonic(), Math.max(PERIOD_MS_MIN, ms));
+      const useful = Math.max(WINDOW_BYTES_OWN, Math.min(WINDOW_BYTES_MAX, ms * BYTES_PER_MS_MAX));
+      const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_OWN + borrowed + this.pool));
+      // Credit cannot be taken back, so a window shrinks only as the sender uses it.
+      credit = Math.max(size, stream.recvWindowCapacity);
+      borrow(Math.max(0, credit - WINDOW_BYTES_OWN));
+      stream.recvWindow = credit;
+      stream.maxStreamWindowSize = credit;
+      send();
+    };
+    return () => {
+      isClosed = true;
+      borrow(0);
+    };
+  }
+}
+
+class RecentBytes {
+  private readonly samples: { atMs: number; bytes: number }[] = [];
+  private sum = 0;
+
+  constructor(private lastMs: number) {}
+
+  /** Returns the bytes of the last period. Bytes that took longer than a period, as with a slow reader, count in proportion. */
+  add(all: number, nowMs: number, periodMs: number): number {
+    const bytes = Math.ceil((all * periodMs) / Math.max(periodMs, nowMs - this.lastMs));
+    this.lastMs = nowMs;
+    for (let oldest = this.samples[0]; oldest !== undefined; oldest = this.samples[0]) {
+      if (oldest.atMs > nowMs - periodMs && this.sum <= WINDOW_BYTES_MAX) break;
+      this.sum -= oldest.bytes;
+      this.samples.shift();
+    }
+    this.samples.push({ atMs: nowMs, bytes });
+    this.sum += bytes;
+    return this.sum;
+  }
+}

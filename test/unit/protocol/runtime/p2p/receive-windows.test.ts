@@ -1,0 +1,64 @@
+import { expect, it } from 'vitest';
+import {
+  ReceiveWindows,
+  WINDOW_BYTES_MAX,
+  WINDOW_BYTES_MIN,
+  WINDOW_BYTES_OWN,
+  WINDOW_POOL_BYTES,
+} from '../../../../../protocol/runtime/p2p/receive-windows.js';
+import { ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
+
+function host() {
+  let now = 0;
+  const windows = new ReceiveWindows({ monotonic: () => now });
+  return (roundTripMs = 150) => {
+    const stream = {
+      state: ESTABLISHED,
+      recvWindow: WINDOW_BYTES_MIN,
+      recvWindowCapacity: WINDOW_BYTES_MIN,
+      maxStreamWindowSize: WINDOW_BYTES_OWN,
+      maxReadBufferLength: 0,
+      sendWindowUpdate() {
+        expect(this.recvWindow).toBeGreaterThanOrEqual(this.recvWindowCapacity);
+        expect(this.maxReadBufferLength).toBeGreaterThan(this.recvWindow);
+        this.recvWindowCapacity = this.recvWindow;
+      },
+    };
+    const close = windows.manage(stream, () => roundTripMs);
+    /** Returns the window after so many rounds, in each of which the sender uses up to `bytes` of it. */
+    const receive = ({ rounds = 8, bytes = Number.POSITIVE_INFINITY, everyMs = roundTripMs } = {}) => {
+      for (let round = 0; round < rounds; round++) {
+        now += everyMs;
+        stream.recvWindowCapacity -= Math.min(bytes, stream.recvWindowCapacity);
+        stream.sendWindowUpdate();
+      }
+      return stream.recvWindowCapacity;
+    };
+    return { receive, close };
+  };
+}
+
+it('a window grows to the maximum on a long line, and needs no pool on a short one', () => {
+  expect(host()(150).receive()).toBe(WINDOW_BYTES_MAX);
+  expect(host()(1).receive()).toBe(WINDOW_BYTES_OWN);
+});
+
+it('a window shrinks to two round trips of data when the line slows down', () => {
+  const { receive } = host()();
+  receive();
+  expect(receive({ rounds: 200, bytes: 100_000 })).toBe(WINDOW_BYTES_MIN + 200_000);
+});
+
+it('a slow reader gets no large window', () => {
+  expect(host()().receive({ everyMs: 3000 })).toBeLessThan(2 * WINDOW_BYTES_MIN);
+});
+
+it('all streams share one pool, and a closed stream returns its part', () => {
+  const open = host();
+  const streams = Array.from({ length: 20 }, () => open());
+  const borrowed = streams.map(({ receive }) => receive() - WINDOW_BYTES_OWN);
+  expect(borrowed.reduce((sum, bytes) => sum + bytes)).toBe(WINDOW_POOL_BYTES);
+  expect(borrowed.at(-1)).toBe(0);
+  streams[0]?.close();
+  expect(open().receive()).toBe(WINDOW_BYTES_MAX);
+});
