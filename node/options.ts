@@ -453,6 +453,11 @@ export const NODE_OPTIONS = {
     25_000_000,
     'How fast lost copies are replaced, bytes a second, within replication.maxBytesPerSecond. What nobody else has does not wait for it. null: no cap of its own.',
   ),
+  'replication.prefetchBytes': liveOption(
+    z.number().int().min(0),
+    128 * 2 ** 20,
+    "Bytes of a user's recent histories that are fetched when her account moves to this node. 0: files are fetched only on demand.",
+  ),
   'replication.mayHoldFrom': liveOption(
     z.array(z.string()).nullable(),
     null,

@@ -10,6 +10,7 @@
  */
 import { z } from 'zod';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
+import { fetchMany } from '../../protocol/blobs/fetch-many.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -103,6 +104,8 @@ export class Rebuild implements Part {
   private readonly brought = { logs: 0, files: 0, bytes: 0 };
   private left = 0;
   private nowhere = 0;
+  /** The fetches that run side by side share one rate. */
+  private pacedUntilMs = 0;
 
   constructor(
     private readonly deps: RebuildDeps,
@@ -288,11 +291,12 @@ export class Rebuild implements Part {
       const there = this.members();
       const { holders, answers } = await this.holdersOf(some, signal);
       isAnswered &&= answers === there.length;
-      for (const blob of some) {
+      const files = some.map((blob) => ({ blob }));
+      await fetchMany(files, signal, async ({ blob }, stop) => {
         const peers = holders.get(blob);
         if (peers === undefined) this.nowhere += 1;
-        else if (await this.bringFile(blob, peers, signal)) this.left -= 1;
-      }
+        else if (await this.bringFile(blob, peers, stop)) this.left -= 1;
+      });
     }
     const hasFailed = !isAnswered || this.left > this.nowhere;
     return {
@@ -345,7 +349,8 @@ export class Rebuild implements Part {
       const bytes = await sources.fetch(blob, peers, signal);
       this.brought.files += 1;
       this.brought.bytes += bytes;
-      const pauseMs = (bytes * 1000) / this.options.bytesPerSecond - (clock.monotonic() - begun);
+      this.pacedUntilMs = Math.max(this.pacedUntilMs, begun) + (bytes * 1000) / this.options.bytesPerSecond;
+      const pauseMs = this.pacedUntilMs - clock.monotonic();
       if (pauseMs > 0) await sleep(clock, pauseMs, signal);
       return true;
     } catch (error) {

@@ -26,7 +26,13 @@ import type { Ledger } from '../network/replication/ledger.js';
 import type { NodeCore } from './core.js';
 import type { ToolServices } from './tool-services.js';
 
-export type BringBlob = (account: string, blob: string, signal: AbortSignal, onComing?: OnComing) => Promise<void>;
+export type BringBlob = (
+  account: string,
+  blob: string,
+  signal: AbortSignal,
+  onComing?: OnComing,
+  size?: number,
+) => Promise<void>;
 
 interface MaintenanceDeps {
   ledger: Ledger;

@@ -72,7 +72,8 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
           gaveUp: (...message) => neighbours.now.jobCalls.gaveUp(...message),
         },
         requireRoom: (account) => accounts.usage.requireRoom(account),
-        bringBlob: (_account, blob, signal, from) => neighbours.now.bringBlob(blob, signal, undefined, from),
+        bringBlob: (_account, blob, signal, from, size) =>
+          neighbours.now.bringBlob(blob, signal, undefined, from, size),
         clock,
         logger,
         ids,

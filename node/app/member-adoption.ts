@@ -7,8 +7,10 @@ import { lastExecutor } from '../jobs/handover/across-homes.js';
 import type { Elsewhere, RunsElsewhere } from '../jobs/handover/remote-runs.js';
 import type { Reporter } from '../network/fit/reporter.js';
 import type { HomeFollower } from '../network/homes/homes.js';
+import { Prefetch } from '../network/homes/prefetch.js';
 import type { Waiting } from '../network/homes/waiting.js';
 import type { WaitingIds } from '../network/homes/waiting-ids.js';
+import { sparedPeers } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
 import type { Replication } from '../network/replication/replication.js';
@@ -96,4 +98,23 @@ export class Adoption implements HomeFollower {
     }
     return running;
   }
+}
+
+export function createPrefetch(
+  { log, blobs, live, options, runtime }: NodeCore,
+  { network, blobReplicator }: { network: Network; blobReplicator: BlobReplicator },
+): Prefetch {
+  return new Prefetch(
+    {
+      log,
+      blobs,
+      fetch: ({ blob, size }, signal) =>
+        network.lanes.fetch(blob, signal, undefined, sparedPeers(network.peers), [], size),
+      allowance: blobReplicator.allowance,
+      isPaused: () => blobReplicator.isPaused(),
+      clock: runtime.clock,
+      logger: runtime.logger,
+    },
+    live.follow(() => ({ bytesMax: options['replication.prefetchBytes'] })),
+  );
 }

@@ -91,6 +91,8 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       logPartners: () => listener()?.logPartners() ?? [],
       followers: () => listener()?.followers?.(),
       isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
+      // The ledger records an unknown size as 0.
+      sizeOf: async (blob) => (await deps.ledger.blob(blob))?.size || undefined,
       acceptTunnel: deps.acceptTunnel,
       onRegistered: (welcome) => self().onWelcome(welcome),
       // Any member may proxy for some users, so the API checks each request.

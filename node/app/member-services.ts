@@ -15,6 +15,7 @@ import { Assignments } from '../network/homes/assignments.js';
 import { Homecoming } from '../network/homes/failback.js';
 import { Homes } from '../network/homes/homes.js';
 import type { OtherHomes } from '../network/homes/other-homes.js';
+import type { Prefetch } from '../network/homes/prefetch.js';
 import { Waiting } from '../network/homes/waiting.js';
 import { WaitingIds } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
@@ -31,7 +32,7 @@ import { JobCalls } from '../peers/job-calls.js';
 import type { Network } from '../peers/network.js';
 import { Providing } from '../peers/providing.js';
 import type { Welcome } from '../peers/registration.js';
-import { Adoption } from './member-adoption.js';
+import { Adoption, createPrefetch } from './member-adoption.js';
 import { createBundles, type MemberBundles } from './member-bundles.js';
 import { createMemberDrain } from './member-drain.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
@@ -82,6 +83,7 @@ export class JoinedParts implements NetworkListener, Part {
   private readonly institutions: ReturnType<typeof createInstitutionParts>;
   private readonly sharedReads: SharedReads;
   private readonly adoption: Adoption;
+  private readonly prefetch: Prefetch;
   private readonly assignments: Assignments;
   readonly atWork: AtWork;
   readonly waiting: Waiting;
@@ -202,6 +204,7 @@ export class JoinedParts implements NetworkListener, Part {
       reporter: () => this.fit.reporter,
       elsewhere: { look: () => this.elsewhere.look() },
     });
+    this.prefetch = createPrefetch(core, this);
     this.homes = new Homes({
       self: core.key.peerId,
       isOwnClaim: (token) => checkLease(token, { coordinator: record.coordinator }).origin === core.key.peerId,
@@ -211,7 +214,7 @@ export class JoinedParts implements NetworkListener, Part {
       changes: deps.domain.changes,
       courier: network.lanes,
       holders: network.peers,
-      followers: [this.adoption],
+      followers: [this.prefetch, this.adoption],
       fetchRightsOf: this.institutions.fetchRightsOf,
       // Nothing goes to log partners in a pause; a new home is given the tail directly.
       flushLog: async (signal) => (this.isPaused() ? undefined : this.logReplicator.flushed(signal)),
@@ -332,6 +335,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
       this.lifecycle.add("follower of institutions' logs", this.institutions.follower);
+      this.lifecycle.add('prefetch', this.prefetch);
       this.lifecycle.add('inventories', this.inventories);
       this.lifecycle.add('report of the log', this.writtenUntil);
       this.lifecycle.add(

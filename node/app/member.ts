@@ -255,9 +255,9 @@ export class Joined implements NetworkNeighbours, Part {
     return isHeldElsewhere({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
   }
 
-  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void> {
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string, size?: number): Promise<void> {
     const { lanes, peers } = this.network;
     const known = from === undefined ? [] : [{ peer: from, addresses: peers.status(from)?.addresses ?? [] }];
-    return lanes.fetch(blob, signal, onComing, undefined, known);
+    return lanes.fetch(blob, signal, onComing, undefined, known, size);
   }
 }

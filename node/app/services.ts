@@ -48,7 +48,8 @@ export type Domain = Awaited<ReturnType<typeof createDomain>>;
 export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: DomainDeps) {
   const { ids, log, blobs, accounts, lifecycle, neighbours } = core;
   const { clock, logger } = core.runtime;
-  const bringBlob: BringBlob = (_account, blob, signal, onComing) => neighbours.now.bringBlob(blob, signal, onComing);
+  const bringBlob: BringBlob = (_account, blob, signal, onComing, size) =>
+    neighbours.now.bringBlob(blob, signal, onComing, undefined, size);
 
   // The usage tables stop after the jobs, so that they read the jobs' last entries.
   const usage = lifecycle.add('usage tables', usageOf(core));

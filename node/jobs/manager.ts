@@ -75,7 +75,7 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
   /** Throws for an account that may not keep more: whatever is begun for it would. */
   requireRoom?: (account: string) => Promise<void>;
   /** Brings a blob of the account to this node; rejects when no holder can be reached now. `from` is known to have it. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   /** The room on the disk that a folder is on; a test may fill it. */
   freeBytes?: (folder: string) => Promise<number>;
   /** What people call this node. */

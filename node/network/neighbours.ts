@@ -64,8 +64,11 @@ export interface NetworkFigures {
 
 /** Fetching, replicating and deleting data that other nodes hold too. */
 export interface NetworkData {
-  /** Fetches a blob into this node's store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
-  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void>;
+  /**
+   * Fetches a blob into this node's store. `from` is a peer that is known to have it. With `size`, small blobs are fetched in
+   * batches. Errors: `node/alone`, `blobs/unavailable`.
+   */
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string, size?: number): Promise<void>;
   /** Whether another holder says now that it has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;

@@ -1,7 +1,8 @@
 /** Replication's two lanes on the network: entries over `/galaxy/log/1`, bytes over `/galaxy/blob/1`. */
-import type { BlobStore, OnComing } from '../../protocol/blobs/blob.js';
+import type { BlobRef, BlobStore, OnComing } from '../../protocol/blobs/blob.js';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
+import { isBatched } from '../../protocol/blobs/fetch-many.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
@@ -53,6 +54,7 @@ const DHT_SOURCES_MAX = 8;
 export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier, Part {
   /** How blobs that were not here were found, since the start. */
   readonly fetched: FetchCounts = { asked: 0, dht: 0 };
+  private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: LogExchange;
   private readonly fetcher: BlobFetcher;
 
@@ -70,6 +72,8 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>;
       /** Large enough to have a provider record of its own. */
       isLarge: (blob: string) => boolean | Promise<boolean>;
+      /** The size that the ledger records, if any. */
+      sizeOf?: ((blob: string) => Promise<number | undefined>) | undefined;
       clock: Clock;
       log: Logger;
     },
@@ -158,35 +162,41 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     onComing?: OnComing,
     spared?: ReadonlySet<string>,
     given: readonly BlobSource[] = [],
+    size?: number,
   ): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
     if (blobs.has(blob)) return;
     const local = this.rules ? await this.localSources(this.rules, blob) : [];
     const known = given.length > 0 ? given : local.filter(({ peer }) => !spared?.has(peer));
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
+    const sizeHint = size ?? (await this.deps.sizeOf?.(blob));
     const fetchFrom = (all: readonly BlobSource[]) => {
       if (all.length === 0) throw laneErrors('no-holder', { blob });
       const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
-      return this.fetcher.fetch({ id: blob, sources, onComing }, signal);
+      return this.fetcher.fetch({ id: blob, sizeHint, sources, onComing }, signal);
     };
     const ended = new AbortController();
     const named: BlobSource[] = [];
     const lookUp = () => this.findProviders(blob, named, [signal, ended.signal], spared);
-    const lookup = (await this.deps.isLarge(blob)) ? lookUp() : undefined;
+    const lookup = !isBatched(sizeHint) && (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
+    let result: BlobRef;
     try {
       const isOther = ({ peer }: BlobSource) => !spared?.has(peer) && !known.some((one) => one.peer === peer);
-      await fetchFrom([...known, ...named, ...this.deps.likelyHolders(blob).filter(isOther)]);
+      result = await fetchFrom([...known, ...named, ...this.deps.likelyHolders(blob).filter(isOther)]);
     } catch (error) {
       signal.throwIfAborted();
       const tried = named.length;
       await (lookup ?? lookUp());
       signal.throwIfAborted();
       if (named.length === tried) throw error;
-      await fetchFrom(named.slice(tried));
+      result = await fetchFrom(named.slice(tried));
     } finally {
       ended.abort(new Error('the fetch has ended'));
     }
+    // Callers that share a fetch get the same result, and count it once.
+    if (this.counted.has(result)) return;
+    this.counted.add(result);
     const by = named.length > 0 ? 'dht' : 'asked';
     this.fetched[by] += 1;
     log.info({ blob, by }, 'a blob was fetched');
@@ -219,8 +229,9 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     const { rules } = this;
     if (rules) await rules.exchange.tell(peer, signal);
     const ids: string[] = [];
-    for (const blob of wanted) {
-      const reason = rules && (await rules.blobRules.whyNotGiven(blob, peer));
+    const reasons = rules ? await Promise.all(wanted.map((blob) => rules.blobRules.whyNotGiven(blob, peer))) : [];
+    for (const [index, blob] of wanted.entries()) {
+      const reason = reasons[index];
       if (reason === undefined) ids.push(blob);
       else result.refused.push({ blob, code: 'placement/forbidden', reason });
     }

@@ -92,6 +92,7 @@ export interface NetworkDeps {
   followers?: () => string[] | undefined;
   /** Whether a blob has a provider record of its own in the DHT. */
   isLarge: (blob: string) => boolean | Promise<boolean>;
+  sizeOf?: (blob: string) => Promise<number | undefined>;
   /** HTTP that came through the coordinator. */
   acceptTunnel: (stream: ByteStream) => Promise<void>;
   /** Whether HTTP is taken from members too. */
@@ -227,6 +228,7 @@ export class Network implements Part {
           addresses: [...(this.peers.status(peer)?.addresses ?? [])],
         })),
       isLarge: deps.isLarge,
+      sizeOf: deps.sizeOf,
       placement: deps.placement,
       siblings: () =>
         this.peers

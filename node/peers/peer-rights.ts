@@ -83,7 +83,7 @@ export class PeerRights {
   private async hasAllowedOwner(rules: BlobRules, blob: string): Promise<boolean> {
     if ((await rules.localOwners(blob)).some((owner) => this.holdsDataOf(owner))) return true;
     // Without an answer from the repository the blob is refused, and its sender offers it again later.
-    const [owners = []] = await rules.allOwners([blob]).catch(() => []);
+    const owners = await rules.ownersOf(blob).catch(() => []);
     return owners.some((owner) => this.holdsDataOf(owner));
   }
 

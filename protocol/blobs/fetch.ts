@@ -4,11 +4,13 @@
  */
 import type { Part } from '../runtime/lifecycle.js';
 import { Limit } from '../runtime/waiting/limit.js';
-import { BLOB_FETCHES_AT_ONCE, BLOB_FETCHES_MAX } from '../wire/limits.js';
+import { BLOB_BATCHED_AT_ONCE, BLOB_FETCHES_AT_ONCE, BLOB_FETCHES_MAX } from '../wire/limits.js';
 import type { BlobId, BlobRef, OnComing } from './blob.js';
 import { blobErrors } from './errors.js';
+import { isBatched } from './fetch-many.js';
 import { type BlobSource, type FetchDeps, Flight } from './flight.js';
 import { isBlobId } from './manifest.js';
+import { SmallGets } from './small-gets.js';
 
 export type { BlobSource, FetchDeps };
 
@@ -16,6 +18,8 @@ export interface FetchRequest {
   id: BlobId;
   /** When it is known (a BlobRef has it), a source cannot make us read an endless manifest. */
   size?: number;
+  /** Lets a small blob share a stream with others, as `size` does. A wrong hint costs only time. */
+  sizeHint?: number | undefined;
   /** In order of preference. */
   sources: readonly BlobSource[];
   /** Given by a caller who reads the blob while it comes. */
@@ -26,9 +30,13 @@ export class BlobFetcher implements Part {
   private readonly flights = new Map<BlobId, Flight>();
   private readonly cleaning = new Set<Promise<void>>();
   private readonly places = new Limit(BLOB_FETCHES_AT_ONCE);
+  private readonly smallPlaces = new Limit(BLOB_BATCHED_AT_ONCE);
+  private readonly smallGets: SmallGets;
   private stopped = false;
 
-  constructor(private readonly deps: FetchDeps) {}
+  constructor(private readonly deps: FetchDeps) {
+    this.smallGets = new SmallGets(deps);
+  }
 
   /**
    * Resolves when the blob is on this disk. Errors: `blobs/unavailable` with each source's reason, `blobs/no-space`,
@@ -58,13 +66,16 @@ export class BlobFetcher implements Part {
     this.stopped = true;
     for (const flight of this.flights.values()) flight.fail(blobErrors('stopped'));
     while (this.cleaning.size > 0) await Promise.all(this.cleaning);
+    await this.smallGets.stop();
   }
 
-  private launch({ id, size, sources }: FetchRequest): Flight {
-    const flight = new Flight(this.deps, id, size);
+  private launch({ id, size, sizeHint, sources }: FetchRequest): Flight {
+    const isSmall = isBatched(size ?? sizeHint);
+    const places = isSmall ? this.smallPlaces : this.places;
+    const flight = new Flight(this.deps, id, size, isSmall ? this.smallGets : undefined);
     flight.addSources(sources);
     this.flights.set(id, flight);
-    const run = this.places.run(() => flight.run()).finally(() => this.cleaning.delete(run));
+    const run = places.run(() => flight.run()).finally(() => this.cleaning.delete(run));
     this.cleaning.add(run);
     flight.ended.then(
       () => this.flights.delete(id),

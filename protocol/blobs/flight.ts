@@ -9,7 +9,7 @@ import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { isDomainError, printable, reasonText } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Host } from '../runtime/p2p/host.js';
-import { orAborted, within } from '../runtime/waiting/deadline.js';
+import { orAborted } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
@@ -21,7 +21,6 @@ import {
   CHUNK_BYTES,
   LANE_BYTES_MIN,
   LIMITS,
-  PROTOCOLS,
 } from '../wire/limits.js';
 import type { WrongBytes } from './access.js';
 import { Bitmap } from './bitmap.js';
@@ -31,13 +30,10 @@ import { type FastLane, isLineFault } from './fast-lane.js';
 import { FetchPlan, type Run } from './fetch-plan.js';
 import { broken, encodeRequest, readGetReply, readPiece } from './frames.js';
 import { chunkCount, chunkLength, manifestLength, verifyManifest } from './manifest.js';
-import { ComingLane, onLine, type SourceLine } from './source-line.js';
+import type { SmallGets } from './small-gets.js';
+import { type BlobSource, ComingLane, dialSource, onLine, type SourceLine } from './source-line.js';
 
-export interface BlobSource {
-  peer: string;
-  /** Where to dial it when it is not connected. */
-  addresses?: readonly string[];
-}
+export type { BlobSource };
 
 export interface FetchDeps {
   host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
@@ -55,6 +51,9 @@ const CHUNKS_PER_SOURCE_MIN = 4;
 const FIRST_CHUNKS = 4;
 /** Runs are short while somebody reads: a chunk that she jumps to waits behind those that are asked for already. */
 const READ_RUN_CHUNKS = 2;
+/** Short runs leave a long line idle. Each wait this long for an answer adds a request under way, up to the second number. */
+const IDLE_LINE_MS = 30;
+const READ_GETS_MAX = 8;
 /** While a reader waits for the manifest, one more source is asked this often. */
 const READ_HEDGE_MS = 250;
 
@@ -86,6 +85,8 @@ export class Flight implements ComingBlob {
     private readonly deps: FetchDeps,
     private readonly id: BlobId,
     private readonly expectedSize: number | undefined,
+    /** Given for a blob that is expected to be small. */
+    private readonly smallGets?: SmallGets,
   ) {
     this.ended = new Promise((resolve, reject) => {
       this.settle = { resolve, reject };
@@ -216,7 +217,7 @@ export class Flight implements ComingBlob {
     const source = this.reserve.shift();
     if (source === undefined) return;
     const { peer } = source;
-    const work = this.use(source)
+    const work = (this.smallGets ? this.useShared(source, this.smallGets) : this.use(source))
       .catch((error: unknown) => {
         if (this.settle !== undefined) this.reasons.set(peer, printable(reasonText(error)));
       })
@@ -229,15 +230,23 @@ export class Flight implements ComingBlob {
     this.running.set(peer, work);
   }
 
+  private async useShared(source: BlobSource, smallGets: SmallGets): Promise<void> {
+    const answer = await smallGets.get(source, this.id, this.stop.signal, () => {
+      this.hasMoved = true;
+    });
+    if (answer.is === 'large') return this.use(source);
+    if (answer.is === 'refused') throw blobErrors('refused', { ...answer.refusal });
+    this.checkSize(answer.bytes.length);
+    await this.takeManifest(source.peer, answer.manifest);
+    if (this.size > 0) await this.keep(source.peer, 0, answer.bytes);
+  }
+
   /** One source, from dialling to its last chunk. Throws when it can bring nothing more. */
   private async use(source: BlobSource, isLaneWanted = true): Promise<void> {
-    const { host, clock, fastLane } = this.deps;
-    const { peer, addresses } = source;
+    const { clock, fastLane } = this.deps;
+    const { peer } = source;
     const { signal } = this.stop;
-    const stream = await within(clock, LIMITS.blob.deadlineMs, signal, async (limit) => {
-      if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
-      return host.openStream(peer, PROTOCOLS.blob, limit);
-    });
+    const stream = await dialSource(this.deps, source, signal);
     const lane = new ComingLane(isLaneWanted ? fastLane : undefined, peer);
     try {
       await onLine(stream, { clock, signal }, async (line) => {
@@ -268,7 +277,13 @@ export class Flight implements ComingBlob {
     const reply = await this.reply(reader, FIRST_CHUNKS);
     const given = Math.min(FIRST_CHUNKS, chunkCount(reply.size));
     if (reply.count !== given) throw broken('fewer chunks than were asked for');
-    const manifest = await reader.readExactly(manifestLength(reply.size));
+    await this.takeManifest(peer, await reader.readExactly(manifestLength(reply.size)));
+    const run = { start: 0, count: reply.count };
+    this.plan?.claim(peer, run);
+    await this.receive(peer, reader, run);
+  }
+
+  private async takeManifest(peer: string, manifest: Uint8Array): Promise<void> {
     try {
       verifyManifest(this.id, manifest);
     } catch (error) {
@@ -280,9 +295,6 @@ export class Flight implements ComingBlob {
       this.fail(error); // a failure of this node, not of the source
       throw error;
     });
-    const run = { start: 0, count: reply.count };
-    this.plan?.claim(peer, run);
-    await this.receive(peer, reader, run);
   }
 
   /** Errors: those of `BlobStore.partial`, but waits while the blob is being pushed here. */
@@ -313,8 +325,9 @@ export class Flight implements ComingBlob {
   /** Until the blob is whole, or `lane` can take over. Nobody waits for a lane: chunks come here meanwhile. */
   private async bring({ peer, stream, reader }: SourceLine, lane?: ComingLane): Promise<void> {
     const asked: Run[] = [];
+    let depth = BLOB_GETS_AT_ONCE;
     while (!this.stop.signal.aborted) {
-      while (asked.length < BLOB_GETS_AT_ONCE && lane?.stream === undefined) {
+      while (asked.length < depth && lane?.stream === undefined) {
         const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
         if (run === undefined) break;
         await writeFrame(stream, encodeRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
@@ -326,7 +339,9 @@ export class Flight implements ComingBlob {
         await this.workBack.next();
         continue;
       }
+      const since = this.deps.clock.monotonic();
       const reply = await this.reply(reader, run.count);
+      if (this.isRead && this.deps.clock.monotonic() - since > IDLE_LINE_MS) depth = Math.min(READ_GETS_MAX, depth + 1);
       if (reply.count !== run.count) throw broken('fewer chunks than were asked for');
       await this.receive(peer, reader, run);
     }
@@ -341,9 +356,13 @@ export class Flight implements ComingBlob {
   private async reply(reader: FrameReader, countMax: number) {
     const reply = await readGetReply(reader, countMax);
     if (reply.refusal !== undefined) throw blobErrors('refused', { ...reply.refusal });
-    const expected = this.partial?.manifest.size ?? this.expectedSize;
-    if (expected !== undefined && reply.size !== expected) throw broken(`a size of ${reply.size} and not ${expected}`);
+    this.checkSize(reply.size);
     return reply;
+  }
+
+  private checkSize(size: number): void {
+    const expected = this.partial?.manifest.size ?? this.expectedSize;
+    if (expected !== undefined && size !== expected) throw broken(`a size of ${size} and not ${expected}`);
   }
 
   private async receive(peer: string, reader: FrameReader, { start, count }: Run): Promise<void> {

@@ -17,7 +17,7 @@ import {
   BLOB_UNWRITTEN_BYTES_MAX,
   BLOB_UNWRITTEN_MAX,
 } from '../wire/limits.js';
-import type { BlobAccess, WrongBytes } from './access.js';
+import type { AccessVerdict, BlobAccess, WrongBytes } from './access.js';
 import { Bitmap } from './bitmap.js';
 import type { BlobStore, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
@@ -41,6 +41,8 @@ export interface HoldDeps {
   log: Logger;
   onWrongBytes?: (report: WrongBytes) => void;
 }
+
+type Right = AccessVerdict | 'held';
 
 interface Coming {
   index: number;
@@ -73,8 +75,9 @@ export class Holding {
       // All at once: a promise is written down before it is given.
       const held = await this.deps.blobs.keep(items.map(({ id }) => id));
       const slices = new Slices('judging an offer of blobs');
+      const rights = await this.rightsOf(items, held, slices);
       for (const [index, item] of items.entries()) {
-        verdicts.push(await this.judge(index, item, held.has(item.id)));
+        verdicts.push(await this.judge(index, item, rights[index] as Right));
         if (slices.isDue()) await slices.pause();
       }
       await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, verdicts));
@@ -88,17 +91,25 @@ export class Holding {
     }
   }
 
-  private async judge(index: number, item: OfferItem, isHeld: boolean): Promise<Verdict> {
-    const { blobs, access } = this.deps;
+  /** The checks run together, so that those which ask the repository share a call. */
+  private async rightsOf(items: readonly OfferItem[], held: ReadonlySet<string>, slices: Slices): Promise<Right[]> {
     const peer = this.wire.stream.remotePeer;
-    const ref = { blob: item.id, size: item.size };
+    const checks: Promise<Right>[] = [];
+    for (const { id, size } of items) {
+      const check = Promise.resolve<Right>(held.has(id) ? 'held' : this.deps.access.mayHold(peer, { blob: id, size }));
+      check.catch(() => {}); // `Promise.all` reports the failure.
+      checks.push(check);
+      if (slices.isDue()) await slices.pause();
+    }
+    return Promise.all(checks);
+  }
+
+  private async judge(index: number, item: OfferItem, right: Right): Promise<Verdict> {
+    const { blobs } = this.deps;
     const refuse = (error: unknown): Verdict => ({ kind: 'refused', refusal: refusalOf(error) });
     let early: Verdict | undefined;
-    if (isHeld) early = { kind: 'held' };
-    else {
-      const verdict = await access.mayHold(peer, ref);
-      if (!verdict.allowed) early = refuse(blobErrors('not-allowed', { blob: item.id, reason: verdict.reason }));
-    }
+    if (right === 'held') early = { kind: 'held' };
+    else if (!right.allowed) early = refuse(blobErrors('not-allowed', { blob: item.id, reason: right.reason }));
     if (early !== undefined) {
       if (item.manifest === undefined) await this.skip(manifestLength(item.size));
       return early;

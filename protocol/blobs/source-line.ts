@@ -1,12 +1,24 @@
 /** A fetch's conversation with one source, on a stream of libp2p or on a fast lane. */
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/p2p/host.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
+import { within } from '../runtime/waiting/deadline.js';
 import { abortOn, FrameReader } from '../wire/bulk.js';
-import { BLOB_CLOSE_MS, LIMITS } from '../wire/limits.js';
+import { BLOB_CLOSE_MS, LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { FastLane } from './fast-lane.js';
 import { broken } from './frames.js';
 import { GuardedStream } from './guarded-stream.js';
+
+export interface BlobSource {
+  peer: string;
+  /** Where to dial it when it is not connected. */
+  addresses?: readonly string[];
+}
+
+export interface LineDeps {
+  host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  clock: Clock;
+}
 
 export interface SourceLine {
   peer: string;
@@ -42,6 +54,17 @@ export class ComingLane {
     await this.opening;
     this.stream?.abort(this.over.signal.reason);
   }
+}
+
+export function dialSource(
+  { host, clock }: LineDeps,
+  { peer, addresses }: BlobSource,
+  signal: AbortSignal,
+): Promise<ByteStream> {
+  return within(clock, LIMITS.blob.deadlineMs, signal, async (limit) => {
+    if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
+    return host.openStream(peer, PROTOCOLS.blob, limit);
+  });
 }
 
 /** Ends the stream when `talk` has ended: properly, or at once when it throws or the signal aborts. */

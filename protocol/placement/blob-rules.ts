@@ -35,6 +35,9 @@ const UNKNOWN_OWNER: BlobRule = {
 
 export class BlobRules {
   readonly policy: PlacementPolicy;
+  /** The question that collects blobs while the one before it is under way. */
+  private nextQuestion: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
+  private lastAnswer: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly deps: BlobRulesDeps) {
     this.policy = deps.policy;
@@ -80,6 +83,22 @@ export class BlobRules {
     return all;
   }
 
+  /** As `allOwners`, for one blob. Concurrent callers share their questions to the repository. */
+  async ownersOf(blob: string): Promise<BlobOwner[]> {
+    if (this.nextQuestion === undefined || this.nextQuestion.blobs.length >= BLOBS_PAGE_MAX) {
+      const blobs: string[] = [];
+      const owners = this.lastAnswer.then(() => {
+        if (this.nextQuestion?.blobs === blobs) this.nextQuestion = undefined;
+        return this.allOwners(blobs);
+      });
+      this.nextQuestion = { blobs, owners };
+      this.lastAnswer = owners.catch(() => {});
+    }
+    const { blobs, owners } = this.nextQuestion;
+    const index = blobs.push(blob) - 1;
+    return (await owners)[index] ?? [];
+  }
+
   /** Where this node may place further copies. The result is empty in a network without rules. */
   async of(blobs: readonly string[]): Promise<Map<string, BlobRule>> {
     const rules = new Map<string, BlobRule>();
@@ -114,7 +133,7 @@ export class BlobRules {
       await this.policy.learn(account);
       if (this.policy.mayPlace(account, peer)) return undefined;
     }
-    const [all = owners] = await this.allOwners([blob]).catch(() => []);
+    const all = await this.ownersOf(blob).catch(() => owners);
     return this.ruleFor(all).whyNot(peer);
   }
 

@@ -228,8 +228,12 @@ export const BLOB_SOURCES_AT_ONCE = 4;
 export const BLOB_SOURCES_MAX = 64;
 export const BLOB_HEDGE_MS = 1000;
 /** Fetches under way at the same time; more wait, up to the second number. */
-export const BLOB_FETCHES_AT_ONCE = 32;
+export const BLOB_FETCHES_AT_ONCE = 24;
 export const BLOB_FETCHES_MAX = 10_000;
+/** Fetches of small blobs share streams: the largest such blob, those under way besides the others, and the streams to one source. */
+export const BLOB_BATCHED_BYTES_MAX = 256 * KiB;
+export const BLOB_BATCHED_AT_ONCE = 512;
+export const BLOB_BATCHED_STREAMS_MAX = 4;
 /** How long the end of a conversation is waited for when everything was said. */
 export const BLOB_CLOSE_MS = 2000;
 /** With less than this to move, a fast lane costs more round trips than it saves. */

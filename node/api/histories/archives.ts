@@ -6,6 +6,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { type ArchivedDataset, collectionPaths, historyPaths } from '../../data/datasets/archive-paths.js';
 import type { ContentsQuery } from '../../data/datasets/contents.js';
+import { coalesce } from '../../formats/archives/coalesce.js';
 import { type ZipMember, zipOf } from '../../formats/archives/zip-writer.js';
 import { readableCollection } from '../datasets/collections.js';
 import { attachment, closedSignal } from '../datasets/display.js';
@@ -110,14 +111,21 @@ export function sendZip(
   name: string,
 ): unknown {
   const signal = closedSignal(reply);
+  const reach = datasets.fetchAhead(
+    files.map((file) => ({ view: file.view ?? view, dataset: file.id })),
+    signal,
+  );
   const members = files.map(
-    ({ id, path, view: holder = view }): ZipMember => ({
+    ({ id, path, view: holder = view }, index): ZipMember => ({
       path,
       size: datasets.get(holder, id).size,
-      open: async () => (await datasets.open(holder, id, { signal })).stream(),
+      open: async () => {
+        reach(index);
+        return (await datasets.open(holder, id, { signal })).stream();
+      },
     }),
   );
   reply.type('application/zip').header('content-disposition', attachment(`${name}.zip`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
-  return reply.send(Readable.from(zipOf(members), { objectMode: false, highWaterMark: 256 * 1024 }));
+  return reply.send(Readable.from(coalesce(zipOf(members)), { objectMode: false, highWaterMark: 256 * 1024 }));
 }

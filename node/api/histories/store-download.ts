@@ -9,6 +9,7 @@ import { historyErrors } from '../../data/histories/errors.js';
 import type { ExportOptions, StoreMember } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { Crate, type CrateRoot, type DescribeDataset } from '../../data/model-store/ro-crate.js';
+import { coalesce } from '../../formats/archives/coalesce.js';
 import { type TarMember, tarOf } from '../../formats/archives/tar.js';
 import { zipOf } from '../../formats/archives/zip-writer.js';
 import { attachment, closedSignal } from '../datasets/display.js';
@@ -105,11 +106,16 @@ export function sendStore(
   { name, format, members }: { name: string; format: ArchiveFormat; members: readonly StoreMember[] },
 ): unknown {
   const signal = closedSignal(reply);
+  const reach = datasets.fetchAhead(
+    members.map((member) => ({ ...member, view })),
+    signal,
+  );
   const opened = members.map(
-    (member): TarMember => ({
+    (member, index): TarMember => ({
       path: member.path,
       size: member.size,
       open: async () => {
+        reach(index);
         if ('text' in member) return once(member.text);
         const file = member.file === undefined ? {} : { file: member.file };
         return (await datasets.open(view, member.dataset, { ...file, signal })).stream();
@@ -120,8 +126,8 @@ export function sendStore(
   reply.type(isZip ? 'application/zip' : format === 'tar' ? 'application/x-tar' : 'application/gzip');
   reply.header('content-disposition', attachment(`${name}.${isZip ? 'rocrate.zip' : format}`));
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
-  if (isZip) return reply.send(Readable.from(zipOf(opened), { objectMode: false }));
-  const tar = Readable.from(tarOf(opened), { objectMode: false });
+  if (isZip) return reply.send(Readable.from(coalesce(zipOf(opened)), { objectMode: false }));
+  const tar = Readable.from(coalesce(tarOf(opened)), { objectMode: false });
   if (format === 'tar') return reply.send(tar);
   const packed = createGzip({ level: 1 });
   // A file that cannot be had ends the download where it is: who receives it sees that the end is missing.

@@ -16,7 +16,9 @@ export interface DatasetFilesDeps {
   clock: Clock;
   blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'verify'>;
   /** Brings a blob of the account from another holder; absent on a stand-alone node. Resolves when it is here. */
-  bringBlob?: ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing) => Promise<void>) | undefined;
+  bringBlob?:
+    | ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing, size?: number) => Promise<void>)
+    | undefined;
   /** Absent where nothing is linked. */
   links?: LinkedFiles | undefined;
 }
@@ -81,7 +83,7 @@ export class DatasetFiles {
       id,
       waitMs,
       signal,
-      fetch: (limit, onComing) => bringBlob(account, id, limit, onComing),
+      fetch: (limit, onComing) => bringBlob(account, id, limit, onComing, size),
     };
     const elsewhere = (cause: unknown) => datasetErrors('elsewhere', { name }, { cause });
     await through.open(reading).catch((cause: unknown) => Promise.reject(elsewhere(cause)));

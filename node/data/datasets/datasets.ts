@@ -28,6 +28,7 @@ import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
 import type { DeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
 import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
+import { fetchAhead } from './fetch-ahead.js';
 import { listItems } from './listing.js';
 import { allItems, type LongPage, longPage } from './long-lists.js';
 import { look, type SeenFile, seenFields, wronglyPacked } from './looks.js';
@@ -53,6 +54,13 @@ export interface OpenDataset {
   mimetype: string;
   /** From `start` up to and without `end`. */
   stream(range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
+}
+
+export interface ArchiveMember {
+  view: AccountView;
+  dataset?: string;
+  /** The path of an extra file. */
+  file?: string | undefined;
 }
 
 /** Items one request may change. */
@@ -304,10 +312,7 @@ export class Datasets {
     const name = facts.record.name;
     if (facts.purged) throw datasetErrors('purged', { name });
     if (facts.content === undefined) throw withoutContent(facts);
-    const other =
-      options.file === undefined
-        ? undefined
-        : facts.content.files.find(({ role, path }) => role !== 'primary' && path === options.file);
+    const other = options.file === undefined ? undefined : storedFile(facts.content.files, options.file);
     const main = other ? { id: other.blob, size: other.size } : mainFile(facts.content);
     if (options.file !== undefined && other === undefined) {
       throw datasetErrors('no-such-file', { name, file: options.file });
@@ -323,6 +328,24 @@ export class Datasets {
       mimetype: (other ? undefined : this.deps.datatypes.get(facts.extension)?.mimetype) ?? 'application/octet-stream',
       stream,
     };
+  }
+
+  /** Fetches ahead of a reader who opens these in order; see `fetchAhead`. Members without a dataset are skipped. */
+  fetchAhead(members: readonly ArchiveMember[], signal: AbortSignal): (index: number) => void {
+    const { blobs, bringBlob } = this.deps;
+    const missing = ({ view, dataset, file }: ArchiveMember) => {
+      const facts = dataset === undefined ? undefined : this.find(view, dataset);
+      const stored = facts?.content && !facts.purged ? storedFile(facts.content.files, file) : undefined;
+      return stored && !blobs.has(stored.blob) ? stored : undefined;
+    };
+    return fetchAhead(
+      {
+        missing,
+        fetch: async ({ view }, { blob, size }, stop) => bringBlob?.(view.account, blob, stop, undefined, size),
+      },
+      members,
+      signal,
+    );
   }
 
   /** The first bytes as text, cut at a line where there is one. */
@@ -400,4 +423,11 @@ function changeable(view: AccountView, id: string): DatasetRecord {
   const record = existing(view, id);
   requireMutableHistory(view, record.history);
   return record;
+}
+
+/** The extra file with this path, or without a path the primary file. */
+function storedFile(files: readonly ContentFile[], extra: string | undefined): ContentFile | undefined {
+  return files.find(({ role, path }) =>
+    extra === undefined ? role === 'primary' : role !== 'primary' && path === extra,
+  );
 }

@@ -31,6 +31,8 @@ export type Place =
       reason: string;
       jobs: string[];
       blobs: string[];
+      /** The sizes of those blobs, where known. */
+      sizes?: ReadonlyMap<string, number> | undefined;
       /** Conversions that it waits for and nobody has begun. */
       convert?: readonly JobConversion[];
     };
@@ -90,7 +92,7 @@ export function placeOf(
     case 'failed':
       return { in: 'outcome', end: 'error', reason: ready.reason };
     case 'fetching':
-      return { in: 'waiting', reason: ready.reason, jobs: [], blobs: ready.blobs };
+      return { in: 'waiting', reason: ready.reason, jobs: [], blobs: ready.blobs, sizes: ready.sizes };
     case 'waiting':
       return {
         in: 'waiting',

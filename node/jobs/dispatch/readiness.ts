@@ -13,7 +13,7 @@ export type Readiness =
   /** For the outcomes of these jobs. */
   | { is: 'waiting'; reason: string; jobs: string[]; convert?: (Converted & { is: 'absent' })[] }
   /** The inputs are decided; their bytes are on other nodes. */
-  | { is: 'fetching'; reason: string; blobs: string[] }
+  | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
   /** An input failed, is among the `deleted` datasets, or will not come while another job is paused. */
   | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
   /** It can never run. */
@@ -89,6 +89,7 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
   const unconverted = notConverted(conversions);
   if (unconverted) return unconverted;
   const lengthsOf = ownLengths(view);
+  const sizes = new Map<string, number>();
   const absent = inputDatasets(view, job, insteadOf(conversions)).flatMap(({ dataset }) => {
     if (dataset === undefined) return [];
     const content = contentOf(view, dataset);
@@ -96,7 +97,9 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
     const lengths = lengthsOf(genomeBuildOf({ record: dataset, content }));
     const needed = [...(content?.files ?? []).map(({ blob }) => blob), ...(lengths === undefined ? [] : [lengths])];
     const blobs = needed.filter((blob) => !facts.hasBlob(blob));
-    return blobs.length > 0 ? [{ dataset, blobs }] : [];
+    if (blobs.length === 0) return [];
+    for (const { blob, size } of content?.files ?? []) sizes.set(blob, size);
+    return [{ dataset, blobs }];
   });
   if (absent.length > 0) {
     const names = list(
@@ -107,6 +110,7 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
       is: 'fetching',
       reason: `fetching ${names} from other nodes`,
       blobs: absent.flatMap(({ blobs }) => blobs),
+      sizes,
     };
   }
   return { is: 'ready' };

@@ -33,7 +33,7 @@ export interface KeeperDeps extends DispatcherDeps {
   store: Store;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   /** Brings a blob of the account to this node; rejects when no holder can be reached now. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   /** A job that ran in a lent slot has left this node's care, with an outcome or without. */
   onLoanEnded?: (account: string) => void;
   /** A job that this node was running for an account at home elsewhere will not be reported. */
@@ -235,7 +235,8 @@ export class Keeper {
       this.waiters.wait(item.job, 'blob', place.blobs);
       this.waiters.wait(item.job, 'dataset', place.deleted ?? []);
       this.move(item, place.in, place.reason);
-      for (const blob of new Set(place.blobs)) this.bring(item.account, blob, item.note.loan?.home);
+      for (const blob of new Set(place.blobs))
+        this.bring(item.account, blob, item.note.loan?.home, place.sizes?.get(blob));
     }
   }
 
@@ -414,14 +415,14 @@ export class Keeper {
   }
 
   /** Asks for a blob until it is here or nobody waits for it. */
-  private bring(account: string, blob: string, from?: string): void {
+  private bring(account: string, blob: string, from?: string, size?: number): void {
     if (!this.waiters.begin(blob)) return;
     this.deps.background.run('fetching an input', async (signal) => {
       const { retryMs, retryMaxMs } = this.options;
       let failures = 0;
       while (this.waiters.isAwaited('blob', blob) && !this.deps.blobs.has(blob)) {
         try {
-          await this.deps.bringBlob(account, blob, signal, from);
+          await this.deps.bringBlob(account, blob, signal, from, size);
         } catch (error) {
           signal.throwIfAborted();
           this.deps.logger.debug({ blob, err: error }, 'an input could not be fetched yet');

@@ -7,6 +7,7 @@
 import { entrySchemas, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
@@ -15,7 +16,7 @@ import type { Keeper } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
 import { isRunAgain } from '../lending/failed-runs.js';
 import { lentAttempt } from '../lending/fence.js';
-import { blobsOfFound, readFound } from '../outputs/found.js';
+import { filesOfFound, readFound } from '../outputs/found.js';
 import type { JobNote, JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { appendOutcome, isTooLate, type Outbox } from './outbox.js';
@@ -27,7 +28,7 @@ export interface AcrossHomesDeps {
   store: Pick<Store, 'commit'>;
   leases: LeaseSource;
   blobs: Pick<BlobStore, 'has' | 'read'>;
-  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
   queue: JobQueue<TrackedJob>;
   keeper: Keeper;
   outbox: Outbox;
@@ -142,15 +143,16 @@ export class AcrossHomes {
     if (await this.retryLentFailure(view, outcome)) return;
     // A repeated outcome must not bring back bytes that were purged since.
     if (isTooLate(outcome, view.get('job', job))) return appendOutcome(log, account, outcome, undefined, []);
-    const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files.map(({ blob }) => blob));
-    const logs = [outcome.stdoutBlob, outcome.stderrBlob].filter((blob) => blob !== undefined);
+    const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files);
+    const logs = [outcome.stdoutBlob, outcome.stderrBlob].flatMap((blob) => (blob === undefined ? [] : [{ blob }]));
     const from = lentAttempt(view.get('job', job)) && peer;
-    const bring = async (wanted: readonly string[]) => {
-      for (const blob of wanted) if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, signal, from);
-    };
-    await bring([...outputs, ...logs, ...(outcome.found ? [outcome.found.blob] : [])]);
+    const bring = (wanted: readonly { blob: string; size?: number }[]) =>
+      fetchMany(wanted, signal, async ({ blob, size }, stop) => {
+        if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, stop, from, size);
+      });
+    await bring([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);
     const found = await readFound(blobs, outcome);
-    await bring(blobsOfFound(found));
+    await bring(filesOfFound(found));
     await appendOutcome(log, account, outcome, found, []);
   }
 

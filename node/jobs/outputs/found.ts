@@ -102,10 +102,15 @@ export async function readFound(
 }
 
 /** Every blob that the list names. */
+/** @deprecated Use `filesOfFound`. */
 export function blobsOfFound(list: FoundList | undefined): string[] {
+  return filesOfFound(list).map(({ blob }) => blob);
+}
+
+export function filesOfFound(list: FoundList | undefined): { blob: string; size: number }[] {
   if (list === undefined) return [];
   const contents = list.datasets.flatMap((dataset) => dataset.content.files);
-  return [...contents, ...Object.values(list.files).flat()].map(({ blob }) => blob);
+  return [...contents, ...Object.values(list.files).flat()];
 }
 
 export function foundId(job: string, datasetKey: string): string {

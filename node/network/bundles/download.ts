@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { BlobId, BlobRef, PartialBlob } from '../../../protocol/blobs/blob.js';
 import { systemDisk, writeSealed } from '../../../protocol/blobs/disk.js';
 import { BlobFetcher, type BlobSource, type FetchDeps } from '../../../protocol/blobs/fetch.js';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
 import { manifestToBytes, verifyManifest } from '../../../protocol/blobs/manifest.js';
 import { PartialFile, presentBytes, readProgress } from '../../../protocol/blobs/partial.js';
 import { Space } from '../../../protocol/blobs/space.js';
@@ -19,8 +20,7 @@ import { bundleErrors } from './errors.js';
 import type { HashedFile, HeldBundles } from './held.js';
 import { type BundleManifest, foldersOf } from './manifest.js';
 
-/** This leaves most of a peer's blob streams to users' data. */
-const FILES_AT_ONCE = 8;
+const WRITES_AT_ONCE = 8;
 
 export interface DownloadDeps extends Omit<FetchDeps, 'blobs'> {
   held: Pick<HeldBundles, 'installedCopy' | 'manifest'>;
@@ -36,7 +36,7 @@ export interface DownloadOptions {
 
 export class Download {
   private readonly space: Space;
-  private readonly writes = new Limit(FILES_AT_ONCE);
+  private readonly writes = new Limit(WRITES_AT_ONCE);
 
   constructor(
     private readonly deps: DownloadDeps,
@@ -99,11 +99,9 @@ export class Download {
     await this.assertSpace(missing);
     const partial = (id: BlobId, hashes: Uint8Array) => this.openPartial(id, hashes, onBytes);
     const fetcher = new BlobFetcher({ ...this.deps, blobs: { size: () => undefined, partial } });
-    const queue = missing.values();
-    const work = async () => {
-      for (const { blob, size } of queue) await fetcher.fetch({ id: blob, size, sources }, signal);
-    };
-    await Promise.all(Array.from({ length: FILES_AT_ONCE }, work)).finally(() => fetcher.stop());
+    await fetchMany(missing, signal, ({ blob, size }, stop) =>
+      fetcher.fetch({ id: blob, size, sources }, stop),
+    ).finally(() => fetcher.stop());
   }
 
   /** A bundle that cannot fit is refused before its first files fill the disk. */

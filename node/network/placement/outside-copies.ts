@@ -4,6 +4,7 @@
  * it lacks itself. A holder counts as clean once a later visit has found nothing, since a transfer may have been under way.
  */
 import { z } from 'zod';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
 import { BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
 import { filesInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -179,8 +180,10 @@ export class OutsideCopies implements Part {
     for (const files = [...named]; files.length > 0; ) {
       const page = files.splice(0, BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
-      for (const blob of held)
-        if ((await log.needs.of(blob)).neededBy.has(account)) await fetchFrom(peer, blob, signal);
+      const heldThere = held.map((blob) => ({ blob }));
+      await fetchMany(heldThere, signal, async ({ blob }, stop) => {
+        if ((await log.needs.of(blob)).neededBy.has(account)) await fetchFrom(peer, blob, stop);
+      });
       heldFiles += held.length;
       sharedFiles += (await evictFiles(peer, account, page, signal)).shared;
     }

@@ -4,6 +4,7 @@
  * be placed anew. Asking costs one question for thousands of blobs, bringing costs the bytes.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
+import { isBatched } from '../../../protocol/blobs/fetch-many.js';
 import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Background } from '../../../protocol/runtime/lifecycle.js';
@@ -26,6 +27,8 @@ const LIKELY_MAX = 16;
 /** Each holder costs a hash for each blob. After so many, everything else has its turn. */
 const HASHES_PER_TURN = 5000;
 const FETCHES_AT_ONCE = 4;
+/** Small blobs share streams, so each takes only this part of a place. */
+const SMALL_SHARE = 1 / 32;
 const WAITING_MAX = 20_000;
 
 export interface BlobFinderDeps {
@@ -49,10 +52,11 @@ export class BlobFinder {
   private asking = false;
   /** Asked for since the holders last changed, and not here. */
   private readonly asked = new Set<BlobId>();
-  private readonly toBring = new Set<BlobId>();
+  private readonly toBring = new Map<BlobId, number | undefined>();
   /** These wait for the cap of repairs, with their sizes, and take no place from others meanwhile. */
   private readonly toRepair = new Map<BlobId, number>();
   private readonly fetching = new Set<BlobId>();
+  private placesTaken = 0;
   /** Could not be fetched; tried again by and by. */
   private readonly resting = new Map<BlobId, { failures: number; until: number; repairBytes: number | undefined }>();
   private restsUntil = Number.POSITIVE_INFINITY;
@@ -81,11 +85,11 @@ export class BlobFinder {
   }
 
   /** Not here: holders are asked first, then it is brought. `repairBytes` is its size, if the cap of repairs holds for it. */
-  find(blob: BlobId, repairBytes?: number): void {
+  find(blob: BlobId, repairBytes?: number, size?: number): void {
     const rest = this.resting.get(blob);
     if (rest !== undefined) rest.repairBytes = repairBytes;
     if (this.fetching.has(blob) || rest !== undefined) return;
-    if (this.asked.has(blob)) this.queue(blob, repairBytes);
+    if (this.asked.has(blob)) this.queue(blob, repairBytes, size);
     else this.toAsk.add(blob);
   }
 
@@ -105,20 +109,20 @@ export class BlobFinder {
       this.deps.background.run('ask holders for blobs', (signal) => this.askAll(signal));
     }
     this.wakeRested();
-    for (const blob of this.toBring) {
-      if (this.fetching.size >= FETCHES_AT_ONCE) break;
+    for (const [blob, size] of this.toBring) {
+      if (this.placesTaken >= FETCHES_AT_ONCE) break;
       this.toBring.delete(blob);
       if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
-      else this.bring(blob);
+      else this.bring(blob, size);
     }
     const waitMs = Math.min(this.bringRepairs(), this.restsUntil - this.deps.clock.monotonic());
     return Number.isFinite(waitMs) ? Math.max(0, waitMs) : undefined;
   }
 
-  private queue(blob: BlobId, repairBytes: number | undefined): void {
+  private queue(blob: BlobId, repairBytes: number | undefined, size?: number): void {
     if (repairBytes === undefined) {
       this.toRepair.delete(blob);
-      this.toBring.add(blob);
+      this.toBring.set(blob, size);
     } else {
       this.toBring.delete(blob);
       this.toRepair.set(blob, repairBytes);
@@ -128,12 +132,12 @@ export class BlobFinder {
   /** Milliseconds until the cap lets the next one come. */
   private bringRepairs(): number {
     for (const [blob, bytes] of this.toRepair) {
-      if (this.fetching.size >= FETCHES_AT_ONCE) break;
+      if (this.placesTaken >= FETCHES_AT_ONCE) break;
       const waitMs = this.deps.allowance.fetchInMs();
       if (waitMs > 0) return waitMs;
       this.toRepair.delete(blob);
       if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
-      else this.bring(blob, bytes);
+      else this.bring(blob, bytes, bytes);
     }
     return Number.POSITIVE_INFINITY;
   }
@@ -187,14 +191,15 @@ export class BlobFinder {
     }
   }
 
-  private bring(blob: BlobId, repairBytes?: number): void {
+  private bring(blob: BlobId, size: number | undefined, repairBytes?: number): void {
+    // The ledger records an unknown size as 0.
+    const share = isBatched(size || undefined) ? SMALL_SHARE : 1;
+    this.placesTaken += share;
     this.fetching.add(blob);
     const refund = repairBytes === undefined ? undefined : this.deps.allowance.chargeFetch(repairBytes);
     this.deps.background.run(`fetch ${blob}`, async (signal) => {
       const { clock, lane, holders, logger } = this.deps;
-      // A node that drains sends its copies itself, within its caps and hours. A fetch from it would get around those.
-      const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
-      const spared = new Set(leavers.map(({ peer }) => peer));
+      const spared = sparedPeers(holders);
       try {
         if (await this.deps.isWanted(blob)) {
           await within(clock, this.options.fetchDeadlineMs, signal, (limit) =>
@@ -216,6 +221,7 @@ export class BlobFinder {
         );
       } finally {
         this.fetching.delete(blob);
+        this.placesTaken -= share;
         this.deps.onFound([blob]);
       }
     });
@@ -230,6 +236,12 @@ export class BlobFinder {
       else if (!this.fetching.has(blob)) this.queue(blob, repairBytes);
     }
   }
+}
+
+/** A node that drains sends its copies itself, within its caps and hours. A background fetch from it would get around those. */
+export function sparedPeers(holders: Holders): Set<string> {
+  const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
+  return new Set(leavers.map(({ peer }) => peer));
 }
 
 /** Whether a holder says now that it has the blob. One that does not answer has not said so. */

@@ -76,7 +76,7 @@ export class BlobReplicator implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly finder: BlobFinder;
-  private readonly allowance: Allowance;
+  readonly allowance: Allowance;
   private readonly usual: Track;
   private readonly repairs: Track;
   /** Something was looked at that no holder takes now. */
@@ -350,7 +350,7 @@ export class BlobReplicator implements Part {
       const right = need.is === 'repair' ? this.repairs : usual;
       if (right !== track) right.backlog.add([one.blob]);
       else if (this.deps.blobs.has(one.blob)) this.place(one, need, round, track.pushes);
-      else finder.find(one.blob, need.is === 'repair' ? one.size : undefined);
+      else finder.find(one.blob, need.is === 'repair' ? one.size : undefined, one.size);
     }
     return false;
   }

@@ -88,6 +88,7 @@ export class StepPlanner {
         return mappedLevels(parameter, type, partTaken(parameter, type, around));
       },
     );
+    this.deps.values.expect(slices);
     const jobs: SliceJob[] = [];
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {

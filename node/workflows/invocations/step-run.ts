@@ -54,7 +54,7 @@ export interface StepRunDeps {
   isUpgraded?: () => boolean;
   /** For `when`. */
   isolate: Isolate;
-  bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, onComing?: undefined, size?: number) => Promise<void>;
   tables: Pick<DataTables, 'table'>;
   clock: Pick<Clock, 'now'>;
   /** For steps that send e-mail when they have ended. */
@@ -190,7 +190,10 @@ export class StepRun {
   private reader({ view, record }: Invocation, signal: AbortSignal): { context: ToolContext; values: StepValues } {
     const { blobs, bringBlob } = this.deps;
     const context = { ...toolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
-    return { context, values: new StepValues(context, blobs, (blob) => bringBlob(view.account, blob, signal)) };
+    return {
+      context,
+      values: new StepValues(context, blobs, (blob, size) => bringBlob(view.account, blob, signal, undefined, size)),
+    };
   }
 
   /** An invocation of its own, which has the inputs that this one has for it. */
@@ -204,6 +207,7 @@ export class StepRun {
       const input = inputAt(path);
       return input ? beyond(input, type) : type.split(':').length;
     });
+    values.expect(slices);
     const skipped: boolean[] = [];
     for (const slice of slices) {
       if (when === undefined || slice.isSkipped) skipped.push(slice.isSkipped);

@@ -4,6 +4,7 @@ import { posix } from 'node:path';
 import { mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
 import { hasIntact } from '../../../protocol/blobs/integrity.js';
 import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { extensionOf } from '../../toolbox/dataset-facts.js';
@@ -11,7 +12,7 @@ import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js'
 import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
 import { mentions } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import type { SliceInput } from './mapping.js';
+import type { Slice, SliceInput } from './mapping.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
@@ -20,11 +21,21 @@ export class StepValues {
   /** By blob, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
 
+  private readonly groups = new Map<string, string[]>();
+
   constructor(
     private readonly context: ToolContext,
     private readonly blobs: Pick<BlobStore, 'has' | 'read' | 'verify'>,
-    private readonly bringBlob: (blob: string) => Promise<void>,
+    private readonly bringBlob: (blob: string, size?: number) => Promise<void>,
   ) {}
+
+  /** Notes the datasets that each connection maps over. When one of them has to be fetched, the others come with it. */
+  expect(slices: readonly Slice[]): void {
+    for (const path of slices[0]?.inputs.keys() ?? []) {
+      const given = slices.flatMap(({ inputs }) => inputs.get(path) ?? []);
+      this.group(given.flatMap((one) => (one.kind === 'dataset' ? [one.id] : [])));
+    }
+  }
 
   /** The JSON in a dataset, or else its text. With `isText`, a number keeps its digits: `1.10`. Errors: `invocations/cannot-run`. */
   async read(id: string, isText = false): Promise<JsonValue> {
@@ -36,7 +47,9 @@ export class StepValues {
       throw invocationErrors('cannot-run', { reason });
     }
     if (!this.cache.has(file.id)) {
-      if (!(await hasIntact(this.blobs, file.id))) await this.bringBlob(file.id);
+      if (!(await hasIntact(this.blobs, file.id))) {
+        await Promise.all([this.bringBlob(file.id, file.size), this.fetchGroupOf(id)]);
+      }
       const chunks: Uint8Array[] = [];
       for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);
       this.cache.set(file.id, Buffer.concat(chunks).toString('utf8').trimEnd());
@@ -73,6 +86,20 @@ export class StepValues {
     return Object.fromEntries(inputs);
   }
 
+  private group(ids: string[]): void {
+    for (const id of ids) this.groups.set(id, ids);
+  }
+
+  /** A group is tried once. A failure is reported when that value is read. */
+  private async fetchGroupOf(id: string): Promise<void> {
+    const files = (this.groups.get(id)?.splice(0) ?? []).flatMap((other) => {
+      const file = other === id ? undefined : mainFile(this.context.dataset(other)?.content);
+      const isWanted = file && !file.linked && file.size <= VALUE_BYTES_MAX && !this.blobs.has(file.id);
+      return isWanted ? [{ blob: file.id, size: file.size }] : [];
+    });
+    await fetchMany(files, undefined, ({ blob, size }) => this.bringBlob(blob, size)).catch(() => {});
+  }
+
   private async withFiles(value: JsonValue): Promise<JsonValue> {
     if (Array.isArray(value)) return Promise.all(value.map((one) => this.withFiles(one)));
     if (!isObject(value)) return value;
@@ -101,7 +128,9 @@ export class StepValues {
     const collection = this.context.collection(id);
     if (collection === undefined) return null;
     const entries: [string, JsonValue][] = [];
-    for (const one of (collection.tree ?? collection.elements) as ToolElement[]) {
+    const elements = (collection.tree ?? collection.elements) as ToolElement[];
+    this.group(elements.flatMap((one) => ('dataset' in one ? [one.dataset.record.id] : [])));
+    for (const one of elements) {
       const value = 'dataset' in one ? this.file(one.dataset.record.id, one.identifier) : this.collection(one.id);
       entries.push([one.identifier, await value]);
     }

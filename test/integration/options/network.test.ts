@@ -90,6 +90,27 @@ it('copies follow their number, the hours, the caps, the room and whom they may 
     },
   }));
 
+it('a new home prefetches as many bytes as its option allows', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { set, statusOf } = handsOf(scene);
+      const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      for (const node of [home, other]) await set('replication.copies', 1, node);
+      const anna = await scene.user('anna', home);
+      for (const text of ['one\n', 'two\n', 'six\n']) await scene.dataset(anna, text);
+      await scene.untilSafe(anna, home);
+      for (const files of [0, 2, 3]) {
+        await set('replication.prefetchBytes', 4 * files, other);
+        await scene.rehome(anna, other);
+        await scene.world.pass(5000);
+        expect(await statusOf(other)).toMatchObject({ fetched: { asked: files } });
+        await scene.rehome(anna, home);
+      }
+      for (const node of [home, other]) await set('replication.copies', 2, node);
+    },
+  }));
+
 it('slots are lent and borrowed from the moment at which both nodes say so, and no longer', () =>
   playScript({
     nodes: 2,

@@ -1,0 +1,50 @@
+/** Fetches the files of an archive before the download reaches them. */
+import type { BlobRef } from '../../../protocol/blobs/blob.js';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+
+/** These bound what a stalled or abandoned download fetches in vain. The last file that starts may be of any size. */
+export const AHEAD_BYTES_MAX = 64 * 2 ** 20;
+export const AHEAD_FILES_MAX = 1024;
+
+export interface FetchAheadDeps<T> {
+  /** The member's blob, if this node lacks it. */
+  missing(member: T): BlobRef | undefined;
+  fetch(member: T, file: BlobRef, signal: AbortSignal): Promise<void>;
+}
+
+/** Call the result with a member's index when its turn comes. Nothing is fetched before the first call. */
+export function fetchAhead<T>(
+  deps: FetchAheadDeps<T>,
+  members: readonly T[],
+  signal: AbortSignal,
+): (index: number) => void {
+  const moves = new Listeners();
+  let position = -1;
+
+  async function* due(): AsyncGenerator<BlobRef & { member: T }> {
+    /** The bytes that were missing before each member. */
+    const offsets: number[] = [];
+    let bytes = 0;
+    for (const [index, member] of members.entries()) {
+      offsets.push(bytes);
+      while (index - position > AHEAD_FILES_MAX || bytes - (offsets[position] ?? bytes) > AHEAD_BYTES_MAX) {
+        await moves.next(signal);
+      }
+      const file = deps.missing(member);
+      if (file === undefined) continue;
+      bytes += file.size;
+      if (index > position) yield { ...file, member };
+    }
+  }
+
+  // The reader fetches each missing file itself too, and reports the failure when it gets there.
+  const ignore = () => {};
+  return (index) => {
+    const isFirst = position < 0;
+    position = index;
+    moves.tell();
+    if (isFirst)
+      fetchMany(due(), signal, (file, stop) => deps.fetch(file.member, file, stop).catch(ignore)).catch(ignore);
+  };
+}

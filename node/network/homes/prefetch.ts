@@ -1,0 +1,130 @@
+/**
+ * Fetches the files that a user is likely to open next when her account moves here. This only saves waiting: whatever is
+ * skipped, fails or is cut off by a restart is fetched on demand. The fetch itself applies the placement rules.
+ */
+import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import type { Allowance } from '../replication/allowance.js';
+import type { HomeFollower } from './arrivals.js';
+
+/** A larger file is read while it arrives, so prefetching it would save little. */
+export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
+export const PREFETCH_AGE_MS = 14 * 24 * 3_600_000;
+/** Prefetching leaves this much free, or a quarter of what is stored if that is more. */
+export const PREFETCH_RESERVE_BYTES = 2 ** 30;
+const HISTORIES_MAX = 5;
+const FILES_MAX = 2000;
+const DATASETS_PER_TURN = 250;
+const FAILURES_MAX = 32;
+const ACCOUNT_MS = 5 * 60_000;
+
+export interface PrefetchDeps {
+  log: Pick<AccountLog, 'view'>;
+  blobs: Pick<BlobStore, 'has' | 'usage'>;
+  fetch(file: BlobRef, signal: AbortSignal): Promise<void>;
+  /** Prefetching shares the hours and the rate of repairs. */
+  allowance: Pick<Allowance, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
+  isPaused(): boolean;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class Prefetch implements HomeFollower, Part {
+  private readonly background: Background;
+  private readonly accounts = new Map<string, AbortController>();
+  /** Accounts take turns, so that a failover of many leaves the fetcher free for users who wait. */
+  private readonly turns = new Limit(1);
+
+  constructor(
+    private readonly deps: PrefetchDeps,
+    private readonly options: { bytesMax: number },
+  ) {
+    this.background = new Background({ log: deps.logger });
+  }
+
+  async adopted(account: string): Promise<void> {
+    if (this.accounts.has(account)) return;
+    const released = new AbortController();
+    this.accounts.set(account, released);
+    this.background.run('prefetch recent files', (signal) =>
+      this.turns.run(async () => {
+        const limit = startDeadline(this.deps.clock, ACCOUNT_MS, signal, released.signal);
+        try {
+          if (!limit.signal.aborted) await this.prefetch(account, limit.signal);
+        } catch (error) {
+          this.deps.logger.info({ account, reason: describeError(error) }, 'prefetching ended early');
+        } finally {
+          limit.cancel();
+          if (this.accounts.get(account) === released) this.accounts.delete(account);
+        }
+      }),
+    );
+  }
+
+  async released(account: string): Promise<void> {
+    this.accounts.get(account)?.abort(new Error('the account has left'));
+    this.accounts.delete(account);
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  private async prefetch(account: string, signal: AbortSignal): Promise<void> {
+    let failures = 0;
+    await fetchMany(this.due(account, signal), signal, (file, stop) =>
+      this.deps.fetch(file, stop).catch((error: unknown) => {
+        if (++failures >= FAILURES_MAX) throw error;
+      }),
+    );
+  }
+
+  private async *due(account: string, signal: AbortSignal): AsyncGenerator<BlobRef> {
+    const { log, blobs, allowance, clock } = this.deps;
+    const isOff = () => this.options.bytesMax === 0 || this.deps.isPaused() || !allowance.isOpen();
+    if (isOff()) return;
+    const { bytes, freeBytes } = blobs.usage();
+    let space = freeBytes - Math.max(PREFETCH_RESERVE_BYTES, bytes / 4);
+    // Files that are here count too, or each merge of the account's log would fetch another budget.
+    let budget = this.options.bytesMax;
+    const seen = new Set<string>();
+    for await (const { blob, size } of recentFiles(await log.view(account), clock.now())) {
+      if (isOff() || seen.size >= FILES_MAX) return;
+      if (seen.has(blob) || size > Math.min(budget, PREFETCH_FILE_BYTES_MAX)) continue;
+      seen.add(blob);
+      budget -= size;
+      if (blobs.has(blob) || size > space) continue;
+      space -= size;
+      const waitMs = allowance.fetchInMs();
+      if (waitMs >= 1) await sleep(clock, waitMs, signal);
+      allowance.chargeFetch(size);
+      yield { blob, size };
+    }
+  }
+}
+
+/** The files of the current history and then of the latest ones. Histories without a recent change are left out. */
+async function* recentFiles(view: AccountView, now: number): AsyncGenerator<BlobRef> {
+  const current = view.get('account', view.account)?.currentHistory;
+  const histories = [...view.list('history')]
+    .filter(({ deleted, purged }) => !deleted && !purged)
+    .sort((a, b) => Number(b.id === current) - Number(a.id === current) || b.writtenAt - a.writtenAt);
+  for (const history of histories.slice(0, HISTORIES_MAX)) {
+    const datasets = [];
+    for (const [index, id] of view.itemIds(history.id, 'dataset').slice(-FILES_MAX).entries()) {
+      if (index % DATASETS_PER_TURN === 0) await nextTurn();
+      const dataset = view.get('dataset', id);
+      if (dataset !== undefined && !dataset.deleted && !dataset.purged) datasets.push(dataset);
+    }
+    if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_AGE_MS)) continue;
+    for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) yield* contentOf(view, dataset)?.files ?? [];
+  }
+}

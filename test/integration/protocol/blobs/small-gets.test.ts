@@ -1,0 +1,109 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { PeerRights, type PeerRightsDeps } from '../../../../node/peers/peer-rights.js';
+import type { BlobRef } from '../../../../protocol/blobs/blob.js';
+import { fetchMany } from '../../../../protocol/blobs/fetch-many.js';
+import { BlobRules, type BlobRulesDeps } from '../../../../protocol/placement/blob-rules.js';
+import { BLOB_BATCHED_BYTES_MAX, BLOB_BATCHED_STREAMS_MAX, BLOB_HEDGE_MS } from '../../../../protocol/wire/limits.js';
+import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const FILES = Array.from({ length: 80 }, (_, index) => Buffer.from(`file ${index};`.repeat(index)));
+let clock: ManualClock;
+let net: TransferFixture;
+let here: TransferNode;
+
+beforeEach(async () => {
+  clock = new ManualClock();
+  net = new TransferFixture(clock);
+  here = await net.node('here');
+});
+afterEach(() => net.remove());
+
+async function holder(name: string, files: readonly Uint8Array[] = FILES) {
+  const node = await net.node(name);
+  return { node, refs: await Promise.all(files.map((bytes) => put(node.blobs, bytes, MiB))) };
+}
+
+function fetchAll(refs: readonly BlobRef[], ...peers: string[]): Promise<void> {
+  const sources = peers.map((peer) => ({ peer }));
+  return fetchMany(refs, undefined, ({ blob, size }, signal) =>
+    here.fetcher.fetch({ id: blob, sizeHint: size, sources }, signal),
+  );
+}
+
+async function expectStored(refs: readonly BlobRef[], files: readonly Uint8Array[] = FILES): Promise<void> {
+  for (const [index, { blob }] of refs.entries()) {
+    expect(Buffer.compare(await content(here.blobs.read(blob)), files[index] as Uint8Array)).toBe(0);
+  }
+}
+
+it('all requests leave on a few streams before any answer, and a silent source is replaced', async () => {
+  const { refs } = await holder('good');
+  const silent = await net.node('silent');
+  let answer = () => {};
+  const answered = new Promise<void>((resolve) => {
+    answer = resolve;
+  });
+  silent.access.mayServe = () => answered.then(() => ({ allowed: true }));
+  let sent = '';
+  net.network.onTheWire('here', 'silent', (bytes) => {
+    sent += Buffer.from(bytes).toString('latin1');
+    return bytes;
+  });
+  const opened = vi.spyOn(here.host, 'openStream');
+  const fetching = fetchAll(refs, 'silent', 'good');
+  await vi.waitFor(() => expect(refs.filter(({ blob }) => !sent.includes(blob))).toEqual([]), HANG_MS);
+  expect(opened).toHaveBeenCalledTimes(BLOB_BATCHED_STREAMS_MAX);
+  clock.advance(BLOB_HEDGE_MS);
+  await fetching.finally(answer);
+  await expectStored(refs);
+});
+
+it('files that a source lacks or falsifies come from the next one', async () => {
+  const { refs } = await holder('good');
+  await holder('poor', FILES.slice(20, 40));
+  net.network.onTheWire('poor', 'here', (bytes) =>
+    Buffer.from(Buffer.from(bytes).toString('latin1').replace('file 30;', 'evil 30;'), 'latin1'),
+  );
+  await fetchAll(refs, 'absent', 'poor', 'good');
+  await expectStored(refs);
+  expect(here.wrong).toEqual([{ peer: 'poor', id: refs[30]?.blob, chunk: 0 }]);
+});
+
+it('a wrong size hint affects neither that file nor those behind it', async () => {
+  const files = [2 * MiB + 1, BLOB_BATCHED_BYTES_MAX + 1, BLOB_BATCHED_BYTES_MAX, 0, 7].map((size) => someBytes(size));
+  const { refs } = await holder('good', files);
+  await fetchAll(
+    refs.map(({ blob }) => ({ blob, size: 1 })),
+    'good',
+  );
+  await expectStored(refs, files);
+});
+
+it('a file that nobody has fails the batch', async () => {
+  const { refs } = await holder('unasked', FILES.slice(0, 3));
+  await holder('poor', FILES.slice(0, 2));
+  await expect(fetchAll(refs, 'poor')).rejects.toMatchObject({ code: 'blobs/unavailable' });
+});
+
+it('an offer from an unlisted host costs few questions about owners, and each file gets its own verdict', async () => {
+  const { node, refs } = await holder('unlisted');
+  const ids = refs.map(({ blob }) => blob);
+  const allowed = ids.filter((_, index) => index % 3 === 0);
+  const askOwners = vi.fn(async (blobs: string[]) =>
+    blobs.map((blob) => [{ account: allowed.includes(blob) ? 'Lyon' : 'Delft' }]),
+  );
+  const policy = { factsOf: ({ account }: { account: string }) => ({ institution: account }), mayPlace: () => true };
+  const blobRules = new BlobRules({ policy, store: { iterate: () => [] }, askOwners } as unknown as BlobRulesDeps);
+  const deps = {
+    peers: { nameOf: () => 'Porto' },
+    gate: { refusal: () => undefined },
+    placement: { policy, blobRules },
+  };
+  here.access = new PeerRights(deps as unknown as PeerRightsDeps, { mayHoldFrom: ['Lyon'] }).toBlobs();
+  await node.push('here', ids);
+  expect(ids.filter((id) => here.blobs.has(id))).toEqual(allowed);
+  expect(askOwners.mock.calls.length).toBeLessThan(ids.length / 10);
+});
