@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger |
- * grow | confirm`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * grow | confirm | wan`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import { benchCatalog } from './bench-catalog.js';
 import '../../protocol/runtime/polyfill.js';
@@ -20,10 +20,11 @@ import { benchThousand, THOUSAND_CASES } from './bench-thousand.js';
 import { benchTools } from './bench-tools.js';
 import { benchTransfer } from './bench-transfer.js';
 import { benchUsage } from './bench-usage.js';
+import { benchWan, WAN_PARTS, type WanOptions } from './bench-wan.js';
 import { benchWorkflows, type WorkflowsOptions } from './bench-workflows.js';
 import { type Machine, thisMachine } from './machine.js';
 import { type Probe, probeTable } from './probes.js';
-import { type Row, table } from './rows.js';
+import { aligned, type Row, table } from './rows.js';
 import { JOBS_MAX, USERS_MAX } from './thousand/user.js';
 import { endAllPrograms } from './transfer/programs.js';
 
@@ -203,6 +204,24 @@ program
   .action(async (options: CommonOptions & { writes: number }): Promise<void> => {
     const machine = thisMachine();
     show({ bench: 'confirm', machine, rows: await benchConfirm({ ...options, signal: interrupted.signal }) }, options);
+  });
+
+program
+  .command('wan')
+  .description('Archives, downloads, uploads and replication over a long line. Needs root.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .option('--round-trip-ms <time>', 'round trip of the line', whole, 150)
+  .option('--files <count>', 'tiny files in the archive', wholeUpTo(5000), 200)
+  .option('--large-mib <size>', 'size of the large file', wholeUpTo(2000), 256)
+  .option('--near-package <folder>', 'run the coordinator and the former home from another release')
+  .addOption(new Option('--only <parts...>', 'measure only these').choices(WAN_PARTS))
+  .addHelpText('after', '\nExample:\n  npm run bench -- wan --runs 1 --only archive')
+  .action(async (options: CommonOptions & Omit<WanOptions, 'signal'>): Promise<void> => {
+    const machine = thisMachine();
+    const rows = await benchWan({ ...options, signal: interrupted.signal });
+    const lines = aligned(rows.map((row) => [`${row.case}: ${row.metric}`, String(row.value), row.unit]));
+    show({ bench: 'wan', machine, rows, lines }, options);
   });
 
 program

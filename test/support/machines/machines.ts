@@ -111,20 +111,35 @@ export class Machines {
     this.nft(name, 'delete table inet cut');
   }
 
+  /** Gives all traffic of the machine this round trip. It needs python3. */
+  async delay(name: string, roundTripMs: number): Promise<void> {
+    const [inner, outer, bridge] = [`in-${name}`, `out-${name}`, `br-${name}`];
+    const script = join(packageRoot(), 'test/support/machines/delay.py');
+    await this.startRelay('switch', 'python3', script, inner, outer, String(roundTripMs / 2));
+    this.ip(
+      'switch',
+      `link add ${bridge} up type bridge`,
+      `link set ${portOf(name)} master ${bridge}`,
+      `link set ${inner} master ${bridge} txqueuelen 10000 up`,
+      `link set ${outer} master br0 txqueuelen 10000 up`,
+    );
+  }
+
   /** For requests that leave from that machine. */
-  async agent(name: string): Promise<Agent> {
+  async agent(name: string, { keepAlive = false } = {}): Promise<Agent> {
     const socket = join(this.folder, `${name}.sock`);
-    const [program = '', ...args] = [
-      ...this.launcher(name),
-      ...[process.execPath, join(packageRoot(), 'dist/test/support/machines/relay.js'), socket],
-    ];
+    await this.startRelay(name, process.execPath, join(packageRoot(), 'dist/test/support/machines/relay.js'), socket);
+    return new RelayAgent(socket, keepAlive);
+  }
+
+  private async startRelay(name: string, ...command: string[]): Promise<void> {
+    const [program = '', ...args] = [...this.launcher(name), ...command];
     const relay = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
     this.relays.push(relay);
     await new Promise<void>((resolve, reject) => {
       createInterface({ input: relay.stdout }).once('line', () => resolve());
       relay.once('exit', (code) => reject(new Error(`the relay ended (${code})`)));
     });
-    return new RelayAgent(socket);
   }
 
   /** What still runs on them goes on without a network. */
@@ -186,8 +201,11 @@ function run(program: string, ...args: string[]): void {
 }
 
 class RelayAgent extends Agent {
-  constructor(private readonly socket: string) {
-    super({ keepAlive: false });
+  constructor(
+    private readonly socket: string,
+    keepAlive: boolean,
+  ) {
+    super({ keepAlive });
   }
 
   override createConnection(options: ClientRequestArgs): Duplex {

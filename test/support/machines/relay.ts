@@ -14,7 +14,7 @@ const server = createServer((inner: Socket) => {
     inner.off('data', onData);
     inner.pause();
     const [host = '', port] = head.subarray(0, end).toString().split(' ');
-    const outer = connect(Number(port), host);
+    const outer = connect(Number(port), host).setNoDelay();
     outer.on('error', () => inner.destroy());
     inner.on('close', () => outer.destroy());
     outer.write(head.subarray(end + 1));

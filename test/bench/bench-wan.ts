@@ -1,0 +1,244 @@
+/** Archives, downloads, uploads and replication over a long line, each beside its reference in the same run. */
+import { hash, randomBytes, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { get, type IncomingMessage } from 'node:http';
+import { join } from 'node:path';
+import { finished } from 'node:stream/promises';
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { Figures, percentile, type Row } from './rows.js';
+import { MiB, STEP_MS } from './small-network.js';
+import { until } from './transfer/programs.js';
+import { Sites, type SitesOptions } from './wan/sites.js';
+
+export const WAN_PARTS = ['line', 'archive', 'job', 'tunnel', 'replication'] as const;
+
+export interface WanOptions extends SitesOptions {
+  runs: number;
+  files: number;
+  largeMib: number;
+  only?: (typeof WAN_PARTS)[number][];
+}
+
+const PLAIN_PORT = 8000;
+const LINE_CONNECTIONS = 8;
+const PREFETCH_BYTES = 128 * MiB;
+
+export async function benchWan(options: WanOptions): Promise<Row[]> {
+  const figures = new Figures();
+  await Sites.run(options, async (sites) => {
+    const bench = new WanBench(sites, figures, options);
+    await bench.startReferences();
+    for (const part of options.only ?? WAN_PARTS) for (let run = 0; run < options.runs; run++) await bench[part]();
+  });
+  return figures.medians();
+}
+
+class WanBench {
+  private readonly sent: string;
+
+  constructor(
+    private readonly sites: Sites,
+    private readonly figures: Figures,
+    private readonly options: WanOptions,
+  ) {
+    this.sent = join(sites.folder, 'sent');
+  }
+
+  async startReferences(): Promise<void> {
+    const { sites } = this;
+    const [received, config] = [join(sites.folder, 'received'), join(sites.folder, 'rsyncd.conf')];
+    await mkdir(received);
+    const settings = ['use chroot = no', 'reverse lookup = no', 'uid = 0', 'gid = 0', 'read only = no'];
+    await writeFile(config, [...settings, '[received]', `path = ${received}`, ''].join('\n'));
+    sites.launch('near', 'rsync', '--daemon', '--no-detach', `--config=${config}`, `--address=${sites.addresses.near}`);
+    const server = join(packageRoot(), 'dist/test/bench/wan/plain-server.js');
+    sites.launch('far', process.execPath, server, sites.addresses.far, String(PLAIN_PORT));
+    const answers = () =>
+      this.getPlain(0).then(
+        () => true,
+        () => false,
+      );
+    await until('the start of the plain server', answers, 30_000);
+  }
+
+  /** Several connections must carry much more than one. Otherwise the line itself limits the other figures. */
+  async line(): Promise<void> {
+    await this.getPlain(0);
+    this.add('line', { 'round trip': await msOf(() => this.getPlain(0)) }, 'ms');
+    const download = () => this.getPlain(this.options.largeMib);
+    const one = await this.rateOf(download);
+    const each = await this.rateOf(() => Promise.all(Array.from({ length: LINE_CONNECTIONS }, download)));
+    this.add('line', { '1 connection': one, [`${LINE_CONNECTIONS} connections`]: each * LINE_CONNECTIONS }, 'MB/s');
+  }
+
+  async archive(): Promise<void> {
+    const { sites } = this;
+    for (const when of ['prefetch finished', 'at once', 'prefetch off', 'during the move']) {
+      await sites.setAtFar('replication.prefetchBytes', when === 'prefetch off' ? 0 : PREFETCH_BYTES);
+      await sites.moveUser('near');
+      const { collection } = await this.makeCollection();
+      const read = async () => (await sites.proxied.fetch(`/api/dataset_collections/${collection}/download`)).body;
+      const expected = await read();
+      const download = async () => {
+        if (!(await read()).equals(expected)) throw new Error('the archive differs at the new home');
+      };
+      await sites.untilSafe('near');
+      const complete = (await sites.fetchedAtFar()) + this.options.files;
+      await sites.moveUser('far');
+      if (when === 'prefetch finished')
+        await until('the prefetch', async () => (await sites.fetchedAtFar()) >= complete, 60_000, 100);
+      // The command returns before the new home has the account's log. Any request waits for that.
+      if (when !== 'during the move') await sites.proxied.whoAmI();
+      const first = await msOf(download);
+      const local = percentile([await msOf(download), await msOf(download), await msOf(download)], 0.5);
+      this.compare(`archive, ${when}`, { first, local }, 'ms');
+    }
+  }
+
+  /** One job reads all files at a new home that has none of them. */
+  async job(): Promise<void> {
+    const { sites } = this;
+    const user = sites.proxied;
+    await sites.setAtFar('replication.prefetchBytes', 0);
+    await sites.moveUser('near');
+    const { collection, texts } = await this.makeCollection();
+    await sites.untilSafe('near');
+    await sites.moveUser('far');
+    const { elements, history_id } = await user.api<{ elements: { object: { id: string } }[]; history_id: string }>(
+      `/api/dataset_collections/${collection}`,
+    );
+    const nameOf = (index: number) => (index === 0 ? 'input1' : `queries_${index - 1}|input2`);
+    const inputs = Object.fromEntries(elements.map(({ object: { id } }, index) => [nameOf(index), { src: 'hda', id }]));
+    const concatenate = async () => {
+      const id = (await user.runTool(history_id, 'cat1', inputs)).outputs[0]?.id ?? '';
+      await user.waitForDataset(id, STEP_MS);
+      if ((await user.download(id)).sha256 !== hash('sha256', texts.join(''))) throw new Error('the result is wrong');
+    };
+    this.compare('job, prefetch off', { first: await msOf(concatenate), local: await msOf(concatenate) }, 'ms');
+  }
+
+  async tunnel(): Promise<void> {
+    const { sites } = this;
+    await sites.moveUser('far');
+    const sha256 = await this.makeLargeFile();
+    const direct = await this.upload(sites.direct);
+    await sites.untilSafe('far');
+    const proxied = await this.upload(sites.proxied);
+    this.compare('upload', { proxied: proxied.rate, direct: direct.rate }, 'MB/s');
+    const download = (user: Visitor) =>
+      this.rateOf(async () => {
+        if ((await user.download(direct.id)).sha256 !== sha256) throw new Error('the download differs from the upload');
+      });
+    const ask = () => msOf(() => sites.proxied.whoAmI());
+    const idle = percentile([await ask(), await ask(), await ask()], 0.5);
+    const directRate = await download(sites.direct);
+    const waits: number[] = [];
+    let isDone = false;
+    const keepAsking = async () => {
+      while (!isDone) waits.push(await ask());
+    };
+    const proxying = download(sites.proxied).finally(() => {
+      isDone = true;
+    });
+    const [proxiedRate] = await Promise.all([proxying, keepAsking()]);
+    this.compare('download', { proxied: proxiedRate, direct: directRate }, 'MB/s');
+    this.compare('small request', { busy: percentile(waits, 0.5), idle }, 'ms');
+    this.add('small request', { 'busy, longest': Math.max(...waits) }, 'ms');
+  }
+
+  async replication(): Promise<void> {
+    const { sites, sent } = this;
+    const target = `rsync://${sites.addresses.near}/received/`;
+    const flags = ['--recursive', '--whole-file', '--ignore-times', '--fsync'];
+    const rsync = () => sites.launch('far', 'rsync', ...flags, `${sent}/`, target).done();
+    const replicate = async () => {
+      await sites.setAtFar('replication.paused', false);
+      await sites.untilSafe('far');
+    };
+    await sites.moveUser('far');
+    await sites.untilSafe('far');
+
+    await sites.setAtFar('replication.paused', true);
+    await this.makeLargeFile();
+    await this.upload(sites.direct);
+    this.compare('replication, large', { ours: await this.rateOf(replicate), rsync: await this.rateOf(rsync) }, 'MB/s');
+
+    await sites.setAtFar('replication.paused', true);
+    await this.fillSent((await this.makeCollection()).texts);
+    this.compare('replication, tiny files', { ours: await msOf(replicate), rsync: await msOf(rsync) }, 'ms');
+  }
+
+  private async makeCollection(): Promise<{ collection: string; texts: string[] }> {
+    const user = this.sites.proxied;
+    const texts = Array.from({ length: this.options.files }, () => `${randomUUID()}\n`);
+    const elements = texts.map((text, index) => ({ src: 'pasted', paste_content: text, name: `${index}`, ext: 'txt' }));
+    const targets = [{ destination: { type: 'hdca' }, collection_type: 'list', name: 'tiny', elements }];
+    const made = await user.api<{ output_collections: [{ id: string }]; jobs: [{ id: string }] }>('/api/tools/fetch', {
+      method: 'POST',
+      json: { history_id: await this.newHistory(), targets },
+    });
+    const isMade = async () => (await user.api(`/api/jobs/${made.jobs[0].id}`)).state === 'ok';
+    await until('the upload of the collection', isMade, STEP_MS, 100);
+    return { collection: made.output_collections[0].id, texts };
+  }
+
+  private async newHistory(): Promise<string> {
+    return (await this.sites.proxied.api<{ id: string }>('/api/histories', { method: 'POST', json: {} })).id;
+  }
+
+  /** Returns the file's SHA-256. */
+  private async makeLargeFile(): Promise<string> {
+    const bytes = randomBytes(this.options.largeMib * MiB);
+    await this.fillSent([bytes]);
+    return hash('sha256', bytes);
+  }
+
+  private async fillSent(contents: readonly (string | Buffer)[]): Promise<void> {
+    await rm(this.sent, { recursive: true, force: true });
+    await mkdir(this.sent);
+    for (const [index, content] of contents.entries()) await writeFile(join(this.sent, `${index}`), content);
+  }
+
+  private async upload(user: Visitor): Promise<{ id: string; rate: number }> {
+    const history = await this.newHistory();
+    let id = '';
+    const rate = await this.rateOf(async () => {
+      ({ id } = await user.uploadFile(history, join(this.sent, '0'), 'random.bin', { ext: 'binary' }));
+    });
+    const { state, misc_info } = await user.waitForDataset(id, STEP_MS);
+    if (state !== 'ok') throw new Error(`the upload ended as ${state}: ${misc_info}`);
+    return { id, rate };
+  }
+
+  private async getPlain(mib: number): Promise<void> {
+    const { addresses, agent } = this.sites;
+    const request = get(`http://${addresses.far}:${PLAIN_PORT}/${mib}`, { agent, signal: this.options.signal });
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    await finished(response.resume());
+  }
+
+  /** The MB/s of work that moves one large file. */
+  private async rateOf(work: () => Promise<unknown>): Promise<number> {
+    return (this.options.largeMib * MiB) / 1000 / (await msOf(work));
+  }
+
+  /** Adds a figure, its reference and their ratio. */
+  private compare(name: string, pair: Record<string, number>, unit: string): void {
+    const [value, reference] = Object.values(pair) as [number, number];
+    this.add(name, pair, unit);
+    this.add(name, { [Object.keys(pair).join(' / ')]: value / reference }, 'ratio');
+  }
+
+  private add(name: string, values: Record<string, number>, unit: string): void {
+    for (const [metric, value] of Object.entries(values)) this.figures.add({ case: name, metric, value, unit });
+  }
+}
+
+async function msOf(work: () => Promise<unknown>): Promise<number> {
+  const since = systemClock.monotonic();
+  await work();
+  return systemClock.monotonic() - since;
+}

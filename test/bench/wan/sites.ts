@@ -1,0 +1,125 @@
+/**
+ * Two network namespaces with a long line between them. The user, the coordinator and one node are at the near site, and
+ * another node is at the far one. The line delays packets: a relay of TCP connections would hide TCP's own windows.
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import type { Agent } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DemoNetwork } from '../../../bin/demo/network.js';
+import { endAllPrograms } from '../../../bin/demo/processes.js';
+import { Visitor } from '../../../bin/demo/visitor.js';
+import { callControl } from '../../../protocol/runtime/control.js';
+import { Machines } from '../../support/machines/machines.js';
+import { STEP_MS } from '../small-network.js';
+import { programPath, type Running, run, until } from '../transfer/programs.js';
+
+export type Site = 'near' | 'far';
+
+export interface SitesOptions {
+  roundTripMs: number;
+  /** The folder of another release, from which the coordinator and the near node run. */
+  nearPackage?: string;
+  signal: AbortSignal;
+}
+
+const LOGIN = 'ada@example.org';
+/** The repository holds the only copy, so a new home has none of the files. No cap slows replication down. */
+const NODE_OPTIONS = ['replication.copies=1', 'replication.busyBytesPerSecond=null'];
+
+export class Sites {
+  /** The user, at the network's address and at the far node's own. */
+  readonly proxied: Visitor;
+  readonly direct: Visitor;
+  private readonly network: DemoNetwork;
+  private readonly programs: Running[] = [];
+
+  private constructor(
+    readonly folder: string,
+    private readonly machines: Machines,
+    readonly addresses: Record<Site, string>,
+    readonly agent: Agent,
+    nearPackage: string | undefined,
+  ) {
+    this.proxied = new Visitor('', { agent, timeoutMs: STEP_MS });
+    this.direct = new Visitor('', { agent, timeoutMs: STEP_MS });
+    this.network = new DemoNetwork({
+      folder,
+      logLevel: 'info',
+      port: 0,
+      publicUrls: false,
+      nodeArguments: NODE_OPTIONS.flatMap((option) => ['--set', option]),
+      machines: { address: addresses.near, launcher: (id) => machines.launcher(id === 'far' ? 'far' : 'near') },
+      packageOf: (id) => (id === 'far' ? undefined : nearPackage),
+    });
+  }
+
+  /** Leaves no process, namespace or file behind. */
+  static async run({ roundTripMs, nearPackage, signal }: SitesOptions, work: (sites: Sites) => Promise<void>) {
+    const missing = ['python3', 'rsync'].find((name) => programPath(name) === undefined);
+    const obstacle = missing === undefined ? Machines.whyNot() : `needs ${missing}`;
+    if (obstacle !== undefined)
+      throw new Error(`${obstacle}. Run it as root, with iproute2, nftables, python3 and rsync`);
+    const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-wan-'));
+    const machines = new Machines(folder);
+    const interrupt = () => void endAllPrograms();
+    signal.addEventListener('abort', interrupt);
+    let sites: Sites | undefined;
+    try {
+      const addresses = { near: machines.add('near'), far: machines.add('far') };
+      await machines.delay('far', roundTripMs);
+      sites = new Sites(folder, machines, addresses, await machines.agent('near', { keepAlive: true }), nearPackage);
+      await sites.start();
+      await work(sites);
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      signal.removeEventListener('abort', interrupt);
+      sites?.agent.destroy();
+      await Promise.all([endAllPrograms(), ...(sites?.programs ?? []).map((program) => program.stop())]);
+      machines.remove();
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  launch(site: Site, ...command: string[]): Running {
+    const [launcher = '', ...args] = [...this.machines.launcher(site), ...command];
+    const program = run(launcher, args);
+    this.programs.push(program);
+    return program;
+  }
+
+  async moveUser(to: Site): Promise<void> {
+    await callControl(this.network.folderOf('coordinator'), 'rehome', { login: LOGIN, from: null, to });
+  }
+
+  async setAtFar(name: string, value: unknown): Promise<void> {
+    await callControl(this.network.folderOf('far'), 'option', { name, value });
+  }
+
+  async fetchedAtFar(): Promise<number> {
+    const { asked, dht } = (await this.network.node('far').status()).fetched;
+    return asked + dht;
+  }
+
+  untilSafe(site: Site): Promise<void> {
+    const isSafe = async () => (await this.network.node(site).status()).copies.atRisk.objects === 0;
+    return until('copying all files', isSafe, STEP_MS, 50);
+  }
+
+  private async start(): Promise<void> {
+    const { network, proxied, direct } = this;
+    const startNode = (name: Site) => network.startNode(name, { name, at: '0,0', address: this.addresses[name] });
+    await Promise.all([network.startCoordinator(), startNode('near'), startNode('far')]);
+    await network.join('near');
+    proxied.base = network.networkUrl;
+    await proxied.signUp(LOGIN, 'ada', 'a password for the bench');
+    proxied.apiKey = await proxied.api<string>(`/api/users/${(await proxied.whoAmI()).id}/api_key`, {
+      method: 'POST',
+      headers: { origin: new URL(proxied.base).origin },
+    });
+    await network.join('far');
+    direct.base = network.node('far').ready.url;
+    direct.apiKey = proxied.apiKey;
+  }
+}
