@@ -416,10 +416,13 @@ export class BlobReplicator implements Part {
   private async stillWanted(blobs: readonly BlobId[]): Promise<BlobId[]> {
     const tracked = await this.deps.ledger.find(blobs);
     const round = this.round();
-    return blobs.filter((blob) => {
+    const isWanted = (blob: BlobId, rule?: BlobRule) => {
       const one = tracked.get(blob);
-      return one !== undefined && this.deps.blobs.has(blob) && isToCopy(needOf(confirmedOf(one), round));
-    });
+      return one && this.deps.blobs.has(blob) && isToCopy(needOf(confirmedOf(one), underRule(round, rule)));
+    };
+    // Outside copies of a local-only blob do not count. If it were dropped here, it would be placed again at once.
+    const rules = await this.deps.blobRules?.of(blobs.filter((blob) => !isWanted(blob)));
+    return blobs.filter((blob) => isWanted(blob, rules?.get(blob)));
   }
 
   private async lacksCopies(blob: BlobId): Promise<boolean> {
