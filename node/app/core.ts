@@ -75,6 +75,8 @@ export interface NodeRuntime {
   openBlobs?: typeof openBlobStore;
   /** False: the node has only the tools of `tools.folders`, and installed ones. */
   bundledTools?: boolean;
+  /** Replaces the global `fetch` in the check of the network's address. */
+  fetch?: typeof fetch;
   /** False: the node neither offers nor fetches visualisations. */
   visualizations?: boolean;
   /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
@@ -102,8 +104,8 @@ export interface NodeCore {
   /** The values in force: live ones change in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
-  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk'> &
-    Pick<NodeRuntime, 'hasher' | 'referenceDisk'>;
+  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
+    Pick<NodeRuntime, 'hasher' | 'referenceDisk' | 'fetch'>;
   folder: DataFolder;
   info: FolderInfo;
   key: NodeKey;

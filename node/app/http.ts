@@ -15,6 +15,7 @@ import { placementRoutes, refuseOutsideProxies } from '../api/site/placement.js'
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { missingToolsOfUsers } from '../commands/workflows.js';
+import { createAddressCheck } from '../network/address-check.js';
 import type { SecondHolder } from '../network/replication/second-holder.js';
 import type { NodeStatus } from '../status/node-status.js';
 import type { Overview } from '../status/overview.js';
@@ -71,6 +72,12 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       monitor: core.monitor,
       secondHolder: deps.secondHolder,
       networkUrl,
+      isNetworkUrlDown: createAddressCheck({
+        facts: () => core.neighbours.now.facts(),
+        fetch: core.runtime.fetch ?? fetch,
+        clock,
+        logger,
+      }),
       detour: () => core.neighbours.now.detour,
       coordinator: () => core.neighbours.now.detour?.routes?.coordinator,
       waitingIds: () => core.neighbours.now.waitingIds,

@@ -144,11 +144,12 @@ itWith('etcd')(
     await expect(command('third', 'init', '--standby', file)).rejects.toMatchObject({ code: 'standby/bad-file' });
     await command('standby', 'standby', 'remove');
 
-    await startStandby(network, 'third', 'standby');
+    // The network's name still points at the machine that was lost first, so Eva's browser must not be sent there.
+    await startStandby(network, 'third', 'standby', ['--set', `publicUrl=${network.networkUrl}`]);
     await etcd?.stop();
     expect(await command('third', 'promote')).toMatchObject({ promoted: true });
     await untilServing('third', 2);
-    await signUp('eva', 'basel');
+    expect(await (await signUp('eva', 'basel')).whoAmI()).toMatchObject({ username: 'eva' });
     await eventually('the former coordinator follows', WAIT_MS, async () => {
       const { standby } = await coordinatorStatus(network.folderOf('standby'));
       return standby?.role === 'standby' && standby.repositoryLagMs === 0;

@@ -180,6 +180,7 @@ export class NodeMachine extends Machine {
       ...this.surroundings(process),
       bundledTools: false,
       visualizations: false,
+      fetch: () => Promise.reject(new Error('nothing is fetched in a simulated world')),
       referenceDisk,
       createExecutor: () =>
         new SimExecutor(

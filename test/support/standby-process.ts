@@ -21,7 +21,12 @@ export function untilStandbyFollows(activeFolder: string): Promise<void> {
 }
 
 /** Its data folder is `network.folderOf(name)`. */
-export async function startStandby(network: DemoNetwork, name = 'standby', active = 'coordinator'): Promise<Program> {
+export async function startStandby(
+  network: DemoNetwork,
+  name = 'standby',
+  active = 'coordinator',
+  more: string[] = [],
+): Promise<Program> {
   const data = ['--data', network.folderOf(name)];
   const enrolment = await commandJson('galaxy-coordinator', [
     'standby',
@@ -39,7 +44,7 @@ export async function startStandby(network: DemoNetwork, name = 'standby', activ
   if (code !== 0) throw new Error(stderr);
   const program = runProgram(
     'galaxy-coordinator',
-    ['start', '--json', ...data, '--set', `metrics.listen=${ADDRESS}:0`],
+    ['start', '--json', ...data, '--set', `metrics.listen=${ADDRESS}:0`, ...more],
     {
       logFile: join(network.folderOf('logs'), `${name}.log`),
     },

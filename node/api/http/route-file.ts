@@ -22,6 +22,8 @@ export interface ApiServerOptions extends AuthOptions {
    * sign-in, and the pages of an account that moved go there.
    */
   networkUrl?: () => string | undefined;
+  /** Whether a browser that is sent to `networkUrl` would get no answer. */
+  isNetworkUrlDown?: () => Promise<boolean>;
   /** Once this node belongs to a network. */
   detour?: () => DetourLine | undefined;
   /** This node's key, which says where browsers reach it. */

@@ -8,6 +8,7 @@ import type { SignedIn } from '../../accounts/accounts.js';
 import { actOnUser } from '../../accounts/administration/user-actions.js';
 import { Attempts } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
+import { isUnderNetworkName } from '../entrance/requests.js';
 import { isAdminPage, isDirect } from '../http/administration.js';
 import {
   clearSessionCookie,
@@ -63,12 +64,12 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
    * Where to go next: in a network by way of its address, which sets its own cookie and leads to the home. Without its
    * hand-off (it is away) she stays here, unless she has no page here.
    */
-  const next = (
+  const next = async (
     request: FastifyRequest,
     reply: FastifyReply,
     { account, here, handOff }: SignedIn,
     wish: string | null | undefined,
-  ): string | null => {
+  ): Promise<string | null> => {
     const to = ownPath(wish);
     if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirect(request)) return to ?? null;
     const network = server.networkUrl?.();
@@ -76,6 +77,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       if (!here) throw accountErrors('elsewhere');
       return to ?? null;
     }
+    if (here && !isUnderNetworkName(request, context) && (await server.isNetworkUrlDown?.())) return to ?? null;
     const way = beginHandOff(request, reply, context, handOff, to ?? '/');
     // Without a way back to here she stays, or signs in again at an address that has one.
     if (way === undefined) return here ? (to ?? null) : `${network}/network/go`;
@@ -90,7 +92,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     const form = parse(loginForm, request.body);
     refuseForeignForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
-    const redirect = next(request, reply, signedIn, form.redirect);
+    const redirect = await next(request, reply, signedIn, form.redirect);
     await letIn(request, reply, signedIn, context);
     return { message: 'Success.', redirect };
   });
@@ -107,7 +109,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     // An administrator who makes an account for somebody stays who she is.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
     await sendFirstLink(context, request, signedIn.account);
-    const redirect = next(request, reply, signedIn, form.redirect);
+    const redirect = await next(request, reply, signedIn, form.redirect);
     setSessionCookie(request, reply, (await accounts.openSession(signedIn.account)).token, context);
     return { message: 'Success.', redirect };
   });
@@ -166,7 +168,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     if (token) {
       refuseForeign(request, context, server);
       const signedIn = await passwords.choose(token, password, confirm);
-      next(request, reply, signedIn, undefined);
+      await next(request, reply, signedIn, undefined);
       await letIn(request, reply, signedIn, context);
     } else {
       const { account } = requireAccount(request);
