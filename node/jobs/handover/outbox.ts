@@ -86,6 +86,8 @@ export class Outbox implements Part {
   private readonly background: Background;
   private readonly kept = new Map<string, Kept>();
   private readonly delivered = new Map<string, Delivered>();
+  /** A home asks for an outcome's files one by one, so reading their list each time would take quadratic time. */
+  private readonly files = new WeakMap<JobOutcome, Promise<ReadonlySet<string>>>();
   /** Keys of delivered outcomes that are to be repeated, and until when that is tried (monotonic). */
   private repeating: { keys: Set<string>; until: number } | undefined;
   /** Ends the pause before the next try. */
@@ -146,10 +148,17 @@ export class Outbox implements Part {
   /** The accounts that have an outcome here with that blob among its files. */
   async *producersOf(blob: string): AsyncIterable<string> {
     for (const { account, outcome } of [...this.kept.values(), ...this.delivered.values()]) {
-      const found = await readFound(this.deps.blobs, outcome).catch(() => undefined);
-      const named = blobsNamedBy(draftOf('job.outcome', outcome));
-      if (named.some((one) => one.blob === blob) || blobsOfFound(found).includes(blob)) yield account;
+      const files = this.files.get(outcome) ?? this.readFiles(outcome);
+      this.files.set(outcome, files);
+      if ((await files).has(blob)) yield account;
     }
+  }
+
+  private async readFiles(outcome: JobOutcome): Promise<ReadonlySet<string>> {
+    // After a failed read, the next request tries again.
+    const found = await readFound(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
+    const named = blobsNamedBy(draftOf('job.outcome', outcome)).map(({ blob }) => blob);
+    return new Set([...named, ...blobsOfFound(found)]);
   }
 
   /** When their runs began, ms since 1970: what these made is in no log yet, or may be in none any more. */

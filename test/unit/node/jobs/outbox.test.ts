@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
 import { DELIVERED_KEPT_MS, DELIVERED_MAX, Outbox, type OutboxDeps } from '../../../../node/jobs/handover/outbox.js';
 import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
@@ -37,7 +38,7 @@ async function opened(store = new MemoryStore(), clock = new ManualClock()) {
     await turn();
     expect(outbox.size).toBe(0);
   };
-  return { outbox, store, clock, delivered, rows, post, home };
+  return { outbox, store, clock, delivered, rows, post, home, blobs };
 }
 
 function outcome(id: string, endedAt: number): JobOutcome {
@@ -89,4 +90,20 @@ it('the oldest of too many delivered ones make room, and no new one waits', asyn
   expect(delivered).toHaveLength(DELIVERED_MAX + 2);
   expect(await rows()).toHaveLength(DELIVERED_MAX);
   expect(outbox.brings(ANNA, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
+});
+
+it("reads an outcome's list of files once for all requests, and again only after a failure", async () => {
+  const { outbox, clock, blobs } = await opened();
+  const out = ['x', 'y'].map((blob) => ({ role: 'extra', path: blob, blob, size: 1 }));
+  const list = Buffer.from(JSON.stringify({ version: 1, datasets: [], collections: {}, files: { out }, said: {} }));
+  await outbox.post(ANNA, { ...outcome('a', clock.now()), found: { blob: 'list', size: list.length } }, []);
+  let reads = 0;
+  blobs.read = async function* () {
+    if (++reads === 1) throw new Error('too many open files');
+    yield list;
+  };
+  const producers = (blob: string) => Readable.from(outbox.producersOf(blob)).toArray();
+  expect(await producers('x')).toEqual([]);
+  expect(await Promise.all(['x', 'y', 'z'].map(producers))).toEqual([[ANNA], [ANNA], []]);
+  expect(reads).toBe(2);
 });
