@@ -10,7 +10,7 @@ import type { ExportOptions, StoreMember } from '../../data/model-store/export.j
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { Crate, type CrateRoot, type DescribeDataset } from '../../data/model-store/ro-crate.js';
 import { coalesce } from '../../formats/archives/coalesce.js';
-import { type TarMember, tarOf } from '../../formats/archives/tar.js';
+import { type TarMember, tarLength, tarOf } from '../../formats/archives/tar.js';
 import { zipOf } from '../../formats/archives/zip-writer.js';
 import { attachment, closedSignal } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
@@ -128,7 +128,8 @@ export function sendStore(
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   if (isZip) return reply.send(Readable.from(coalesce(zipOf(opened)), { objectMode: false }));
   const tar = Readable.from(coalesce(tarOf(opened)), { objectMode: false });
-  if (format === 'tar') return reply.send(tar);
+  // Readers accept a tar that ends between two members, and Caddy 2.6 hides a break in a response without a length.
+  if (format === 'tar') return reply.header('content-length', tarLength(opened)).send(tar);
   const packed = createGzip({ level: 1 });
   // A file that cannot be had ends the download where it is: who receives it sees that the end is missing.
   tar.on('error', (error) => packed.destroy(error));

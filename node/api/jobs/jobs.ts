@@ -219,7 +219,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       const blob = record.outcome?.[`${name}Blob`];
       if (blob !== undefined) await datasets.bring(view.account, blob, `${name} of the job`, closedSignal(reply));
       reply.type('text/plain; charset=utf-8');
-      if (blob !== undefined) return reply.send(Readable.from(deps.blobs.read(blob)));
+      if (blob !== undefined) {
+        // Caddy 2.6 hides a break in a response without a length.
+        const size = deps.blobs.size(blob);
+        if (size !== undefined) reply.header('content-length', size);
+        return reply.send(Readable.from(deps.blobs.read(blob)));
+      }
       const all = { position: 0, length: Number.POSITIVE_INFINITY };
       return reply.send(record.outcome?.[name] ?? (await liveLog(request, { view, record }, name, all)));
     });

@@ -102,6 +102,16 @@ export async function* tarOf(members: Iterable<TarMember>): AsyncGenerator<Uint8
   yield Buffer.alloc(2 * BLOCK_BYTES);
 }
 
+/** The number of bytes that `tarOf` yields for these members. */
+export function tarLength(members: Iterable<Pick<TarMember, 'path' | 'size'>>): number {
+  let length = 2 * BLOCK_BYTES;
+  for (const { path, size } of members) {
+    const { records } = headerFields(safeMemberPath(path), size);
+    length += (records ? BLOCK_BYTES + paddedSize(records.length) : 0) + BLOCK_BYTES + paddedSize(size);
+  }
+  return length;
+}
+
 /**
  * Steps through the headers of an archive without doing I/O, so that streams, files and buffers share one parser. Until `isDone`,
  * the caller reads `length` bytes at `offset` and passes them to `advance`.
@@ -207,12 +217,17 @@ function decodeExtension(header: TarHeader, bytes: Buffer): Overrides {
 }
 
 /** A name or size that does not fit a ustar header goes into a pax header before it. */
-function encodeHeader(path: string, size: number): Buffer {
+function headerFields(path: string, size: number): { name: string; records?: Buffer } {
   // A shortened name must not end in a slash, which readers take for a folder, or in `/..`.
   const name = path.slice(0, USTAR_NAME_BYTES_MAX).replace(/[^ -~]|\/$|(?<=\/\.)\.$/g, '_');
+  if (name === path && size <= USTAR_SIZE_MAX) return { name };
+  return { name, records: codec.encodePax({ name: path, pax: { size: String(size) } }) };
+}
+
+function encodeHeader(path: string, size: number): Buffer {
+  const { name, records } = headerFields(path, size);
   const header = codec.encode({ ...ATTRIBUTES, name, size, type: 'file' });
-  if (name === path && size <= USTAR_SIZE_MAX) return header;
-  const records = codec.encodePax({ name: path, pax: { size: String(size) } });
+  if (records === undefined) return header;
   const pax = codec.encode({ ...ATTRIBUTES, name: 'pax', size: records.length, type: 'pax-header' });
   return Buffer.concat([pax, records, Buffer.alloc(paddedSize(records.length) - records.length), header]);
 }

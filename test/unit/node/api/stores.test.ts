@@ -23,25 +23,29 @@ async function world() {
     expect((await ana.get(`${url}/ready`)).text).toBe('true');
     const answer = await api.server.app.inject({ method: 'GET', url, headers: { 'x-api-key': ana.key } });
     expect(answer.statusCode).toBe(200);
+    if (format === 'tar') expect(Number(answer.headers['content-length'])).toBe(answer.rawPayload.length);
     return { url, uri: `base64://${answer.rawPayload.toString('base64')}` };
   };
   return { ...api, ana, history, newHistory, paste, exported };
 }
 
-it.each(['tgz', 'rocrate.zip'])('a dataset comes as %s into a history that has things already', async (format) => {
-  const { ana, user, history, newHistory, paste, exported } = await world();
-  const dataset = await paste('one\n');
-  const { url, uri } = await exported(`/api/histories/${history}/contents/datasets/${dataset}`, format);
-  const bob = await user('bob');
-  expect((await bob.get(url)).status).toBe(404);
-  const there = await newHistory(bob);
-  await bob.paste(there, 'his own\n');
-  const into = `/api/histories/${there}/contents_from_store`;
-  const [made] = (await bob.post(into, { store_content_uri: uri })).body as unknown as { id: string }[];
-  expect(made).toMatchObject({ hid: 2, state: 'ok', history_id: there, history_content_type: 'dataset' });
-  expect((await bob.get(`/api/datasets/${made?.id}/display`)).text).toBe('one\n');
-  expect((await ana.post(into, { store_content_uri: uri })).status).toBe(403);
-});
+it.each(['tgz', 'tar', 'rocrate.zip'])(
+  'a dataset comes as %s into a history that has things already',
+  async (format) => {
+    const { ana, user, history, newHistory, paste, exported } = await world();
+    const dataset = await paste('one\n');
+    const { url, uri } = await exported(`/api/histories/${history}/contents/datasets/${dataset}`, format);
+    const bob = await user('bob');
+    expect((await bob.get(url)).status).toBe(404);
+    const there = await newHistory(bob);
+    await bob.paste(there, 'his own\n');
+    const into = `/api/histories/${there}/contents_from_store`;
+    const [made] = (await bob.post(into, { store_content_uri: uri })).body as unknown as { id: string }[];
+    expect(made).toMatchObject({ hid: 2, state: 'ok', history_id: there, history_content_type: 'dataset' });
+    expect((await bob.get(`/api/datasets/${made?.id}/display`)).text).toBe('one\n');
+    expect((await ana.post(into, { store_content_uri: uri })).status).toBe(403);
+  },
+);
 
 it('a collection brings its datasets', async () => {
   const { ana, history, newHistory, paste, exported } = await world();

@@ -188,7 +188,9 @@ it("a job's log is given whole or not at all", async () => {
     return core.log.append(ana.account, () => [{ type: 'job.outcome', payload }]);
   };
   await end(1, blob);
-  expect((await ana.get(`/api/jobs/${id}/stdout`)).text).toBe('the beginning and the rest');
+  const stdout = await ana.get(`/api/jobs/${id}/stdout`);
+  expect(stdout.text).toBe('the beginning and the rest');
+  expect(Number(stdout.headers['content-length'])).toBe(26);
   // With nodes that cannot be reached.
   await end(2, `bafkr4i${'a'.repeat(52)}`);
   expect((await ana.get(`/api/jobs/${id}/stdout`)).status).toBe(503);

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { entriesInTar, tarOf } from '../../../../../node/formats/archives/tar.js';
+import { entriesInTar, tarLength, tarOf } from '../../../../../node/formats/archives/tar.js';
 import { readTar } from '../../../../../node/remote/assets/tar.js';
 import { tar } from '../../../../support/tar.js';
 
@@ -89,6 +89,13 @@ describe('writing a tar archive', () => {
   it.each([2, 4])('fails if a member of 3 bytes is declared with %i', async (size) => {
     const open = () => Readable.from(Buffer.from('one'));
     await expect(buffer(tarOf([{ path: 'a', size, open }]))).rejects.toThrow('not as long');
+  });
+
+  it('knows its length in advance', async () => {
+    const members = ['a', 'ü', `/${'b'.repeat(99)}`, 'c'.repeat(600)].flatMap((path) =>
+      [0, 1, 512, 513].map((size) => ({ path, size, open: () => Readable.from(Buffer.alloc(size)) })),
+    );
+    expect(tarLength(members)).toBe((await buffer(tarOf(members))).length);
   });
 
   it('passes on the error of a source', async () => {
