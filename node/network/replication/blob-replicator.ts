@@ -119,7 +119,7 @@ export class BlobReplicator implements Part {
         ...deps,
         background: this.background,
         allowance: this.allowance,
-        isWanted: (blob) => this.lacksCopies(blob),
+        isWanted: async (blob) => (await this.lackingCopies([blob])).length > 0,
         onFound: (blobs) => this.changed(blobs),
       },
       { fetchDeadlineMs: options.pushDeadlineMs },
@@ -235,7 +235,7 @@ export class BlobReplicator implements Part {
         ...deps,
         background,
         pacer: () => this.allowance.pacer(isRepair),
-        stillWanted: (blobs) => this.stillWanted(blobs),
+        stillWanted: async (blobs) => (await this.lackingCopies(blobs)).filter((blob) => deps.blobs.has(blob)),
         onRefused: (...refusal) => this.refuse(...refusal),
         onEnded: (blobs) => this.changed(blobs),
       },
@@ -413,21 +413,16 @@ export class BlobReplicator implements Part {
     this.offerAgain(PARKED_MS);
   }
 
-  private async stillWanted(blobs: readonly BlobId[]): Promise<BlobId[]> {
+  private async lackingCopies(blobs: readonly BlobId[]): Promise<BlobId[]> {
     const tracked = await this.deps.ledger.find(blobs);
     const round = this.round();
     const isWanted = (blob: BlobId, rule?: BlobRule) => {
       const one = tracked.get(blob);
-      return one && this.deps.blobs.has(blob) && isToCopy(needOf(confirmedOf(one), underRule(round, rule)));
+      return one && isToCopy(needOf(confirmedOf(one), underRule(round, rule)));
     };
     // Outside copies of a local-only blob do not count. If it were dropped here, it would be placed again at once.
     const rules = await this.deps.blobRules?.of(blobs.filter((blob) => !isWanted(blob)));
     return blobs.filter((blob) => isWanted(blob, rules?.get(blob)));
-  }
-
-  private async lacksCopies(blob: BlobId): Promise<boolean> {
-    const tracked = await this.deps.ledger.blob(blob);
-    return tracked !== undefined && isToCopy(needOf(confirmedOf(tracked), this.round()));
   }
 
   private round(): Round {
