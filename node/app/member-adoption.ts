@@ -101,13 +101,14 @@ export class Adoption implements HomeFollower {
 }
 
 export function createPrefetch(
-  { log, blobs, live, options, runtime }: NodeCore,
+  { log, blobs, tombstones, live, options, runtime }: NodeCore,
   { network, blobReplicator }: { network: Network; blobReplicator: BlobReplicator },
 ): Prefetch {
   return new Prefetch(
     {
       log,
       blobs,
+      tombstones,
       fetch: ({ blob, size }, signal) =>
         network.lanes.fetch(blob, signal, undefined, sparedPeers(network.peers), [], size),
       allowance: blobReplicator.allowance,

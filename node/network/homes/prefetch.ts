@@ -5,6 +5,7 @@
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
+import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -25,10 +26,13 @@ const FILES_MAX = 2000;
 const DATASETS_PER_TURN = 250;
 const FAILURES_MAX = 32;
 const ACCOUNT_MS = 5 * 60_000;
+/** A repair that waits for the same allowance gets this head start, or prefetching would take every turn. */
+const REPAIR_HEAD_START_MS = 10;
 
 export interface PrefetchDeps {
   log: Pick<AccountLog, 'view'>;
   blobs: Pick<BlobStore, 'has' | 'usage'>;
+  tombstones: Pick<Tombstones, 'has' | 'onChange'>;
   fetch(file: BlobRef, signal: AbortSignal): Promise<void>;
   /** Prefetching shares the hours and the rate of repairs. */
   allowance: Pick<Allowance, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
@@ -57,11 +61,17 @@ export class Prefetch implements HomeFollower, Part {
     this.background.run('prefetch recent files', (signal) =>
       this.turns.run(async () => {
         const limit = startDeadline(this.deps.clock, ACCOUNT_MS, signal, released.signal);
+        // The eraser visits each file once, so a file that arrived afterwards would stay.
+        const { tombstones } = this.deps;
+        const unsubscribe = tombstones.onChange(() => {
+          if (tombstones.has(account)) released.abort(new Error('the account is being erased'));
+        });
         try {
-          if (!limit.signal.aborted) await this.prefetch(account, limit.signal);
+          if (!limit.signal.aborted && !tombstones.has(account)) await this.prefetch(account, limit.signal);
         } catch (error) {
           this.deps.logger.info({ account, reason: describeError(error) }, 'prefetching ended early');
         } finally {
+          unsubscribe();
           limit.cancel();
           if (this.accounts.get(account) === released) this.accounts.delete(account);
         }
@@ -104,7 +114,7 @@ export class Prefetch implements HomeFollower, Part {
       if (blobs.has(blob) || size > space) continue;
       space -= size;
       const waitMs = allowance.fetchInMs();
-      if (waitMs >= 1) await sleep(clock, waitMs, signal);
+      if (waitMs >= 1) await sleep(clock, waitMs + REPAIR_HEAD_START_MS, signal);
       allowance.chargeFetch(size);
       yield { blob, size };
     }
@@ -115,16 +125,24 @@ export class Prefetch implements HomeFollower, Part {
 async function* recentFiles(view: AccountView, now: number): AsyncGenerator<BlobRef> {
   const current = view.get('account', view.account)?.currentHistory;
   const histories = [...view.list('history')]
-    .filter(({ deleted, purged }) => !deleted && !purged)
+    .filter(isInUse)
     .sort((a, b) => Number(b.id === current) - Number(a.id === current) || b.writtenAt - a.writtenAt);
   for (const history of histories.slice(0, HISTORIES_MAX)) {
     const datasets = [];
     for (const [index, id] of view.itemIds(history.id, 'dataset').slice(-FILES_MAX).entries()) {
       if (index % DATASETS_PER_TURN === 0) await nextTurn();
       const dataset = view.get('dataset', id);
-      if (dataset !== undefined && !dataset.deleted && !dataset.purged) datasets.push(dataset);
+      if (dataset !== undefined && isInUse(dataset)) datasets.push(dataset);
     }
     if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_AGE_MS)) continue;
-    for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) yield* contentOf(view, dataset)?.files ?? [];
+    for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) {
+      // The user may have deleted either while the earlier files were fetched.
+      if (isInUse(view.get('history', history.id)) && isInUse(view.get('dataset', dataset.id)))
+        yield* contentOf(view, dataset)?.files ?? [];
+    }
   }
+}
+
+function isInUse(record: { deleted?: boolean | undefined; purged?: boolean | undefined } | undefined): boolean {
+  return record !== undefined && !record.deleted && !record.purged;
 }

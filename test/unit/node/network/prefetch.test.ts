@@ -9,21 +9,14 @@ import { Allowance } from '../../../../node/network/replication/allowance.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import { nextTurn } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const USUAL = { bytesMax: 2 ** 30, spare: 2 ** 30, ageMs: 0, isPaused: false, leaves: false, rate: 0 };
 const SIZES = { old: 10, huge: PREFETCH_FILE_BYTES_MAX + 1, deleted: 10, middle: 10, new: 10 };
 
-it.each<[string, Partial<typeof USUAL>, string[]]>([
-  ['takes the newest files first, and none that is huge or deleted', {}, ['new', 'middle', 'old']],
-  ['keeps to its budget', { bytesMax: 25 }, ['new', 'middle']],
-  ['leaves the reserve of the disk free', { spare: 15 }, ['new']],
-  ['keeps to the rate of repairs', { rate: 1 }, ['new']],
-  ['skips a history without recent changes', { ageMs: PREFETCH_AGE_MS + 1 }, []],
-  ['does nothing while replication is paused', { isPaused: true }, []],
-  ['ends when the account leaves', { leaves: true }, []],
-])('prefetching %s', async (_title, given, expected) => {
-  const { bytesMax, spare, ageMs, isPaused, leaves, rate } = { ...USUAL, ...given };
+function setUp(given: Partial<typeof USUAL>) {
+  const { bytesMax, spare, ageMs, isPaused, rate } = { ...USUAL, ...given };
   const clock = new ManualClock();
   const writtenAt = clock.now() - ageMs;
   const datasets = Object.entries(SIZES).map(([id, size], hid) => ({
@@ -36,24 +29,79 @@ it.each<[string, Partial<typeof USUAL>, string[]]>([
   const view = {
     list: () => [{ id: 'history', writtenAt }],
     itemIds: () => Object.keys(SIZES),
-    get: (_kind: string, id: string) => datasets.find((one) => one.id === id),
+    get: (kind: string, id: string) => (kind === 'history' ? {} : datasets.find((one) => one.id === id)),
   } as unknown as AccountView;
   const fetched: string[] = [];
+  const allowance = new Allowance(clock, { repairBytesPerSecond: rate });
+  const erased = new Set<string>();
+  const erasures = new Listeners();
+  const erase = (account: string) => {
+    erased.add(account);
+    erasures.tell();
+  };
+  const pass = async (...steps: number[]) => {
+    for (const ms of steps) {
+      clock.advance(ms);
+      for (let turn = 0; turn < 5; turn++) await nextTurn();
+    }
+  };
   const prefetch = new Prefetch(
     {
       log: { view: async () => view },
       blobs: { has: () => false, usage: () => ({ blobs: 0, bytes: 0, freeBytes: PREFETCH_RESERVE_BYTES + spare }) },
       fetch: async ({ blob }) => void fetched.push(blob),
-      allowance: new Allowance(clock, { repairBytesPerSecond: rate }),
+      allowance,
+      tombstones: { has: (account) => erased.has(account), onChange: (listener) => erasures.add(listener) },
       isPaused: () => isPaused,
       clock,
       logger: silentLogger,
     },
     { bytesMax },
   );
+  return { prefetch, fetched, datasets, allowance, erase, pass };
+}
+
+it.each<[string, Partial<typeof USUAL>, string[]]>([
+  ['takes the newest files first, and none that is huge or deleted', {}, ['new', 'middle', 'old']],
+  ['keeps to its budget', { bytesMax: 25 }, ['new', 'middle']],
+  ['leaves the reserve of the disk free', { spare: 15 }, ['new']],
+  ['keeps to the rate of repairs', { rate: 1 }, ['new']],
+  ['skips a history without recent changes', { ageMs: PREFETCH_AGE_MS + 1 }, []],
+  ['does nothing while replication is paused', { isPaused: true }, []],
+  ['ends when the account leaves', { leaves: true }, []],
+])('prefetching %s', async (_title, given, expected) => {
+  const { prefetch, fetched, pass } = setUp(given);
   await prefetch.adopted('ada');
-  if (leaves) await prefetch.released('ada');
-  for (let turn = 0; turn < 5; turn++) await nextTurn();
+  if (given.leaves) await prefetch.released('ada');
+  await pass(0);
   await prefetch.stop();
   expect(fetched).toEqual(expected);
+});
+
+it.each<[string, (world: ReturnType<typeof setUp>) => unknown, string[]]>([
+  ['ends when the account is erased', ({ erase }) => erase('ada'), ['new']],
+  ['continues when another account is erased', ({ erase }) => erase('bob'), ['new', 'middle', 'old']],
+  [
+    'skips a dataset that is purged',
+    ({ datasets }) => Object.assign(datasets[0] ?? {}, { purged: true }),
+    ['new', 'middle'],
+  ],
+])('a prefetch under way %s', async (_title, change, expected) => {
+  const world = setUp({ rate: 10 });
+  await world.prefetch.adopted('ada');
+  await world.pass(0);
+  change(world);
+  await world.pass(2000, 2000);
+  await world.prefetch.stop();
+  expect(world.fetched).toEqual(expected);
+});
+
+it('prefetching leaves a turn for a repair that waits for the same allowance', async () => {
+  const { prefetch, allowance, pass } = setUp({ rate: 10 });
+  await prefetch.adopted('ada');
+  await pass(0);
+  expect(allowance.fetchInMs()).toBe(1000);
+  await pass(1000);
+  expect(allowance.fetchInMs()).toBe(0);
+  await prefetch.stop();
 });
