@@ -50,3 +50,11 @@ export function isAddressedTo(request: FastifyRequest, url: string | null | unde
 export function isUnderNetworkName(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
   return isAddressedTo(request, server.networkUrl?.());
 }
+
+/** Whether this browser would get no answer at the network's name. A request that came under that name proves the opposite. */
+export async function isNetworkNameDead(
+  request: FastifyRequest,
+  context: Pick<ApiContext, 'server'>,
+): Promise<boolean> {
+  return !isUnderNetworkName(request, context) && ((await context.server.isNetworkUrlDown?.()) ?? false);
+}

@@ -6,6 +6,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import type { SignedIn } from '../../accounts/accounts.js';
 import { linkedTo } from '../../accounts/auth/identities.js';
 import { accountErrors } from '../../accounts/errors.js';
+import { isNetworkNameDead } from '../entrance/requests.js';
 import { cookieOptions, isNobody, letIn, requireAccount } from '../http/auth.js';
 import { entryPage } from '../http/entry-page.js';
 import { readForm, releaseAll } from '../http/form-body.js';
@@ -32,7 +33,8 @@ export const openIdRoutes: RouteFile = (app, context) => {
   /** In a network by way of its address, as after a password. */
   const leadOn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
     const { here, handOff } = signedIn;
-    const way = handOff === undefined ? undefined : beginHandOff(request, reply, context, handOff, to);
+    const staysHere = handOff === undefined || (here && (await isNetworkNameDead(request, context)));
+    const way = staysHere ? undefined : beginHandOff(request, reply, context, handOff, to);
     if (!here && way === undefined) throw accountErrors('elsewhere');
     await letIn(request, reply, signedIn, context);
     return way?.url ?? to;

@@ -8,7 +8,7 @@ import type { SignedIn } from '../../accounts/accounts.js';
 import { actOnUser } from '../../accounts/administration/user-actions.js';
 import { Attempts } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
-import { isUnderNetworkName } from '../entrance/requests.js';
+import { isNetworkNameDead } from '../entrance/requests.js';
 import { isAdminPage, isDirect } from '../http/administration.js';
 import {
   clearSessionCookie,
@@ -77,7 +77,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       if (!here) throw accountErrors('elsewhere');
       return to ?? null;
     }
-    if (here && !isUnderNetworkName(request, context) && (await server.isNetworkUrlDown?.())) return to ?? null;
+    if (here && (await isNetworkNameDead(request, context))) return to ?? null;
     const way = beginHandOff(request, reply, context, handOff, to ?? '/');
     // Without a way back to here she stays, or signs in again at an address that has one.
     if (way === undefined) return here ? (to ?? null) : `${network}/network/go`;

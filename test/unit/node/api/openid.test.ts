@@ -2,9 +2,10 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import type { Directory } from '../../../../node/accounts/directory.js';
 import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
-import { Browser } from '../../../support/browser.js';
+import { Browser, ORIGIN } from '../../../support/browser.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../../../support/openid-provider.js';
 
 let provider: OpenIdProviderServer;
@@ -26,8 +27,8 @@ afterAll(async () => {
   await rm(secretFile);
 });
 
-function browser(session?: string) {
-  const own = new Browser((sent) => api.server.app.inject(sent));
+function browser(session?: string, node = api) {
+  const own = new Browser((sent) => node.server.app.inject(sent));
   if (session !== undefined) own.cookies.set('galaxysession', session);
   const send = (method: 'GET' | 'POST' | 'DELETE', url: string) => own.send({ method, url });
   /** To the provider, and the address with which it sends her back. */
@@ -153,4 +154,22 @@ it('passed on by another node, it is checked again', async () => {
   });
   const other = (await api.user('otto')).account;
   await expect(api.entrance.enter(other, word)).rejects.toMatchObject({ code: 'openid/refused' });
+});
+
+it("keeps the browser at its node while the network's name is dead", async () => {
+  let isDown = false;
+  const options = { 'openid.providers': api.core.options['openid.providers'], publicUrl: ORIGIN };
+  const member = await openTestApi(options, undefined, undefined, [], {
+    networkUrl: () => 'https://network.example',
+    isNetworkUrlDown: async () => isDown,
+    signer: api.core.key,
+  });
+  vi.spyOn(member.core.localDirectory as Directory, 'handOff').mockResolvedValue('token');
+  const { account } = await member.user('ida');
+  provider.user = { sub: 'i-1', email: 'ida@example.org' };
+  await browser(member.core.accounts.sessions.issue(account).token, member).signIn();
+  expect((await browser(undefined, member).signIn()).headers.location).toContain('https://network.example/');
+  isDown = true;
+  const ida = browser(undefined, member);
+  expect([(await ida.signIn()).headers.location, await ida.who()]).toEqual(['/', 'ida']);
 });
