@@ -59,6 +59,11 @@ export class ProxyRules {
     return institution !== undefined && institution === this.deps.members.institutionOf(peer);
   }
 
+  allowsEveryEntrance(owner: Owner): boolean {
+    const { members, placement } = this.deps;
+    return members.list().every(({ entrance, peerId }) => !entrance || placement.whyNot(owner, peerId) === undefined);
+  }
+
   /** Returns the error if placement rules forbid the proxy. It can read what it carries, so the rules for holding a copy apply. */
   refusal(owner: Owner, peer: string, homeUrl: string | null | undefined): Error | undefined {
     const reason = this.deps.placement.whyNot(owner, peer);

@@ -1,7 +1,9 @@
 /** The network's name points at the coordinator and two entrances in turn: real processes, BioBlend, curl and Chromium. */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
@@ -20,6 +22,20 @@ from bioblend.galaxy import GalaxyInstance
 url, password, history, path = sys.argv[1:]
 galaxy = GalaxyInstance(url, email="ada@example.org", password=password)
 dataset = galaxy.tools.upload_file(path, history, file_type="txt")["outputs"][0]["id"]
+galaxy.datasets.wait_for_dataset(dataset, interval=0.2)
+assert galaxy.datasets.download_dataset(dataset) == open(path, "rb").read()
+`;
+const BIOBLEND_WITH_PAUSE = `
+import sys
+from bioblend.galaxy import GalaxyInstance
+url, key, history, path = sys.argv[1:]
+galaxy = GalaxyInstance(url, key=key)
+uploader = galaxy.get_tus_uploader(path, chunk_size=700000)
+uploader.upload_chunk()
+print(uploader.url, flush=True)
+sys.stdin.read()
+uploader.upload()
+dataset = galaxy.tools.post_to_fetch(path, history, uploader.session_id, file_type="txt")["outputs"][0]["id"]
 galaxy.datasets.wait_for_dataset(dataset, interval=0.2)
 assert galaxy.datasets.download_dataset(dataset) == open(path, "rb").read()
 `;
@@ -126,6 +142,27 @@ it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machi
 });
 
 itWith('python3')('lets BioBlend upload and download directly at the home', () => atEachMachine(transferWithBioBlend));
+
+itWith('python3')('lets BioBlend finish a direct upload whose account leaves a node that is no entrance', async () => {
+  const bea = new Visitor(urlOf('freiburg'));
+  await bea.signUp('bea@example.org', 'bea', passwordOf('bea'));
+  const { id } = await bea.currentHistory();
+  const herKey = await bea.api<string>(`/api/users/${(await bea.whoAmI()).id}/api_key`, { method: 'POST' });
+  const statusAtUppsala = async () =>
+    (await fetch(`${urlOf('uppsala')}/api/histories`, { headers: { 'x-api-key': herKey } })).status;
+  await operator('rehome', 'bea', '--to', PLACES.uppsala.name);
+  await eventually('she has arrived', async () => (await statusAtUppsala()) === 200);
+  const script = run('/usr/bin/python3', ['-c', BIOBLEND_WITH_PAUSE, name.url, herKey, id, file]);
+  try {
+    const location = await Promise.race([once(script.child.stdout as Readable, 'data'), script]);
+    expect(String(location)).toContain(urlOf('uppsala'));
+    await operator('rehome', 'bea', '--to', PLACES.freiburg.name);
+    await eventually('she has left', async () => (await statusAtUppsala()) === 410);
+  } finally {
+    script.child.stdin?.end();
+  }
+  await script;
+});
 
 itWith('curl')('redirects curl only on request, and never with a key in the URL', () =>
   atEachMachine(async () => {

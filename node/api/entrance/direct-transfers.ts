@@ -4,16 +4,20 @@
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { isLoopbackHost } from '../../../protocol/runtime/addresses.js';
+import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol/runtime/addresses.js';
+import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
 import { isDirect } from '../http/administration.js';
 import { isSecure, LINKS_COOKIE } from '../http/auth.js';
 import type { ApiContext } from '../http/route-file.js';
+import type { Exchange } from './forwarding.js';
 import { hasKeyInUrl, isUnderNetworkName } from './requests.js';
 
 /** `1` asks for direct transfers, and `0` forbids them. */
 const DIRECT_HEADER = 'x-galaxy-direct';
 /** These clients follow a redirect by default and keep their headers. Nothing in a request shows whether curl has `-L`. */
 const FOLLOWING_CLIENTS = /^(python-requests|bioblend|wget)\//i;
+/** Host names that the public DNS does not resolve. */
+const INTERNAL_NAMES = /^[^.]+$|\.(internal|local|localdomain|lan|home\.arpa)$/;
 
 type Deps = Pick<ApiContext, 'options'> & Partial<Pick<ApiContext, 'server'>>;
 
@@ -27,9 +31,23 @@ export function directUrlFor(request: FastifyRequest, { options, server }: Deps,
   if (!isProxied || (bytes ?? bytesMin) < bytesMin || !canFollow(request)) return undefined;
   const { protocol, hostname } = new URL(url);
   if (protocol !== 'https:' && isSecure(request, options.publicUrl)) return undefined;
-  // A coordinator on this machine verifies a loopback URL, which a client elsewhere cannot use.
   const client = isDirect(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
-  return isLoopbackHost(hostname) && !isLoopbackHost(client) ? undefined : url;
+  return mayReach(client, hostname) ? url : undefined;
+}
+
+/**
+ * A direct upload keeps its address when the account moves. A former home that may not proxy for the account therefore redirects
+ * each further chunk to the network's address. Returns whether the request is answered.
+ */
+export function redirectChunk({ context, detour: { routes }, request, reply }: Exchange, account: string): boolean {
+  const url = context.server.networkUrl?.();
+  const isChunk = request.routeOptions.url === `${UPLOAD_PATH}/:upload` && request.url.startsWith('/');
+  if (url === undefined || !isChunk || !canFollow(request) || isUnderNetworkName(request, context)) return false;
+  if (!url.startsWith('https:') && isSecure(request, context.options.publicUrl)) return false;
+  if (!routes?.mayUseNetworkName(account)) return false;
+  routes.lastProxiedAt = context.clock.monotonic();
+  reply.header('cache-control', 'no-store').redirect(url + request.url, 307);
+  return true;
 }
 
 export function installDirectDownloads(app: FastifyInstance, context: ApiContext): void {
@@ -47,11 +65,20 @@ export function installDirectDownloads(app: FastifyInstance, context: ApiContext
   });
 }
 
+/** A coordinator on the same machine or private network verifies a URL that a client elsewhere cannot use. */
+function mayReach(client: string, hostname: string): boolean {
+  if (isLoopbackHost(hostname)) return isLoopbackHost(client);
+  const isInternal = parseAddress(hostname) ? !isPublicAddress(hostname) : INTERNAL_NAMES.test(hostname);
+  return !isInternal || (parseAddress(client) !== undefined && !isPublicAddress(client));
+}
+
 function canFollow(request: FastifyRequest): boolean {
   const { caller, cookies, headers } = request;
   // A client does not send its cookies to another host.
-  if (caller.via === 'session' || caller.via === 'visitor' || cookies[LINKS_COOKIE] || hasKeyInUrl(request))
+  if (caller?.via === 'session' || caller?.via === 'visitor' || cookies[LINKS_COOKIE] || hasKeyInUrl(request))
     return false;
   const stated = headers[DIRECT_HEADER];
-  return stated === undefined ? FOLLOWING_CLIENTS.test(headers['user-agent'] ?? '') : stated === '1';
+  if (stated !== undefined) return stated === '1';
+  // A redirect to another host drops `Authorization`, which a reverse proxy in front of the home may require.
+  return headers.authorization === undefined && FOLLOWING_CLIENTS.test(headers['user-agent'] ?? '');
 }

@@ -10,6 +10,7 @@ import { tunnelPeerOf } from '../../../protocol/wire/http-proxy.js';
 import { KeptShare, SentBody } from '../../../protocol/wire/sent-body.js';
 import type { DetourLine } from '../../network/failover/detours.js';
 import { homeErrors } from '../../network/homes/home-errors.js';
+import { redirectChunk } from '../entrance/direct-transfers.js';
 import { bodyFromText, CONSUMED_BODY, type Exchange, sendToHome } from '../entrance/forwarding.js';
 import { serveNetworkName } from '../entrance/network-name.js';
 import { isScript, isUnderNetworkName, loginIn, whose } from '../entrance/requests.js';
@@ -54,7 +55,7 @@ export function installDetours(app: FastifyInstance, context: ApiContext): void 
 
 /**
  * Proxies a request whose account left this node while the request was being served. The caller has made sure that it changed
- * nothing. Resolves with false if this node does not proxy it.
+ * nothing. Resolves with false if this node neither proxies nor redirects it.
  */
 export async function followAccount(context: ApiContext, request: FastifyRequest, reply: FastifyReply) {
   const detour = detourFor(request, context);
@@ -64,7 +65,9 @@ export async function followAccount(context: ApiContext, request: FastifyRequest
   const text = keptBodyOf(request);
   const streamed = request.raw.readableDidRead ? CONSUMED_BODY : new SentBody(request.raw, KEEP_NOTHING);
   const body = text === undefined ? streamed : bodyFromText(request, text);
-  return sendToHome({ context, detour, request, reply, body }, whom, true, { prefersRelay: true });
+  const exchange = { context, detour, request, reply, body };
+  if (await sendToHome(exchange, whom, true, { prefersRelay: true })) return true;
+  return 'account' in whom && redirectChunk(exchange, whom.account);
 }
 
 function detourFor(request: FastifyRequest, context: ApiContext): DetourLine | undefined {

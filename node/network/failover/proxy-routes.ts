@@ -152,6 +152,12 @@ export class ProxyRoutes {
     return this.canRelay && !isForbidden(self) && !isForbidden(coordinator);
   }
 
+  /** Whether placement rules allow every machine that the network's name may lead to. */
+  mayUseNetworkName(account: string): boolean {
+    const { rules, coordinator } = this.deps;
+    return rules.refusal(account, coordinator, null) === undefined && rules.allowsEveryEntrance(account);
+  }
+
   /** The next request for the account asks the directory again. */
   refresh(whom: Whom): void {
     const known = 'account' in whom ? this.homes.get(whom.account) : undefined;
