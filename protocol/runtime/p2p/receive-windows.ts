@@ -51,8 +51,12 @@ export class ReceiveWindows {
       const bytes = credit - stream.recvWindowCapacity;
       if (bytes < UNANSWERED_BYTES_MAX) return;
       const ms = roundTripMs();
-      const wanted = WINDOW_BYTES_MIN + 2 * consumed.add(bytes, this.clock.monotonic(), Math.max(PERIOD_MS_MIN, ms));
-      const useful = Math.max(WINDOW_BYTES_OWN, Math.min(WINDOW_BYTES_MAX, ms * BYTES_PER_MS_MAX));
+      const periodMs = Math.max(PERIOD_MS_MIN, ms);
+      const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);
+      const wanted = WINDOW_BYTES_MIN + 2 * recent;
+      // The pool gives only what the reader consumes in two round trips, which may be much less than two periods.
+      const needed = Math.min(WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
+      const useful = Math.max(WINDOW_BYTES_OWN, Math.min(WINDOW_BYTES_MAX, needed));
       const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_OWN + borrowed + this.pool));
       // Credit cannot be taken back, so a window shrinks only as the sender uses it.
       credit = Math.max(size, stream.recvWindowCapacity);
