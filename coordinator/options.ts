@@ -202,19 +202,19 @@ export const COORDINATOR_OPTIONS = {
     8,
     'The standby takes over when the active coordinator has not renewed its lease in etcd for this many seconds.',
   ),
-  'etcd.caFile': option(
+  'etcd.caFile': liveOption(
     z.string().min(1).nullable(),
     null,
     "A PEM file with the authority of etcd's certificates. null: the usual public authorities.",
   ),
-  'etcd.certFile': option(
+  'etcd.certFile': liveOption(
     z.string().min(1).nullable(),
     null,
     'A PEM file with the client certificate for etcd. null: none is sent.',
   ),
-  'etcd.keyFile': option(z.string().min(1).nullable(), null, 'A PEM file with the key of etcd.certFile.'),
-  'etcd.user': option(z.string().min(1).nullable(), null, 'The user for an etcd that has authentication enabled.'),
-  'etcd.passwordFile': option(z.string().min(1).nullable(), null, 'A file that holds the password of etcd.user.'),
+  'etcd.keyFile': liveOption(z.string().min(1).nullable(), null, 'A PEM file with the key of etcd.certFile.'),
+  'etcd.user': liveOption(z.string().min(1).nullable(), null, 'The user for an etcd that has authentication enabled.'),
+  'etcd.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that holds the password of etcd.user.'),
   'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
   'liveness.deadMs': liveOption(
     milliseconds,

@@ -31,7 +31,7 @@ export class EtcdLeaderKey implements LeaderKey {
   /** The revision at which the key was written under the present lease. */
   private written: string | undefined;
   private endpoint = 0;
-  private token: string | undefined;
+  private session: { name: string; token: string } | undefined;
 
   constructor(
     private readonly deps: { coordinator: string; clock: Clock },
@@ -99,19 +99,19 @@ export class EtcdLeaderKey implements LeaderKey {
     const { 'etcd.user': name, 'etcd.passwordFile': file } = this.options;
     if (!name && !file) return this.post(url, body, signal);
     if (!name || !file) throw new Error('etcd.user and etcd.passwordFile must be set together');
-    if (this.token !== undefined) {
+    if (this.session?.name === name) {
       try {
-        return await this.post(url, body, signal, this.token);
+        return await this.post(url, body, signal, this.session.token);
       } catch {
         // Tokens expire, and etcd's versions report that in different ways.
         signal.throwIfAborted();
-        this.token = undefined;
+        this.session = undefined;
       }
     }
     const password = (await readFile(file, 'utf8')).replace(/\r?\n$/, '');
     const answer = await this.post(new URL('/v3/auth/authenticate', url), { name, password }, signal);
-    this.token = tokenAnswer.parse(JSON.parse(answer)).token;
-    return this.post(url, body, signal, this.token);
+    this.session = { name, ...tokenAnswer.parse(JSON.parse(answer)) };
+    return this.post(url, body, signal, this.session.token);
   }
 
   private async post(url: URL, body: object, signal: AbortSignal, token?: string): Promise<string> {

@@ -1,15 +1,28 @@
-/** The leader key against a real etcd that demands a client certificate or a password. */
+/** The leader key against a real etcd that demands a client certificate or a password. Both can change while it runs. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { eventually } from '../../bin/demo/waits.js';
-import type { EtcdOptions } from '../../coordinator/standby/etcd.js';
-import { EtcdLeaderKey } from '../../coordinator/standby/etcd.js';
-import { systemClock } from '../../protocol/runtime/clock.js';
-import { startEtcd } from '../support/etcd.js';
-import { itWith } from '../support/programs.js';
+import { eventually } from '../../../bin/demo/waits.js';
+import { COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
+import type { EtcdOptions } from '../../../coordinator/standby/etcd.js';
+import { EtcdLeaderKey } from '../../../coordinator/standby/etcd.js';
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { testOptions } from '../../fixtures/coordinator/support.js';
+import { startEtcd } from '../../support/etcd.js';
+import { itWith } from '../../support/programs.js';
+
+/** A client without credentials, and the function that changes its options as `config set` does. */
+function liveClient(folder: string, url: string) {
+  const options = testOptions(folder, { 'etcd.endpoints': [url], 'etcd.leaseSeconds': 600 });
+  const live = new LiveOptions({ log: silentLogger, clock: systemClock }, COORDINATOR_OPTIONS, options);
+  const set = (name: keyof EtcdOptions, value: string) => live.set(name, value);
+  return { client: new EtcdLeaderKey({ coordinator: 'test', clock: systemClock }, options), set };
+}
 
 itWith('etcd', 'openssl')('one machine gets the key, and the other when its lease has ended', async ({ signal }) => {
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
@@ -45,9 +58,14 @@ itWith('etcd', 'openssl')('one machine gets the key, and the other when its leas
   expect(await second.hold('second', seen, signal)).toBe(true);
   expect(await first.read(signal)).toEqual({ value: 'second', revision: seen?.revision });
   expect(await first.hold('promoted by hand', seen, signal)).toBe(true);
-  await expect(client({ 'etcd.certFile': null, 'etcd.keyFile': null }).read(signal)).rejects.toMatchObject({
-    code: 'standby/etcd',
-  });
+
+  const { client: third, set } = liveClient(folder, etcd.url);
+  await set('etcd.caFile', cert);
+  await expect(third.read(signal)).rejects.toMatchObject({ code: 'standby/etcd' });
+  await set('etcd.certFile', cert);
+  await set('etcd.keyFile', key);
+  await eventually('the key is vacant again', 30_000, async () => (await second.read(signal)) === undefined);
+  expect(await third.hold('third', undefined, signal)).toBe(true);
 });
 
 itWith('etcd')('a user signs in with a password, and again when the token has become invalid', async ({ signal }) => {
@@ -70,18 +88,9 @@ itWith('etcd')('a user signs in with a password, and again when the token has be
   await administer('enable', {});
   const file = join(folder, 'password');
   writeFileSync(file, `${root.password}\n`);
-  const client = new EtcdLeaderKey(
-    { coordinator: 'test', clock: systemClock },
-    {
-      'etcd.endpoints': [etcd.url],
-      'etcd.leaseSeconds': 600,
-      'etcd.caFile': null,
-      'etcd.certFile': null,
-      'etcd.keyFile': null,
-      'etcd.user': root.name,
-      'etcd.passwordFile': file,
-    },
-  );
+  const { client, set } = liveClient(folder, etcd.url);
+  await set('etcd.user', root.name);
+  await set('etcd.passwordFile', file);
   expect(await client.hold('first', undefined, signal)).toBe(true);
 
   const { token } = await administer('authenticate', root);
@@ -89,4 +98,6 @@ itWith('etcd')('a user signs in with a password, and again when the token has be
   await expect(client.read(signal)).rejects.toThrow('authentication failed');
   writeFileSync(file, 'another');
   expect(await client.hold('second', await client.read(signal), signal)).toBe(true);
+  await set('etcd.user', 'nobody');
+  await expect(client.read(signal)).rejects.toThrow('authentication failed');
 });
