@@ -88,6 +88,8 @@ it('work gets the digest of a genome that is hashed after its account has left',
     { Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE },
     async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
       const finish = delayHash(uppsala.addGenome('hg38', 'ACGT'));
+      // A drawn duration could outlast the wait below.
+      freiburg.runMs = 1000;
       hold();
       await run('mapper', 'hg38');
       const resume = await invokePaused({
