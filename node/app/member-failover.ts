@@ -50,6 +50,10 @@ export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
       await core.placement.learn(account);
       return core.placement.whyNotHome(account, key.peerId);
     },
+    fetchMissingRights: async (account) => {
+      const id = core.institutions.idOf(account);
+      if (id !== undefined && Object.keys(await log.vector(id)).length === 0) await core.institutions.refresh(id, 0);
+    },
     allReadGuests: () =>
       peers
         .statuses()

@@ -29,6 +29,8 @@ export interface StandInDeps {
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
   guests: GuestLeases;
   courier: LogCourier;
+  /** Fetches the log of the account's institution if this node has none, while its holders may still be reached. */
+  fetchMissingRights?: (account: string) => Promise<void>;
   uploads: AccountUploads & { hasUnused(account: string): boolean };
   /** Jobs and workflows of the account that were submitted here go on, or are left to its home. */
   work: { resume(account: string): Promise<void>; release(account: string): Promise<void> };
@@ -55,7 +57,10 @@ export class StandIn {
       if (lease === undefined || guests.current(account) !== undefined) return;
       const others = words.filter(({ peer }) => peer !== signer.peerId);
       const pulls = within(clock, TRANSFER_MS, signal, (limit) =>
-        Promise.allSettled(others.map(({ peer }) => courier.pull(peer, account, limit))),
+        Promise.allSettled([
+          ...others.map(({ peer }) => courier.pull(peer, account, limit)),
+          this.deps.fetchMissingRights?.(account),
+        ]),
       );
       await waitAtMost(clock, ALL_PULLS_MS, pulls);
       if (!(await hasNoGap(log, account))) await pulls;

@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
+import type { Joined } from '../../../node/app/member.js';
 import { NetworkLanes } from '../../../node/peers/lanes.js';
 import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
@@ -342,3 +343,27 @@ it("users' entries reach partners that refuse the institution's log, as 0.2.0 do
     await scene.until('Uppsala is safe', () => uppsala.isAllSafe);
     await expectReplicated(UPPSALA);
   }));
+
+it('a stand-in fetches the quota when it admits a user, and keeps it when the holders fail', () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { uppsala, ada } = await lab(scene);
+    const holders = await holdersOfLog(scene);
+    const host = world.nodes.find((node) => !holders.includes(node)) as NodeMachine;
+    for (const node of holders) await world.until(node.command('option', { name: 'hosting.institutions', value: [] }));
+    await world.until(host.ask(() => pullAccount(host, uppsala, ada.id)));
+    await world.pass(5000);
+    world.coordinator.kill();
+    uppsala.kill();
+    await scene.upload(ada.user);
+    expect(host.parts.homes.status(ada.id).at).toBe('here');
+    for (const node of holders) node.kill();
+    expect(await ada.quota({ at: host })).toBe(GB);
+    for (const machine of [world.coordinator, ...holders]) await scene.restart(machine);
+  }));
+
+/** Gives the node the account's log alone, as a log partner of one of her former hosts has it. */
+function pullAccount(node: NodeMachine, from: NodeMachine, account: string) {
+  const { lanes } = (node.parts.neighbours.now as Joined).network;
+  return lanes.pull(from.key.peerId, account, new AbortController().signal);
+}
