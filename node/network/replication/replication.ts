@@ -49,7 +49,6 @@ export class Replication implements Part {
   private readonly wakeup: Wakeup;
   /** writer → last position of its journal, before whoever wrote it is answered. */
   private readonly ownLast = new Map<string, number>();
-  private readonly releases: (() => void)[] = [];
   private last: { status: ReplicationStatus; atMs: number } | undefined;
 
   constructor(
@@ -75,14 +74,13 @@ export class Replication implements Part {
   }
 
   async start(): Promise<void> {
-    this.releases.push(
-      this.deps.log.onApplied(({ own }) => {
-        if (!own) return;
-        const { writer, position } = this.deps.log.writtenBy(Number.POSITIVE_INFINITY);
-        this.ownLast.set(writer, position);
-        this.wakeup.wake();
-      }),
-    );
+    // The listener stays after a stop, so that a write which ends during the stop still counts as at risk.
+    this.deps.log.onApplied(({ own }) => {
+      if (!own) return;
+      const { writer, position } = this.deps.log.writtenBy(Number.POSITIVE_INFINITY);
+      this.ownLast.set(writer, position);
+      this.wakeup.wake();
+    });
     await this.catchUp();
     this.background.run('track blobs', async (signal) => {
       let failures = 0;
@@ -103,7 +101,6 @@ export class Replication implements Part {
   }
 
   async stop(): Promise<void> {
-    for (const release of this.releases.splice(0)) release();
     await this.background.stop();
   }
 

@@ -99,6 +99,8 @@ export class SecondHolder implements Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     this.partners = undefined;
+    // A write that is still on its way to the disk is not noted any more, and must not count as confirmed.
+    this.lastUnconfirmed = Number.POSITIVE_INFINITY;
     this.review();
   }
 
