@@ -1,4 +1,4 @@
-/** Who gets the timing page, and how the default location database routes everybody else. Public addresses are only looked up. */
+/** Tests first visits: browsers get the timing page, and the location database routes other clients. No public address is contacted. */
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { geoSource } from '../../../bin/coordinator-commands/geo-asset.js';
