@@ -1,34 +1,34 @@
-/** Where a job goes and what it gets there, as the administrator's rules decide it (routing/). Plain data. */
+/** Where a job runs and which resources it gets, as decided by the administrator's rules (see routing/). */
 
 export interface Destination {
-  /** The administrator's name for it: an environment of job_conf, a destination of TPV. */
+  /** The administrator's name for the destination: a job_conf environment or a TPV destination. */
   environment: string;
   runner: 'local' | 'slurm';
   cores: number;
-  /** null: nobody has said it, so the job is held to no figure of its own. */
+  /** Memory for the job, or null if no rule sets it. The job then has no memory limit of its own. */
   memoryMb: number | null;
   gpus: number;
-  /** null: none. */
+  /** Maximum run time, or null for no limit. */
   walltimeMs: number | null;
-  /** What each output may grow to; null: no bound. */
+  /** Maximum size of each output, or null for no limit. */
   outputBytesMax: number | null;
-  /** Variables of the tool. */
+  /** Environment variables for the tool. */
   env: Record<string, string>;
-  /** Shell text that is read before the tool: `file` and `execute` of an `env` list. */
+  /** Shell code to run before the tool, from the `file` and `execute` items of an `env` list. */
   setUp?: string;
-  /** Further arguments of the batch system's command, word by word. */
+  /** Extra arguments for the batch system's submit command. */
   submitArguments: string[];
   claim: Claim;
 }
 
-/** How a job stands in the queue against the others. */
+/** A job's priority, fair-share weight and concurrency limits in the queue. */
 export interface Claim {
-  /** Among the jobs of one account the higher goes first. */
+  /** Orders the jobs of one account. A higher value starts first. */
   priority: number;
-  /** The account's share against the others of its group; without a group, against groups and other such accounts. */
+  /** The account's fair-share weight within its group or, without a group, against groups and ungrouped accounts. */
   weight: number;
   group?: { name: string; weight: number } | undefined;
-  /** It starts only while each of them has room. */
+  /** Concurrency limits. The job starts only if none of them has been reached. */
   limits: readonly JobLimit[];
 }
 
@@ -36,9 +36,9 @@ export interface Claim {
 export interface JobLimit {
   key: string;
   max: number;
-  /** For the job's owner, as a clause: "each user may run 4 jobs at a time". */
+  /** Describes the limit to the job's owner, as a clause: "each user may run 4 jobs at a time". */
   say: string;
 }
 
-/** Why a run ended badly, in the words of Galaxy's `resubmit` conditions. */
+/** Why a run failed, named as in Galaxy's `resubmit` conditions. */
 export type Failure = 'memory_limit_reached' | 'walltime_reached' | 'tool_detected_failure' | 'unknown_error';

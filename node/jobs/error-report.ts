@@ -1,4 +1,4 @@
-/** The e-mail with which a user reports a failed job. Pure. */
+/** Formats the e-mail with which a user reports a failed job. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 
 const LOG_CHARS_MAX = 8192;
@@ -11,7 +11,7 @@ export function errorReport(
   const owner = view.get('account', view.account);
   const dataset = id === undefined ? undefined : view.get('dataset', id);
   const { outcome } = job;
-  const facts: ReportFact[] = [
+  const fields: ReportFact[] = [
     ['User', `${owner?.username} <${owner?.email}>`],
     ['Galaxy', url],
     ['Tool', `${job.tool}, version ${job.toolVersion}`],
@@ -30,18 +30,18 @@ export function errorReport(
     ['Standard output', outcome?.stdout],
   ];
   return {
-    subject: `Galaxy: a report about ${job.tool.slice(0, 200)} from ${owner?.username}`,
-    text: reportText(facts, logs),
+    subject: `Galaxy: error report for ${job.tool.slice(0, 200)} from ${owner?.username}`,
+    text: reportText(fields, logs),
   };
 }
 
 export type ReportFact = [name: string, value: string | number | null | undefined];
 export type ReportText = [title: string, text: string | undefined];
 
-/** What is not known is left out. */
-export function reportText(facts: readonly ReportFact[], texts: readonly ReportText[]): string {
+/** Formats the fields and sections of a report as plain text, omitting those without a value. */
+export function reportText(fields: readonly ReportFact[], texts: readonly ReportText[]): string {
   return [
-    facts.flatMap(([name, value]) => (value == null ? [] : [`${name}: ${value}`])).join('\n'),
+    fields.flatMap(([name, value]) => (value == null ? [] : [`${name}: ${value}`])).join('\n'),
     ...texts.flatMap(([title, text]) => (text ? [`${title}\n${'-'.repeat(20)}\n${text.slice(0, LOG_CHARS_MAX)}`] : [])),
   ].join('\n\n');
 }

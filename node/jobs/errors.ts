@@ -1,88 +1,88 @@
-/** What can go wrong with jobs, in words for the person who submitted them. */
+/** Job errors, worded for the user who submitted the job. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
-// Registers `jobs/not-accessible`, which programs for earlier releases create with the factory below.
+// Registers `jobs/not-accessible`, which code written for earlier releases creates with `jobErrors`.
 import '../data/sharing/job-access-error.js';
 
 export const jobErrors = defineErrors('jobs', {
   'queue-full': {
     kind: 'too-many',
-    say: 'The job queue of this node is full: {waiting} jobs are not done, {max} may be; {wanted} more were not accepted.',
-    mend: 'Wait until some jobs have ended, or submit fewer at once.',
+    say: 'The job queue of this node is full (unfinished jobs: {waiting}, limit: {max}), so it cannot accept {wanted} more.',
+    mend: 'Wait until some jobs have finished, or submit fewer jobs.',
   },
   'not-found': {
     kind: 'not-found',
-    say: 'There is no job {job} here.',
-    mend: 'Check the id; a job belongs to the account that submitted it.',
+    say: 'Job {job} was not found.',
+    mend: 'Check the job id, and use the account that submitted the job.',
   },
   'request-unknown': {
     kind: 'not-found',
-    say: 'There is no request with id {id} here.',
-    mend: 'Check the id; a request belongs to the account that sent it.',
+    say: 'Tool request {id} was not found.',
+    mend: 'Check the request id, and use the account that sent the request.',
   },
   'not-converted': {
     kind: 'bad-request',
-    say: 'Dataset {hid} ({name}) is {from}, and could not be converted to {to}, which the tool needs: {reason}',
-    mend: 'Give the tool a dataset of a type that it names, or have the reason mended and run it again.',
+    say: 'Dataset {hid} ({name}) could not be converted from {from} to {to}, which the tool needs: {reason}',
+    mend: 'Choose a dataset in one of the formats that the tool accepts, or fix the problem and run the tool again.',
   },
   'not-fetched': {
     kind: 'bad-request',
-    say: 'The data of dataset {hid} ({name}) is deferred, and could not be fetched: {reason}',
-    mend: 'Look whether its source is still there, and run the tool again.',
+    say: 'Deferred dataset {hid} ({name}) could not be downloaded: {reason}',
+    mend: 'Check that its source is still available, then run the tool again.',
   },
   'not-replaceable': {
     kind: 'bad-request',
     say: 'Job {job} cannot be replaced by this run: {reason}',
-    mend: 'Run the tool without replacing anything.',
+    mend: 'Run the tool as a new job instead of replacing the earlier one.',
   },
   'too-large': {
     kind: 'too-large',
-    say: 'The parameters of job {index} of this request are {bytes} bytes long; at most {max} are possible.',
-    mend: 'Put long texts into a dataset and give the tool that.',
+    say: 'The parameters of job {index} in this request are too large: {bytes} bytes, and the limit is {max}.',
+    mend: 'Upload long text as a dataset and use that dataset as an input.',
   },
   'too-many-references': {
     kind: 'too-large',
-    say: 'A job of this request would read {count} lines of data tables; at most {max} are possible.',
+    say: 'A job in this request would use {count} reference data entries; the limit is {max}.',
     mend: 'Choose fewer genomes or databases for one job.',
   },
   'too-many-outputs': {
     kind: 'too-large',
-    say: 'Job {index} of this request would make {count} datasets, and their end could not be told in one entry of the log.',
-    mend: 'Run the tool on fewer elements at once.',
+    say: 'Job {index} in this request would create {count} datasets, which is more than can be recorded for one job.',
+    mend: 'Run the tool on fewer collection elements at a time.',
   },
   'partly-accepted': {
     kind: 'unavailable',
     say: 'Only the first {accepted} of {total} jobs were accepted: {reason}',
-    mend: 'Those will run. Submit the others again.',
+    mend: 'The accepted jobs will run. Submit the remaining jobs again.',
   },
   'too-many-files': {
     kind: 'too-large',
-    say: 'One upload request may bring at most {max} files; this one has {count}.',
-    mend: 'Upload in several requests.',
+    say: 'Cannot upload more than {max} files in one request; this request has {count}.',
+    mend: 'Upload the files in smaller batches.',
   },
   'nothing-to-upload': {
     kind: 'bad-request',
-    say: 'The upload request names no file.',
-    mend: 'Send at least one file or text.',
+    say: 'The upload request contains no files.',
+    mend: 'Add at least one file or some pasted text.',
   },
   'spool-failed': {
     kind: 'unavailable',
     say: 'The pasted text could not be saved: {reason}.',
-    mend: 'Check the disk of this node and upload again.',
+    mend: "Ask the administrator to check this node's disk, then upload again.",
   },
   'no-space': {
     kind: 'no-space',
     say: 'The disk of this node is full; the pasted text was not saved.',
-    mend: 'Free some space and upload again.',
+    mend: 'Ask the administrator to free disk space, then upload again.',
   },
   'no-home': {
     kind: 'unavailable',
-    say: "The outcome of job {job} could not be reported: this node is not the account's home and knows no way to it.",
-    mend: 'It is kept and reported as soon as the home can be reached.',
+    say: "The outcome of job {job} could not be reported: this node has no route to the account's home node.",
+    mend: 'The outcome is saved and will be reported when the home node is reachable.',
   },
   'not-home': {
     kind: 'conflict',
-    say: "A word about job {job} came to this node, which is not the account's home now.",
-    mend: 'It is said again by itself, or the home asks.',
+    say: "This node received a message about job {job}, but is not the account's current home node.",
+    mend: 'No action is needed: the message is sent again automatically, or the home node queries the job.',
   },
   'bad-outcome': {
     kind: 'bad-request',
@@ -91,17 +91,17 @@ export const jobErrors = defineErrors('jobs', {
   },
   'foreign-outcome': {
     kind: 'forbidden',
-    say: 'The outcome of job {job} says that node {executor} ran it, but node {peer} reported it.',
-    mend: 'A node reports only what it ran itself. Look at the reporting node.',
+    say: 'Node {peer} reported the outcome of job {job}, but the job ran on node {executor}.',
+    mend: 'A node may report only jobs that it ran. Check the log of the reporting node.',
   },
   'later-epoch': {
     kind: 'conflict',
-    say: 'The outcome of job {job} is of epoch {epoch}; this home of the account knows none above {current}.',
-    mend: 'It is reported again by itself, to the home of that epoch.',
+    say: 'The outcome of job {job} belongs to epoch {epoch}, but the latest epoch of the account on this node is {current}.',
+    mend: 'No action is needed: the outcome is sent again automatically to the newer home node.',
   },
   'still-running': {
     kind: 'timeout',
-    say: '{running} jobs were still running at the deadline.',
-    mend: 'Wait longer, or release them: they start again elsewhere.',
+    say: 'Jobs were still running at the deadline ({running} in total).',
+    mend: 'Wait longer, or release the jobs so that they restart on other nodes.',
   },
 });

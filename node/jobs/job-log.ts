@@ -1,4 +1,4 @@
-/** A log in which every line about a job names the request that made the job. */
+/** Wraps a logger so that every line about a job includes the id of the request that created the job. */
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 
 export function withRequests(log: Logger, requestOf: (job: string) => string | undefined): Logger {

@@ -1,9 +1,10 @@
 /**
- * A job's life, as Galaxy names it. States are derived: from the log (submitted, cancelled, outcome) and from what this
- * node is doing with it (waiting for inputs, queued, running).
+ * Types for submitting and querying jobs. Job states use Galaxy's names. They are derived from the account log
+ * (submitted, cancelled, outcome) and from the job's phase on this node (waiting for inputs, queued, running):
  *
  * new → waiting (inputs not ready) → queued → running → ok | error | deleted | failed | stopped
- *                                  ↘ paused (an input failed)
+ *
+ * A waiting job is paused if one of its inputs fails.
  */
 
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
@@ -14,55 +15,57 @@ import type { Remote } from '../remote/download.js';
 import type { EmptyList } from '../toolbox/tool.js';
 
 export interface Prospect {
-  /** In the queue, counted from 1. */
+  /** The job's 1-based position in the queue. */
   position: number;
-  /** Undefined: nobody can say. */
+  /** Estimated time until the job starts, or undefined if there is no estimate. */
   waitMs: number | undefined;
 }
 
-/** In UTF-16 units, as Galaxy's client counts what it has got already. */
+/** A range of log text in UTF-16 code units, which is how Galaxy's client counts the text it has received. */
 export interface TextRange {
   position: number;
   length: number;
 }
 
-/** What the API and the composition root need of the job side. */
+/** The job operations that the API and the composition root use. */
 export interface JobService extends JobStateSource {
-  /** Submits the jobs of one request; accepted (fsynced) when it resolves. `job` and dataset ids are final. */
+  /** Submits the jobs of one request. Resolves once they are accepted (fsynced), with final job and dataset ids. */
   submit(
     account: string,
     submissions: Submission[],
     implicit?: ImplicitCollection[],
     options?: SubmitOptions,
   ): Promise<SubmittedJob[]>;
-  /** An upload: the same life, run by the node itself. */
+  /** Submits an upload job. It has the same lifecycle as a tool job, but the node runs it itself. */
   submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob>;
   cancel(account: string, job: string, reason?: string): Promise<void>;
-  /** Looks again at the inputs of a paused job. Does nothing to a job in another state. */
+  /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;
-  /** Undefined: it is not in this node's queue. */
+  /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
   prospect?(job: string): Prospect | undefined;
-  /** What a tool has written so far; undefined when it does not run here. */
+  /** Reads a running tool's stdout or stderr. Returns undefined if the job is not running on this node. */
   liveLog?(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
-  /** An administrator's word: jobs are accepted and do not start. Uploads do. Forgotten at the next start. */
+  /** Sets the administrator's job lock: jobs are accepted, but only uploads start. A restart clears the lock. */
   lock(active: boolean): void;
   readonly isLocked: boolean;
 }
 
 export interface SubmitOptions {
-  /** The jobs belong to a workflow that another node accepted, so they wait for missing programs and are not refused. */
+  /**
+   * Whether the jobs wait for missing programs instead of being rejected. Set for workflows accepted by another node.
+   */
   waitsForPrograms?: boolean | undefined;
-  /** A job that failed, whose outputs the one job of this request makes in its place. */
+  /** Id of a failed job whose outputs are replaced by those of this request's single job. */
   replaces?: string | undefined;
   /**
-   * Who the jobs are, one for each submission, when that follows from something else. Those that the log has already are
-   * left as they are: submitting the same again completes what a crash cut short.
+   * Predetermined job ids, one per submission. Jobs that are already in the account log are skipped, so repeating the
+   * call completes a submission that a crash interrupted.
    */
   jobs?: readonly string[];
-  /** What goes into the log with the first of them. */
+  /** Extra entries to append to the account log together with the first job. */
   drafts?: readonly Draft[];
-  /** The id of the request that asks for them, for the log. */
+  /** Id of the request that submitted the jobs, for logging. */
   request?: string | undefined;
 }
 
@@ -74,17 +77,17 @@ export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' 
   inputs: Record<string, { kind: 'dataset' | 'collection'; id: string }[]>;
   outputs: SubmittedOutput[];
   collections?: SubmittedCollection[];
-  /** Everything that the job makes gets them. */
+  /** Tags to add to every output of the job. */
   tags?: string[];
-  /** How it ends, when that is known: a step that is left out, or what was done before with the same inputs. It is not run. */
+  /** The job's outcome if it is known in advance (a skipped step or a job cache hit). The job is then not run. */
   known?: KnownEnd;
-  /** The earlier job whose end that is. */
+  /** Id of the earlier job whose outcome is reused. */
   copiedFrom?: string;
-  /** Its outputs are checked against their datatypes before it ends. */
+  /** Whether the outputs are validated against their datatypes before the job finishes. */
   validates?: true;
 }
 
-/** By output name, as an outcome says it. */
+/** A job outcome that is known without running the job. Outputs are keyed by output name. */
 export type KnownEnd = Pick<JobOutcome, 'state' | 'outputs'> & Partial<JobOutcome>;
 
 export interface SubmittedOutput {
@@ -93,11 +96,11 @@ export interface SubmittedOutput {
   extension: string;
   hidden: boolean;
   genomeBuild?: string | undefined;
-  /** The element of one of the job's collections that it is. */
+  /** The output's position in one of the job's output collections, if it is a collection element. */
   element?: { collection: string; identifiers: string[] } | undefined;
-  /** Besides those of the submission. */
+  /** Tags for this output, in addition to the submission's tags. */
   tags?: string[];
-  /** The datatype's metadata; stands above what the bytes will say. */
+  /** Datatype metadata that overrides the values detected from the content. */
   metadata?: JsonObject;
 }
 
@@ -106,50 +109,50 @@ export interface SubmittedCollection {
   label: string;
   collectionType: string;
   hidden: boolean;
-  /** Its elements are known when the job has ended. */
+  /** Whether the collection's elements are only discovered after the job has finished. */
   discovered: boolean;
-  /** The columns of a sample sheet. An operation adds the rows when it ends. */
+  /** The columns of a sample sheet. A collection operation adds the rows when it finishes. */
   sheet?: SampleSheet | undefined;
   tags?: string[];
 }
 
-/** What comes of running a tool over collections: the outputs of one name of all jobs. */
+/** A collection created by mapping a tool over collections. It gathers the same output of every job. */
 export interface ImplicitCollection {
   output: string;
   label: string;
   collectionType: string;
   hidden: boolean;
-  /** One for each submission, in order; undefined where the job has no such output. */
+  /** Element identifiers for each submission, in order. Undefined where the job does not have this output. */
   identifiers: (string[] | undefined)[];
   emptyLists?: EmptyList[];
   sheet?: SampleSheet | undefined;
   tags?: string[];
 }
 
-/** What a URL stands for is fetched by the job itself. */
+/** The source of an upload's content. URLs are downloaded by the upload job itself. */
 export type UploadSource =
   | { kind: 'file'; path: string }
   | { kind: 'text'; text: string | Uint8Array }
   | ({ kind: 'url' } & Remote);
 
-/** The place of an item that is no dataset from the start: it becomes one, or several, when the job has ended. */
+/** Target of an upload item whose dataset or datasets are only created when the job finishes. */
 export interface FetchPlace {
-  /** By its name; none: a dataset of the history. */
+  /** Name of the target collection. If omitted, the item becomes a dataset in the history. */
   collection?: string;
-  /** From the outermost list to its own; one that is unpacked adds to them. */
+  /** Element identifiers from the outermost list inwards. Files extracted from an archive append their own. */
   identifiers: string[];
-  /** When it fails it stays in its collection, as a dataset that says why; else the collection fails with it. */
+  /** Whether a failed item stays in its collection as a failed dataset. Otherwise the whole collection fails. */
   mayFail?: boolean;
 }
 
-/** An archive whose files are to be taken, each for itself. */
+/** Describes an uploaded archive whose files are extracted individually. */
 export interface FetchArchive {
   kind: 'archive' | 'bag';
-  /** The one folder that everything is in is no name of its own. */
+  /** Whether to strip the top-level folder from paths if it contains all of the archive's files. */
   dropsRoot: boolean;
 }
 
-/** One that belongs to a dataset. Of an archive each file in it is one, and `path` the folder that they go to. */
+/** An extra file of a dataset. If `archive` is set, all files of the archive are extracted into the folder `path`. */
 export interface ExtraFile<Source = UploadSource> {
   path: string;
   source: Source;
@@ -160,39 +163,39 @@ export type { FileHash };
 
 export interface FetchItem {
   name: string;
-  /** `auto` sniffs. */
+  /** The datatype extension, or `auto` to detect it from the content. */
   extension: string;
   genomeBuild: string;
   toPosixLines: boolean;
   spaceToTab: boolean;
   autoDecompress: boolean;
-  /** Its user's own words about it. */
+  /** User-supplied text for the dataset's info field. */
   info?: string | undefined;
   tags: string[];
   source: UploadSource;
-  /** Files that belong to it, as a page's pictures do; taken as they are. */
+  /** Extra files of the dataset, such as the images of an HTML page. They are stored unchanged. */
   extra?: ExtraFile[];
-  /** Written by this node for a dataset that is the files beside it: taken as it is. */
+  /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean | undefined;
   /** Whether a file name that the server suggests replaces `name`. */
   takesServerName?: boolean | undefined;
-  /** It is not copied: it stays in a folder of this node, which others know by this name. */
+  /** If set, the file is linked instead of copied. Identifies the node on whose disk the file stays. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'> | undefined;
   place?: FetchPlace | undefined;
-  /** Left out: that of the whole upload. In a library it is a folder. */
+  /** Target history, or library folder for a library upload. Defaults to the target of the whole upload. */
   history?: string | undefined;
   archive?: FetchArchive | undefined;
-  /** Its bytes are left where they are until somebody needs them. */
+  /** Whether the content is only downloaded when it is first needed. */
   isDeferred?: boolean | undefined;
-  /** No item that its user sees. */
+  /** Whether the dataset is hidden from the user. */
   isHidden?: boolean | undefined;
-  /** The name of the file that was sent, or else the dataset's first name. */
+  /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string | undefined;
-  /** What its bytes must be, as they come. */
+  /** Expected checksums of the content as received. */
   hashes?: FileHash[] | undefined;
 }
 
-/** Made at once; what is in it is known when the job has ended. */
+/** A collection that an upload creates immediately and populates when the job finishes. */
 export interface FetchCollection {
   name: string;
   label: string;
@@ -206,7 +209,7 @@ export interface FetchSubmission {
   tool: 'upload1' | '__DATA_FETCH__';
   items: FetchItem[];
   collections?: FetchCollection[];
-  /** The id of the request that asks for it, for the log. */
+  /** Id of the request that submitted the upload, for logging. */
   request?: string | undefined;
 }
 
@@ -216,6 +219,6 @@ export interface SubmittedJob {
   outputs: Record<string, string>;
   /** Output name → collection. */
   collections?: Record<string, string>;
-  /** Output name → the collection that all jobs of the request make together. */
+  /** Output name → the implicit collection that gathers this output of all jobs in the request. */
   implicit?: Record<string, string>;
 }

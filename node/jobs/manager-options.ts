@@ -1,4 +1,4 @@
-/** The options of the job manager, and what its parts get of them. */
+/** The job manager's options, and the settings derived from them for its components. */
 import type { FileSource } from '../data/file-sources/file-sources.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import type { KeeperOptions } from './dispatch/tracker.js';
@@ -10,27 +10,27 @@ export interface JobManagerOptions {
   queueMax: number;
   coresPerJob: number;
   memoryMbPerJob: number;
-  /** What a job is held to where no rule says otherwise; absent: it is only told the figures above. */
+  /** Default enforced core limit per job. If omitted, `coresPerJob` is passed to the tool but not enforced. */
   coresMax?: number | undefined;
   memoryMbMax?: number | undefined;
   processesMax?: number;
-  /** Jobs that batch systems have of this node at a time. */
+  /** Maximum number of jobs that this node has in batch systems at a time. */
   batchSlots?: number;
   walltimeMs: number | null;
   logBytesMax: number;
   killGraceMs: number;
   fetchBytesMax: number;
-  /** Uploads are unpacked as long as the disk has this left. */
+  /** Disk space that must stay free while uploads are unpacked. */
   minFreeBytes?: number;
-  /** Hosts that uploads may be fetched from though they are not public. */
+  /** Non-public hosts from which URL uploads are allowed. */
   privateHosts?: readonly string[];
   fileSources?: readonly FileSource[];
-  /** Pause before an outcome or a blob that could not be moved is tried again; doubles up to the second. */
+  /** Initial delay before retrying a failed transfer of an outcome or blob. Doubles up to `retryMaxMs`. */
   retryMs: number;
   retryMaxMs: number;
   /** How long `stop` waits for outcomes that are being recorded. */
   stopMs: number;
-  /** Nothing starts before `open`: in a network an account may have moved while this node was off. */
+  /** Whether jobs wait until `open` is called. In a network, accounts may have moved while this node was down. */
   startsClosed: boolean;
 }
 

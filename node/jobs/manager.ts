@@ -1,6 +1,9 @@
 /**
- * The jobs of this node: accepts them, takes them over from other homes, ends them. A job is accepted when its entries
- * and its note are fsynced in one batch; from then on it ends with exactly one visible outcome, whatever crashes.
+ * This folder runs the node's jobs, from submission through queueing and execution to the recorded outcome.
+ *
+ * `JobManager` connects the components: it accepts jobs, takes them over from former home nodes and finishes them. A
+ * job is accepted once its log entries and its queue record are fsynced in one batch. From then on it gets exactly one
+ * visible outcome, regardless of crashes.
  */
 
 import { rm } from 'node:fs/promises';
@@ -62,9 +65,9 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
-  /** What decides where tools run, and refuses those whose programs are not here. */
+  /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
   programs?: Programs;
-  /** Without it, reference data is not identified, and a job whose tool is missing fails. */
+  /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
   capabilities?: Capabilities | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
@@ -72,18 +75,18 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
   interactiveWalltimeMs?: number;
   executor: Executor;
   home: HomeLine;
-  /** Throws for an account that may not keep more: whatever is begun for it would. */
+  /** Throws if the account has no storage quota left for new outputs. */
   requireRoom?: (account: string) => Promise<void>;
-  /** Brings a blob of the account to this node; rejects when no holder can be reached now. `from` is known to have it. */
+  /** Fetches a blob to this node. Rejects if no holder is reachable. `from` is a peer known to have the blob. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
-  /** The room on the disk that a folder is on; a test may fill it. */
+  /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  /** What people call this node. */
+  /** Returns this node's display name. */
   nodeName?: () => string;
   clock: Clock;
   logger: Logger;
   ids: { next(): string };
-  /** Id of a thing made by a job, from the job's id and the thing's name. */
+  /** Derives the id of a job's output from the job id and the output's name. */
   derivedId: (parent: string, name: string) => string;
 }
 
@@ -100,9 +103,9 @@ export interface RunningJob {
 }
 
 export class JobManager implements JobService, Part {
-  /** What follows when accounts change their home. */
+  /** Hands jobs over when an account moves to another home node. */
   readonly across: AcrossHomes;
-  /** What recovery works on; and lending, when the node is in a network and has it switched on. */
+  /** The job components used by recovery and, if it is enabled, by lending. */
   readonly jobSide: JobSide;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
@@ -128,7 +131,7 @@ export class JobManager implements JobService, Part {
     this.spool = new Spool(join(this.jobsFolder, 'spool'));
     this.background = new Background({ log: logger });
     this.queue = new JobQueue({ store }, options);
-    // The account may have come here meanwhile, and then the job is this node's own.
+    // This node may have become the account's home during the loan. It must then adopt the job.
     const onLoanEnded = (account: string) => {
       if (leases.current(account) !== undefined) this.takeUp(account);
     };
@@ -161,27 +164,30 @@ export class JobManager implements JobService, Part {
     };
   }
 
-  /** Takes up every job that an earlier start accepted and did not end, with its run where that is still there. */
+  /** Recovers the unfinished jobs from before the restart, and reattaches to runs that still exist. */
   start(): Promise<void> {
     const { jobSide, across, outbox, spool, jobsFolder } = this;
     const deps = { ...jobSide, across, outbox, spool, executor: this.deps.executor };
     return new Recovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
   }
 
-  /** Which accounts are at home here has been asked: jobs start from now on. */
+  /** Allows jobs to start. Called once the node has checked which accounts it is still the home of. */
   open(): void {
     this.keeper.dispatcher.intake.open();
     this.keeper.wakeOperations();
   }
 
-  /** The options or the rules have changed. Jobs that wait are placed anew; runs keep what they were given. */
+  /** Applies changed options or routing rules. Waiting jobs are routed again; running jobs are unaffected. */
   reconfigure(rules: JobRules): void {
     Object.assign(this.keeperDeps, rules, { links: linksOf(this.options) });
     Object.assign(this.keeperOptions, keeperOptionsOf(this.options, this.jobsFolder));
     this.keeper.placeAnew();
   }
 
-  /** Tools run on. Uploads, and tools that the machine takes with it, start again, which does not count against them. */
+  /**
+   * Stops the manager and leaves tools running. Uploads, and tools killed by a machine shutdown, restart later without
+   * using up an attempt.
+   */
   async stop(): Promise<void> {
     const { dispatcher } = this.keeper;
     this.keeper.unlisten();
@@ -193,10 +199,10 @@ export class JobManager implements JobService, Part {
     await this.deps.store.commit(notes).catch((error: unknown) => {
       this.deps.logger.warn(
         { err: error },
-        'the jobs that still ran could not be noted; they start again all the same',
+        'failed to record the jobs running at shutdown; they will still be restarted',
       );
     });
-    await this.settled(this.options.stopMs);
+    await this.waitForOutcomes(this.options.stopMs);
     await this.outbox.stop();
     await this.giveUps.stop();
     await this.background.stop();
@@ -215,7 +221,7 @@ export class JobManager implements JobService, Part {
     return this.submitter.submitFetch(account, fetch);
   }
 
-  /** A running job is killed with all its processes; its outcome follows. Ended ones stay as they are. */
+  /** Cancels a job. A running job's processes are killed and its outcome follows. Finished jobs are unaffected. */
   async cancel(account: string, job: string, reason?: string): Promise<void> {
     const { dispatcher } = this.keeper;
     let ended: TrackedJob | undefined;
@@ -229,11 +235,11 @@ export class JobManager implements JobService, Part {
           { type: 'job.cancelled', payload: { id: job, ...(reason ? { reason } : {}) } },
           ...Object.values(record.outputs).map((id) => ({ type: 'dataset.updated', payload: { id, deleted: true } })),
         ];
-        // Once this entry is there, the keeper has its run killed.
+        // The job tracker kills the run when the `job.cancelled` entry is applied.
         if (dispatcher.holds(job)) return drafts;
-        // A stand-in ends only its own jobs: this one may have ended at the home already.
+        // A temporary home writes outcomes only for its own jobs. This job may already have finished at the home node.
         if (item === undefined && this.deps.leases.current(account)?.standIn !== undefined) return drafts;
-        // Out of the queue before the write, so that it cannot start in between.
+        // Dequeue the job before the write, so that it cannot start in the meantime.
         this.queue.remove(job);
         ended = item;
         const outcome = this.deletedOutcome(view, record, item, reason);
@@ -249,12 +255,12 @@ export class JobManager implements JobService, Part {
     for (const path of uploadedPaths(ended.note.fetch)) await rm(path, { force: true });
   }
 
-  /** Jobs without an end have come into an account that is at home here. */
+  /** Adopts, in the background, the unfinished jobs of an account whose home is this node. */
   takeUp(account: string): void {
-    this.background.run('taking up jobs', () => this.across.adopt(account));
+    this.background.run('adopting jobs', () => this.across.adopt(account));
   }
 
-  /** Looks again at what a paused job waits for. */
+  /** Re-checks the inputs of a paused job. */
   async resume(account: string, job: string): Promise<void> {
     const item = this.keeper.get(job);
     if (item?.account === account) this.keeper.consider(item, await this.deps.log.view(account));
@@ -268,7 +274,7 @@ export class JobManager implements JobService, Part {
     return this.keeper.counts();
   }
 
-  /** What metrics are read from. */
+  /** The components from which job metrics are read. */
   get watched(): { keeper: Pick<Keeper, 'get' | 'all' | 'onChange'>; executor: Pick<Executor, 'slots' | 'figures'> } {
     return { keeper: this.keeper, executor: this.deps.executor };
   }
@@ -278,12 +284,15 @@ export class JobManager implements JobService, Part {
     return item && this.keeper.prospects.of(item);
   }
 
-  /** Why a job without an end went to another node, or did not. */
+  /** Explains why an unfinished job was or was not offloaded to another node. */
   lendingOf(job: string): string[] {
     const item = this.keeper.get(job);
     const isLacking = item !== undefined && this.keeper.needs.waiting.has(item);
     return (
-      item?.lending ?? (isLacking ? ['No other node was asked. That needs jobs.offload here and jobs.lend there.'] : [])
+      item?.lending ??
+      (isLacking
+        ? ['The job was not offered to other nodes. That requires jobs.offload on this node and jobs.lend on another.']
+        : [])
     );
   }
 
@@ -296,13 +305,13 @@ export class JobManager implements JobService, Part {
     return folder && partOfLog(runPaths(folder)[log], range);
   }
 
-  /** Undefined unless this node has a run of the job. */
+  /** Returns the folder of the job's current run, or undefined if the job is not running on this node. */
   runFolder(job: string): string | undefined {
     const item = this.keeper.get(job);
     return item && this.keeper.dispatcher.holds(job) ? join(this.jobsFolder, `${job}-${item.attempt}`) : undefined;
   }
 
-  /** What holds runs on this machine to their limits. */
+  /** The mechanism that enforces resource limits on local runs. */
   get bounds(): Bounds['by'] {
     return this.deps.executor.bounds?.() ?? 'none';
   }
@@ -327,19 +336,19 @@ export class JobManager implements JobService, Part {
     return this.keeper.forgotten.add(listener);
   }
 
-  /** A drain begins: nothing is given to handlers any more, with `keepUploads` but uploads, whose bytes are only here. */
+  /** Stops dispatching jobs for a drain. With `keepUploads`, uploads still start, as only this node has their files. */
   stopTaking(options: { keepUploads?: boolean } = {}): void {
     this.keeper.dispatcher.intake.stop(options);
     giveBackWaiting(this.jobSide, 'that node is leaving');
   }
 
-  /** The drain was called off. */
+  /** Resumes dispatching jobs after a cancelled drain. */
   resumeTaking(): void {
     this.keeper.dispatcher.intake.resume();
     this.keeper.wakeOperations();
   }
 
-  /** Kills a run without an outcome: another node was told to start it again. */
+  /** Kills a run without recording an outcome, because another node will restart the job. */
   async abandon(job: string): Promise<void> {
     const { keeper, queue } = this;
     const item = keeper.get(job);
@@ -349,7 +358,7 @@ export class JobManager implements JobService, Part {
     keeper.dispatcher.abandon(item);
   }
 
-  /** Ends an erased account's jobs without an outcome. `onOutputs` gets the files of outcomes that reached no log. */
+  /** Stops an erased account's jobs without outcomes. `onOutputs` receives the blobs of undelivered outcomes. */
   async erase(
     account: string,
     onOutputs: (blobs: Iterable<string>) => Promise<void>,
@@ -369,7 +378,9 @@ export class JobManager implements JobService, Part {
     await this.outbox.erase(account, onOutputs);
   }
 
-  /** A run in a lent slot counts until its home has the outcome, and can be abandoned until then. */
+  /**
+   * Lists running jobs. A run in a lent slot is included, and can be abandoned, until its home node has the outcome.
+   */
   running(): RunningJob[] {
     const ended = this.outbox.ofLoans().filter(({ job }) => !this.keeper.dispatcher.holds(job));
     const held = this.keeper.dispatcher.running().map(({ account, job, attempt, phase, note }) => ({
@@ -382,7 +393,10 @@ export class JobManager implements JobService, Part {
     return [...held, ...ended.map((one): RunningJob => ({ ...one, phase: 'ending', isUpload: false }))];
   }
 
-  /** When the oldest run began that still reads its inputs, or whose outputs no log names yet. Undefined: there is none. */
+  /**
+   * Returns the start time of the oldest run that still reads its inputs or whose outputs are not yet in an account
+   * log, or undefined if there is no such run.
+   */
   busySince(): number | undefined {
     const starts = this.keeper.dispatcher.running().map(({ takenAt }) => takenAt ?? 0);
     for (const { note } of this.keeper.loans) starts.push(note.loan?.acceptedAt ?? 0);
@@ -390,17 +404,20 @@ export class JobManager implements JobService, Part {
     return starts.length === 0 ? undefined : starts.reduce((oldest, start) => Math.min(oldest, start));
   }
 
-  /** Accepted uploads without an outcome, waiting and running. */
+  /** Number of accepted uploads that are waiting or running. */
   get uploadsLeft(): number {
     return this.keeper.uploads;
   }
 
-  /** Outcomes that no home has acknowledged yet. */
+  /** Number of job outcomes that their home nodes have not acknowledged yet. */
   get undelivered(): number {
     return this.outbox.size - this.outbox.ofLoans().length;
   }
 
-  /** Resolves when nothing runs here; `jobs/still-running` when the signal aborts first. */
+  /**
+   * Resolves when no job is running on this node.
+   * @throws `jobs/still-running` if the signal aborts first
+   */
   async idle(signal: AbortSignal): Promise<void> {
     const { dispatcher } = this.keeper;
     await dispatcher
@@ -411,21 +428,21 @@ export class JobManager implements JobService, Part {
   }
 
   private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
-    // A good result of a former home must outrank this outcome: see ranked-outcome.ts.
+    // Use epoch 0 so that a successful result from a former home node outranks this outcome (see ranked-outcome.ts).
     const epoch = 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
-    const when = item?.lender === undefined ? 'before it started' : `while it ran at ${item.lender}`;
+    const when = item?.lender === undefined ? 'before it started' : `while it was running at ${item.lender}`;
     return withoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 
-  /** Waits until no outcome is being recorded, not longer than `ms`. */
-  private async settled(ms: number): Promise<void> {
+  /** Waits up to `ms` until no outcome is being recorded. */
+  private async waitForOutcomes(ms: number): Promise<void> {
     const { dispatcher } = this.keeper;
-    const patience = new AbortController();
-    const cancel = this.deps.clock.after(ms, () => patience.abort());
+    const timeout = new AbortController();
+    const cancel = this.deps.clock.after(ms, () => timeout.abort());
     const isSettled = () => !dispatcher.running().some(({ phase }) => phase === 'ending');
-    await dispatcher.until(isSettled, patience.signal).catch(() => {});
+    await dispatcher.until(isSettled, timeout.signal).catch(() => {});
     cancel();
   }
 }

@@ -1,6 +1,6 @@
-/** Storage namespaces of the job side. */
+/** Store namespaces used for jobs. */
 export const JOB_NAMESPACES = {
-  /** Job id → what this node must remember of a job it has not ended: its place in the queue, where an upload lies. */
+  /** Job id → this node's record of an unfinished job, such as its queue position and the paths of uploaded files. */
   queue: 'jobs.queue',
   /** `<job>-<attempt>` → an outcome that its account's home has not acknowledged. */
   outbox: 'jobs.outbox',

@@ -1,7 +1,7 @@
 /**
- * "Email notification" of the tool form: one e-mail when all jobs of a request have ended. The wish is in the account's
- * log, so it goes where the account goes; whichever node is its home when the last outcome arrives sends the letter. Beside
- * it is a note on this node's disk, so that after a crash between outcome and letter nobody searches every account.
+ * Implements the tool form's "Email notification": one e-mail when all jobs of a request have finished. The
+ * notification request is in the account log, so whichever node is the home when the last outcome arrives sends the
+ * e-mail. A local index of pending notifications avoids scanning every account after a crash.
  */
 
 import type { Draft } from '../../protocol/account/entry.js';
@@ -27,18 +27,18 @@ export interface JobNoticesDeps {
   logger: Logger;
 }
 
-/** Word of a job that ended longer ago is no news. */
-const NEWS_MS = 3 * 24 * 3_600_000;
-/** Named one by one in a letter. */
-const NAMED_MAX = 50;
+/** How long after the jobs finish a notification is still worth delivering. */
+const NOTIFICATION_TTL_MS = 3 * 24 * 3_600_000;
+/** Maximum number of jobs listed individually in one e-mail. */
+const LISTED_JOBS_MAX = 50;
 
 export class JobNotices implements Part {
   private readonly background: Background;
   private unsubscribe: (() => void) | undefined;
-  /** Accounts that are being looked at, and whether to look again. */
-  private readonly looking = new Map<string, boolean>();
+  /** Accounts whose notifications are being checked → whether another check is needed afterwards. */
+  private readonly checking = new Map<string, boolean>();
 
-  /** The ids of those that are not sent yet, by account: few of many. Known since the account was looked at first. */
+  /** Ids of unsent notifications by account, cached when the account is first checked. */
   private readonly open = new Map<string, Set<string>>();
 
   constructor(private readonly deps: JobNoticesDeps) {
@@ -48,16 +48,16 @@ export class JobNotices implements Part {
   async start(): Promise<void> {
     if (!this.deps.mail.isOn) return;
     this.unsubscribe = this.deps.log.onApplied(({ account, entries }) => {
-      const asked = entries.filter(({ type }) => type === 'notice.asked');
-      for (const { payload } of asked) this.open.get(account)?.add(String(payload.id));
-      // The jobs may have ended before this was asked.
-      if (asked.length > 0 || entries.some(({ type }) => type === 'job.outcome')) this.look(account);
+      const requested = entries.filter(({ type }) => type === 'notice.asked');
+      for (const { payload } of requested) this.open.get(account)?.add(String(payload.id));
+      // Also check on a new notification request, because its jobs may already have finished.
+      if (requested.length > 0 || entries.some(({ type }) => type === 'job.outcome')) this.scheduleCheck(account);
     });
     const accounts = new Set<string>();
     for await (const [, account] of this.deps.store.iterate(NODE_NAMESPACE.jobNotices)) {
       accounts.add(Buffer.from(account).toString());
     }
-    for (const account of accounts) this.look(account);
+    for (const account of accounts) this.scheduleCheck(account);
   }
 
   async stop(): Promise<void> {
@@ -66,14 +66,14 @@ export class JobNotices implements Part {
     await this.background.stop();
   }
 
-  /** Resolves when the wish is on disk. */
+  /** Requests an e-mail for when the jobs have finished. Resolves once the request is on disk. */
   async ask(account: string, jobs: readonly string[]): Promise<void> {
     const drafts = await this.drafts(account, jobs);
     if (drafts.length === 0) return;
     await this.deps.log.append(account, () => drafts);
   }
 
-  /** The wish, for who writes it with the jobs themselves. Empty: this node sends no e-mail. */
+  /** Returns the log entries that request a notification, to be appended with the jobs. Empty if e-mail is disabled. */
   async drafts(account: string, jobs: readonly string[]): Promise<Draft[]> {
     const { store, ids, clock, mail } = this.deps;
     const drafts: Draft[] = [];
@@ -88,27 +88,27 @@ export class JobNotices implements Part {
     return drafts;
   }
 
-  private look(account: string): void {
+  private scheduleCheck(account: string): void {
     if (this.deps.leases.current(account) === undefined) {
       this.open.delete(account);
       return;
     }
-    const isBusy = this.looking.has(account);
-    this.looking.set(account, isBusy);
+    const isBusy = this.checking.has(account);
+    this.checking.set(account, isBusy);
     if (isBusy) return;
-    this.background.run('telling of finished jobs by e-mail', async (signal) => {
+    this.background.run('sending job notification e-mails', async (signal) => {
       try {
         do {
-          this.looking.set(account, false);
-          await this.tell(account);
-        } while (this.looking.get(account) && !signal.aborted);
+          this.checking.set(account, false);
+          await this.sendDue(account);
+        } while (this.checking.get(account) && !signal.aborted);
       } finally {
-        this.looking.delete(account);
+        this.checking.delete(account);
       }
     });
   }
 
-  private async tell(account: string): Promise<void> {
+  private async sendDue(account: string): Promise<void> {
     const { log, mail, store, url } = this.deps;
     const view = await log.view(account);
     const owner = view.get('account', account);
@@ -124,8 +124,9 @@ export class JobNotices implements Part {
       const jobs = notice.jobs.flatMap((id) => view.get('job', id) ?? []);
       const endedAt = jobs.map(({ outcome, cancelled }) => outcome?.endedAt ?? (cancelled ? 0 : undefined));
       if (endedAt.includes(undefined)) continue;
-      const until = Math.max(notice.createdAt, ...endedAt.map((time) => time ?? 0)) + NEWS_MS;
-      if (!owner.deleted) await mail.send({ id: notice.id, to: owner.email, until, ...letterOn(view, jobs, url()) });
+      const until = Math.max(notice.createdAt, ...endedAt.map((time) => time ?? 0)) + NOTIFICATION_TTL_MS;
+      if (!owner.deleted)
+        await mail.send({ id: notice.id, to: owner.email, until, ...composeEmail(view, jobs, url()) });
       await log.append(account, () => [{ type: 'notice.sent', payload: { id: notice.id } }]);
       await store.commit([{ ns: NODE_NAMESPACE.jobNotices, key: notice.id, delete: true }]);
       open.delete(id);
@@ -137,20 +138,20 @@ function* unsent(view: AccountView): Iterable<string> {
   for (const { id, sent } of view.list('jobNotice')) if (!sent) yield id;
 }
 
-function letterOn(view: AccountView, jobs: readonly JobRecord[], url: string): { subject: string; text: string } {
+function composeEmail(view: AccountView, jobs: readonly JobRecord[], url: string): { subject: string; text: string } {
   const history = view.get('history', jobs[0]?.history ?? '')?.name ?? '';
   const failed = jobs.filter(({ outcome }) => outcome?.state !== 'ok' && outcome?.state !== 'skipped').length;
-  const lines = jobs.slice(0, NAMED_MAX).map((job) => {
-    const made = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
-    const names = made.map(({ hid, name }) => `${hid}: ${name}`).slice(0, 10);
+  const lines = jobs.slice(0, LISTED_JOBS_MAX).map((job) => {
+    const datasets = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
+    const names = datasets.map(({ hid, name }) => `${hid}: ${name}`).slice(0, 10);
     return `- ${job.tool}: ${job.outcome?.state ?? 'cancelled'}${names.length > 0 ? ` (${names.join('; ')})` : ''}`;
   });
   const more = jobs.length - lines.length;
-  const result = failed === 0 ? 'without an error' : `${failed} of them not as it should`;
+  const result = failed === 0 ? 'with no errors' : `${failed} unsuccessfully`;
   return {
-    subject: `Galaxy: ${counted(jobs.length, 'job')} in "${history.slice(0, 200)}" ended`,
+    subject: `Galaxy: ${counted(jobs.length, 'job')} in "${history.slice(0, 200)}" finished`,
     text: [
-      `${counted(jobs.length, 'job')} in your history "${history}" ended, ${result}:`,
+      `${counted(jobs.length, 'job')} in your history "${history}" finished, ${result}:`,
       [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n'),
       url,
     ].join('\n\n'),

@@ -1,12 +1,12 @@
-/** A full disk is nobody's fault but time's: what was accepted waits for room, and nothing ends in an error for want of it. */
+/** Disk space handling. When the disk is full, accepted jobs wait for space instead of failing. */
 import { type FileHandle, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 
-/** `neededBytes`: what has to be free for another try to end well. */
+/** Thrown when the disk is too full. `neededBytes` is the free space required for a retry to succeed. */
 export class RoomLacking extends Error {
   constructor(readonly neededBytes: number) {
-    super(`There is no room on the disk of the node: ${neededBytes} bytes have to be free.`);
+    super(`The node does not have enough disk space: ${neededBytes} bytes must be free.`);
   }
 }
 
@@ -21,7 +21,7 @@ export function isNoRoom(error: unknown): boolean {
 
 export const DISK_FULL = 'The disk of the node is full.';
 
-/** Whether a program said that the disk was full: by the words of the system, which programs repeat. */
+/** Whether a program's stderr contains the operating system's message for a full disk or an exceeded quota. */
 export function saysDiskFull(stderr: string): boolean {
   return /no space left on device|disk quota exceeded/i.test(stderr);
 }
@@ -32,38 +32,42 @@ export async function freeBytesAt(folder: string): Promise<number> {
 }
 
 /**
- * Whether it is worth another try: there is what it needs, or, where nobody could say how much that is (or there seemed
- * to be enough), clearly more than the last time. It would otherwise fill the disk again and again.
+ * Whether enough disk space has been freed to retry: `neededBytes` or, if that is unknown or proved too low, clearly
+ * more than at the last failure. This prevents a job from filling the disk repeatedly.
  */
-export function isMoreRoom(freeBytes: number, thenBytes: number, neededBytes = 0): boolean {
-  if (thenBytes < neededBytes) return freeBytes >= neededBytes;
-  return freeBytes > thenBytes * 1.1 + 2 ** 20;
+export function isMoreRoom(freeBytes: number, previousFreeBytes: number, neededBytes = 0): boolean {
+  if (previousFreeBytes < neededBytes) return freeBytes >= neededBytes;
+  return freeBytes > previousFreeBytes * 1.1 + 2 ** 20;
 }
 
-/** Runs that end for want of room are tried again when there is some: what one of them needs is no room for another. */
+/**
+ * Reserves disk space for runs that are retried after a full disk, so that two retries do not rely on the same space.
+ */
 export class RoomClaims<T extends { job: string } = { job: string }> {
   private readonly claims = new Map<T, number>();
 
   constructor(
     private readonly freeBytes: () => Promise<number>,
-    /** Whether a job is tried again at this moment, or is about to be. */
-    private readonly isUnderWay: (job: string) => boolean,
+    /** Whether the job is being retried, or is about to be. */
+    private readonly isInProgress: (job: string) => boolean,
   ) {}
 
-  /** Remembers what is free now; the function that it gives says whether another try is worth it, and claims the room. */
+  /**
+   * Records the current free space. The returned function checks whether a retry fits and, if so, reserves the space.
+   */
   async lackedBy(item: T, neededBytes: number): Promise<() => Promise<boolean>> {
     const then = await this.freeBytes();
     return async () => {
-      if (!isMoreRoom((await this.freeBytes()) - this.claimedBeside(item), then, neededBytes)) return false;
+      if (!isMoreRoom((await this.freeBytes()) - this.reservedByOthers(item), then, neededBytes)) return false;
       this.claims.set(item, neededBytes);
       return true;
     };
   }
 
-  private claimedBeside(item: T): number {
+  private reservedByOthers(item: T): number {
     let bytes = 0;
     for (const [other, needed] of this.claims) {
-      if (other === item || !this.isUnderWay(other.job)) this.claims.delete(other);
+      if (other === item || !this.isInProgress(other.job)) this.claims.delete(other);
       else bytes += needed;
     }
     return bytes;
@@ -77,10 +81,10 @@ export interface DiskSpace {
 }
 
 export interface RoomOptions {
-  /** Left free for the rest of the node. */
+  /** Disk space to leave free for the rest of the node. */
   minFreeBytes?: number;
   signal: AbortSignal;
-  /** The room on the disk that a folder is on; a test may fill it. */
+  /** Returns the free and total space of the folder's disk. Tests override it to simulate a full disk. */
   spaceAt?: (folder: string) => Promise<DiskSpace>;
 }
 
@@ -89,12 +93,13 @@ async function diskSpaceAt(folder: string): Promise<DiskSpace> {
   return { freeBytes: bavail * bsize, diskBytes: blocks * bsize };
 }
 
-/** Between two looks at the disk. */
-const LOOK_BYTES = 4 * 2 ** 20;
+/** Number of bytes written between checks of the free disk space. */
+const CHECK_INTERVAL_BYTES = 4 * 2 ** 20;
 
 /**
- * Writes what nobody knows the length of, and stops before the disk is full. What does not fit is removed and counted to its
- * end, so that it is tried again only when it fits. Errors: `RoomLacking`, and a plain one when the whole disk is too small.
+ * Writes a stream of unknown length to a file, stopping before the disk is full. If the stream does not fit, removes
+ * the file and measures the rest of the stream, so that a retry can wait for enough space.
+ * @throws `RoomLacking`, or a plain `Error` if the whole disk is too small
  */
 export async function writeInRoom(content: AsyncIterable<Uint8Array>, target: string, options: RoomOptions) {
   const { minFreeBytes = 0, signal, spaceAt = diskSpaceAt } = options;
@@ -106,14 +111,14 @@ export async function writeInRoom(content: AsyncIterable<Uint8Array>, target: st
     await rm(target, { force: true });
   };
   let bytes = 0;
-  let lookAt = LOOK_BYTES;
+  let nextCheckAt = CHECK_INTERVAL_BYTES;
   try {
     for await (const chunk of content) {
       signal.throwIfAborted();
       bytes += chunk.length;
-      if (file !== undefined && bytes >= lookAt) {
-        lookAt = bytes + LOOK_BYTES;
-        if ((await spaceAt(folder)).freeBytes < minFreeBytes + LOOK_BYTES) await giveUp();
+      if (file !== undefined && bytes >= nextCheckAt) {
+        nextCheckAt = bytes + CHECK_INTERVAL_BYTES;
+        if ((await spaceAt(folder)).freeBytes < minFreeBytes + CHECK_INTERVAL_BYTES) await giveUp();
       }
       await file?.writeFile(chunk).catch((error: unknown) => {
         if (!isNoRoom(error)) throw error;
@@ -124,17 +129,17 @@ export async function writeInRoom(content: AsyncIterable<Uint8Array>, target: st
   } finally {
     await file?.close();
   }
-  const neededBytes = bytes + LOOK_BYTES + minFreeBytes + (await ownBytes(folder));
+  const neededBytes = bytes + CHECK_INTERVAL_BYTES + minFreeBytes + (await ownBytes(folder));
   const { diskBytes } = await spaceAt(folder);
   if (neededBytes > diskBytes) {
     throw new Error(
-      `Its ${bytes} bytes are more than the disk of this node can take, which has ${diskBytes} in all. Upload a smaller part of it, or use a node with more room.`,
+      `The file (${bytes} bytes) is too large for this node's disk (${diskBytes} bytes in total). Upload a smaller file, or use a node with more disk space.`,
     );
   }
   throw new RoomLacking(neededBytes);
 }
 
-/** What the files take that were written there for this run, and go with it; a second name takes no room. */
+/** Returns the size of the files that the run wrote to the folder. Hard links use no extra space and are excluded. */
 async function ownBytes(folder: string): Promise<number> {
   let bytes = 0;
   for (const name of await readdir(folder)) {
@@ -144,7 +149,7 @@ async function ownBytes(folder: string): Promise<number> {
   return bytes;
 }
 
-/** Does what writes `bytes` to the disk; where it can wait, when there is room for them, and again when there was not. */
+/** Runs a write of `bytes` to disk. An implementation may wait for free space first, and retry if the disk fills up. */
 export type InRoom = <T>(write: () => Promise<T>, bytes?: number) => Promise<T>;
 
 export const atOnce: InRoom = (write) => write();

@@ -1,10 +1,10 @@
 /**
- * What a run of a job is made of, and what the node and its handler processes say to each other about it. Plain data:
- * it crosses an IPC channel as JSON. A run is named by (job, attempt); a word about any other attempt is stale.
+ * The specification of a job's run, and the messages that the node and its handler processes exchange about it as JSON
+ * over IPC. A run is identified by (job, attempt); messages about other attempts are stale.
  *
- * A tool whose author the node does not trust says `confine: 'sandbox'` (`Tool` and `PreparedCommand`, toolbox/tool.ts).
- * That is all it says: the toolbox's resolver decides what confines it here, and without anything it is refused when it
- * is submitted, and again when it is prepared. The runner sees the decision as `place`.
+ * An untrusted tool only declares `confine: 'sandbox'` (`Tool` and `PreparedCommand`, toolbox/tool.ts). The toolbox's
+ * resolver chooses how to confine it on this node. If no confinement is available, the job is rejected at submission
+ * and again at preparation. The runner receives the choice as `place`.
  */
 
 import { z } from 'zod';
@@ -22,64 +22,64 @@ import type { FetchArchive, FetchCollection, FetchPlace, FileHash } from './job.
 
 export interface RunOutput {
   name: string;
-  /** Absolute, inside the run's `outputs/`. */
+  /** Absolute path of the output file, inside the run's `outputs/`. */
   file: string;
-  /** An extension, or `auto`: decided from the bytes. */
+  /** The datatype extension, or `auto` to detect it from the content. */
   extension: string;
-  /** Relative to `working/`: the tool writes there and the file is moved afterwards. */
+  /** Path relative to `working/` at which the tool writes the output. The file is moved after the run. */
   fromWorkDir?: string;
-  /** What the dataset is called: what is found for it is named after it. */
+  /** The dataset's name, which is also used to name the datasets discovered for this output. */
   label?: string;
-  /** Stands above what the bytes say. */
+  /** Metadata that overrides the values detected from the content. */
   metadata?: JsonObject;
   discover?: DiscoverRule[];
-  /** The folder of its extra files is there before the tool runs. */
+  /** Whether to create the output's extra files folder before the tool runs. */
   precreateFolder?: boolean;
-  /** Its extra files are reference data of this node, and no part of the dataset. */
+  /** Whether the output's extra files become this node's reference data instead of part of the dataset. */
   leavesFiles?: boolean;
 }
 
-/** A collection whose elements are found after the run. */
+/** An output collection whose elements are discovered after the run. */
 export interface RunCollection {
   name: string;
   collectionType: string;
   discover: DiscoverRule[];
 }
 
-/** A second name for a file of this node, made before the tool runs. */
+/** A link to a local file, created before the tool runs. */
 export interface RunLink {
-  /** Absolute, inside the run's folder. */
+  /** Absolute path of the link, inside the run's folder. */
   path: string;
   target: string;
-  /** How a file that was not copied looked: others may change it while the tool reads it. */
+  /** Size and modification time of a linked (not copied) input, used to detect changes while the tool reads it. */
   stays?: Stamp & { name: string };
 }
 
-/** One upload: a file of this node that the run may read and never changes, or one that it fetches. */
+/** One item of an upload run: a local file that the run only reads, or a file that it downloads. */
 export interface RunFetch {
   name: string;
   source: string;
-  /** What is to be put there first. */
+  /** The remote file to download to `source` first. */
   remote?: Remote;
   toPosixLines: boolean;
   spaceToTab: boolean;
   autoDecompress: boolean;
-  /** Its user's own words about it. */
+  /** User-supplied text for the dataset's info field. */
   info?: string;
-  /** Files of this node that go beside it, by their relative path. */
+  /** The dataset's extra files, each with its relative path and its local file. */
   extra?: { path: string; file: string; remote?: Remote; archive?: FetchArchive }[];
   output: RunOutput;
-  /** Written by this node for a dataset that is the files beside it: taken as it is. */
+  /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean;
   /** Whether a file name that the server suggests replaces `name`. */
   takesServerName?: boolean;
-  /** Nothing is put anywhere: the dataset is a link to the file that `remote` names. */
+  /** If set, the dataset links to the file named by `remote`, and nothing is copied. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'>;
-  /** Nothing is fetched yet. */
+  /** Whether the download is postponed until the dataset is needed. */
   isDeferred?: boolean;
-  /** The name of the file that was sent, or else the dataset's first name. */
+  /** The name of the uploaded file, or else the dataset's original name. */
   createdFrom?: string;
-  /** Where something goes that is none of the job's declared outputs. */
+  /** Target of an item that is not one of the job's declared outputs. */
   place?: FetchPlace;
   archive?: FetchArchive;
   hashes?: FileHash[];
@@ -95,63 +95,68 @@ export type RunWork =
       command: PreparedCommand;
       outputs: RunOutput[];
       collections?: RunCollection[];
-      /** Every output is checked against its datatype. */
+      /** Whether every output is validated against its datatype. */
       validates?: boolean;
       links?: RunLink[];
-      /** HOME of tools that share one; absolute. */
+      /** Absolute path of the HOME folder for tools that use a shared one. */
       sharedHome?: string;
-      /** Shell text of the administrator's, read before the command; the job ends when it fails. */
+      /** The administrator's shell code to run before the command. The job fails if this code fails. */
       setUp?: string;
-      /** Variables of the administrator's; the tool's own stand above them. */
+      /** Environment variables set by the administrator. The tool's own variables override them. */
       environment?: Record<string, string>;
-      /** Absent: the tool uses the machine's own programs. */
+      /** The sandbox or container to run in. If omitted, the tool uses the programs installed on the machine. */
       place?: RunPlace;
-      /** Set for a local job without a `place`, unless the node cannot isolate jobs. */
+      /** File system isolation settings. Set for a local job without a `place`, unless the node cannot isolate jobs. */
       isolation?: Isolation;
     }
   | { kind: 'fetch'; items: RunFetch[]; collections?: RunFetchCollection[] };
 
-/** Where the processes of a tool run, its version command included. Never given up for another when it fails. */
+/** The sandbox or container in which a tool and its version command run. There is no fallback if it fails. */
 export type RunPlace = SandboxPlace | ContainerPlace;
 
-/** The tool is not trusted, and neither is what it leaves: a program that reads that may be made to do anything. */
+/**
+ * Whether the tool is confined as untrusted. Its outputs are then untrusted too: they may exploit programs that read
+ * them.
+ */
 export function isConfined(place: RunPlace | undefined): boolean {
   return place !== undefined && (place.kind === 'sandbox' || place.confined);
 }
 
-interface Enclosed {
-  /** Files and folders that can be read at their own paths, besides the run's folder. */
+interface ReadOnlyMounts {
+  /** Files and folders that are mounted read-only at their host paths, in addition to the run's folder. */
   reads: string[];
 }
 
-/** bubblewrap: the system's programs to read, the run's folder, no network, no other process. */
-export interface SandboxPlace extends Enclosed {
+/** A bubblewrap sandbox with read-only system programs and the run's folder, but no network or other processes. */
+export interface SandboxPlace extends ReadOnlyMounts {
   kind: 'sandbox';
 }
 
-export interface ContainerPlace extends Enclosed {
+export interface ContainerPlace extends ReadOnlyMounts {
   kind: 'container';
   engine: Engine;
   image: string;
   /** Whether the engine may fetch an image that it does not have. */
   pull: boolean;
   network: boolean;
-  /** Whether the engine bounds cores, memory and processes. */
+  /** Whether the container engine limits cores, memory and processes. */
   limits: boolean;
   arguments?: readonly string[] | undefined;
-  /** The tool is not trusted: nothing of the image, and of the run only what is the tool's, can be written. */
+  /**
+   * Whether the tool is untrusted. The image is then read-only, and only the tool's part of the run folder is writable.
+   */
   confined: boolean;
-  /** For the engine's own program; none of it goes into the container. */
+  /** Environment variables for the container engine's process. They are not passed into the container. */
   engineEnvironment: Record<string, string>;
 }
 
-/** What an installed tool sees of the machine (isolation/). */
+/** The parts of the file system that an installed tool can access (see isolation/). */
 export interface Isolation {
   bubblewrap: Bubblewrap;
   rules: PathRule[];
   /** The paths of the blobs that the job reads. */
   blobs: string[];
-  /** Those of `blobs` in whose place the job sees a copy with the usual file mode. */
+  /** The subset of `blobs` for which the job sees a copy with the usual file mode. */
   copied?: string[] | undefined;
 }
 
@@ -161,10 +166,10 @@ export interface PathRule {
   access: 'hidden' | 'read' | 'write';
 }
 
-/** A way to call bubblewrap that has worked on this machine. */
+/** The path and supported features of a bubblewrap installation that works on this machine. */
 export interface Bubblewrap {
   program: string;
-  /** Whether `env` can make it ignore signals (coreutils 8.31). */
+  /** Whether `env` can start bubblewrap with signals ignored (requires coreutils 8.31). */
   ignoresSignals: boolean;
   disablesUserNamespaces: boolean;
 }
@@ -180,22 +185,22 @@ export type IsolationSupport = Bubblewrap | IsolationProblem;
 export interface RunSpec {
   job: string;
   attempt: number;
-  /** The id of the request that made the job, for the handler's log. */
+  /** Id of the request that created the job, for the handler's log. */
   request?: string | undefined;
-  /** Absolute; made for this attempt alone. */
+  /** Absolute path of the run's folder, which is used by this attempt only. */
   folder: string;
   work: RunWork;
   limits: RunLimits;
-  /** What the tool is told that it may use. */
+  /** Number of cores announced to the tool. */
   cores: number;
   memoryMb: number;
-  /** How many of the machine's slots it takes; one when absent. */
+  /** Number of local job slots that the run occupies. Defaults to 1. */
   slots?: number;
-  /** Absent: it runs on this machine. */
+  /** Batch system settings. If omitted, the job runs on this machine. */
   batch?: { system: Exclude<Destination['runner'], 'local'>; gpus: number; arguments: string[] };
-  /** Absent: nothing holds it to its memory, cores and processes. */
+  /** How memory, core and process limits are enforced. If omitted, they are not enforced. */
   bounds?: Bounds;
-  /** Kept with the run for the node, which needs it for the outcome, perhaps in a later start. */
+  /** Details that the node needs for the job's outcome. Saved with the run so that they survive a node restart. */
   facts?: {
     commandLine: string;
     inputBlobs: Record<string, string>;
@@ -206,7 +211,7 @@ export interface RunSpec {
   };
 }
 
-/** What holds runs on this machine to their limits, and where. */
+/** The mechanism that enforces resource limits on local runs, with its cgroup folders or program. */
 export type Bounds =
   | { by: 'cgroup v2'; folder: string }
   | { by: 'cgroup v1'; memory: string; pids: string; cpu: string }
@@ -214,26 +219,26 @@ export type Bounds =
   | { by: 'none' };
 
 export interface RunLimits {
-  /** Absent: most of the machine's. */
+  /** Memory limit. Defaults to most of the machine's memory. */
   memoryMbMax?: number | undefined;
-  /** Absent: it shares the machine's with the other jobs. */
+  /** Core limit. If omitted, the run shares all cores with the other jobs. */
   coresMax?: number | undefined;
   processesMax?: number | undefined;
-  /** What each output may grow to. */
+  /** Maximum size of each output. */
   outputBytesMax?: number;
-  /** null: none. */
+  /** Maximum run time, or null for no limit. */
   walltimeMs: number | null;
-  /** Stdout and stderr may have so much each. */
+  /** Maximum size of stdout and of stderr. */
   logBytesMax: number;
-  /** Between SIGTERM and SIGKILL. */
+  /** Delay between SIGTERM and SIGKILL. */
   killGraceMs: number;
-  /** What one uploaded file may grow to when it is decompressed. */
+  /** Maximum size of one uploaded file after decompression. */
   fetchBytesMax: number;
-  /** Uploads are unpacked as long as the disk has this left; none when absent. */
+  /** Disk space that must stay free while uploads are unpacked. Defaults to 0. */
   minFreeBytes?: number;
-  /** Hosts that uploads may be fetched from though they are not public. */
+  /** Non-public hosts from which URL uploads are allowed. */
   privateHosts?: readonly string[];
-  /** Where uploads from `gxfiles://` come from. */
+  /** The file sources that resolve `gxfiles://` URLs. */
   fileSources?: readonly FileSource[];
 }
 
@@ -241,11 +246,11 @@ const jsonObject = z.custom<JsonObject>((value) => typeof value === 'object' && 
 
 const runOutputResult = z.object({
   name: z.string(),
-  /** Absolute, a regular file; absent when there is nothing to keep. */
+  /** Absolute path of the output, a regular file. Omitted if there is no content to store. */
   file: z.string().optional(),
-  /** In place of a file: one that was not copied. Only of uploads. */
+  /** Set instead of `file` for an upload that was linked rather than copied. */
   linked: linkedFile.optional(),
-  /** Where the bytes of an upload come from. */
+  /** The source of an upload's content. */
   origin: origin.optional(),
   deferred: deferral.optional(),
   validation: validation.optional(),
@@ -255,41 +260,41 @@ const runOutputResult = z.object({
   blurb: z.string(),
   metadata: jsonObject,
   info: z.string(),
-  /** Said by the tool itself. */
+  /** A dataset name provided by the tool. */
   label: z.string().optional(),
   genomeBuild: z.string().optional(),
-  /** What it was called where it comes from. */
+  /** The file's name at its source. */
   createdFrom: z.string().optional(),
-  /** Files beside the primary one, by their relative path. */
+  /** The dataset's extra files, with their relative paths. */
   extra: z.array(z.object({ path: z.string(), file: z.string() })).optional(),
   metadataFiles: z.array(z.object({ name: z.string(), file: z.string() })).optional(),
 });
 
 const foundFile = runOutputResult.extend({
   file: z.string(),
-  /** `output/designation`. */
+  /** Identifies the discovered file, in the form `output/designation`. */
   key: z.string(),
   visible: z.boolean(),
   tags: z.array(z.string()).optional(),
 });
 
 const runLog = z.object({
-  /** The first bytes, as text. */
+  /** The beginning of the log, as text. */
   head: z.string(),
-  /** The whole of it, when there is more. */
+  /** Path of the complete log, if it is longer than `head`. */
   file: z.string().optional(),
 });
 
 export const runResult = z.object({
   state: z.enum(['ok', 'error', 'stopped']),
-  /** The disk was full: nothing of this counts, and with room it runs again. */
+  /** Whether the disk was full. The result is then discarded, and the job runs again once there is space. */
   noRoom: z.boolean().optional(),
-  /** What has to be free then, where that is known. */
+  /** Free disk space needed for a retry, if known. */
   neededBytes: z.number().optional(),
   exitCode: z.number().int().nullable(),
-  /** Why a tool's run ended badly. */
+  /** Why the tool's run failed. */
   failure: z.enum(['memory_limit_reached', 'walltime_reached', 'tool_detected_failure', 'unknown_error']).optional(),
-  /** What a batch system called it. */
+  /** The job's id in the batch system. */
   externalId: z.string().max(100).optional(),
   message: z.string().optional(),
   stdout: runLog,
@@ -310,8 +315,8 @@ export type RunLog = z.output<typeof runLog>;
 export type RunResult = z.output<typeof runResult>;
 
 /**
- * Node → handler. `prepare`: its folder may be made, and nothing started; a `run` that `isPrepared` follows, unless the start
- * comes to nothing. `follow`: another handler has begun it.
+ * Messages from the node to a handler. `prepare` creates the run's folder without starting anything; a `run` with
+ * `isPrepared` follows unless the start is aborted. `follow` reattaches to a run that another handler started.
  */
 export type ToHandler =
   | { type: 'prepare'; spec: RunSpec }
@@ -321,17 +326,17 @@ export type ToHandler =
 
 const run = { job: z.string(), attempt: z.number().int().positive() };
 
-/** Handler → node. */
+/** Schema of the messages from a handler to the node. */
 export const fromHandler = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ready') }),
   z.object({ type: z.literal('beat') }),
   z.object({ type: z.literal('started'), ...run, pid: z.number().int().nullable(), at: z.number().int() }),
-  /** Why a batch system has not started it. */
+  /** Reports why the batch system has not started the run yet. */
   z.object({ type: z.literal('queued'), ...run, text: z.string().max(1000) }),
   z.object({ type: z.literal('lost'), ...run, text: z.string().max(1000) }),
-  /** The tool has ended; what it left waits for room on the disk. */
+  /** Reports that the tool has exited and that storing its outputs is waiting for disk space. */
   z.object({ type: z.literal('waiting'), ...run }),
-  /** What it is at, for who waits for it. */
+  /** Reports the run's current activity, for display to the user. */
   z.object({ type: z.literal('progress'), ...run, text: z.string().max(1000) }),
   z.object({ type: z.literal('finished'), ...run, result: runResult }),
 ]);
@@ -340,73 +345,79 @@ export type FromHandler = z.output<typeof fromHandler>;
 
 export interface RunEvents {
   started(at: number): void;
-  /** Its outputs cannot be collected before there is room on the disk. */
+  /** Called when the run's outputs cannot be collected until disk space is freed. */
   waiting(): void;
-  /** In words that go on after "is". */
+  /** Reports the run's current activity, for display to the user. */
   progress?(text: string): void;
-  /** Why it has not started, as a clause. */
+  /** Reports why the run has not started, as a clause. */
   queued?(why: string): void;
   finished(result: RunResult): void;
-  /** It has ended without a word; every process of it is gone. */
+  /** Called when the run has ended without a result and all its processes are gone. */
   lost(reason: string): void;
 }
 
-/** What runs jobs: handler processes here, something else in tests. */
+/** Slot and handler statistics of a job executor. */
 export interface ExecutorFigures {
   slotsTaken: number;
   handlers: Record<'starting' | 'serving' | 'late', number>;
-  /** Handlers that ended by themselves, or had to be ended, since the start. */
+  /** Number of handlers that exited or were killed since the node started. */
   replaced: number;
 }
 
+/** Runs jobs. Implemented by the pool of handler processes, and by fakes in tests. */
 export interface Executor {
   slots(): number;
-  /** Slots that are not taken; 0 while no handler has a valid lease. */
+  /** Returns the number of free slots, or 0 while no handler has a valid lease. */
   free(): number;
-  /** Whether a run that takes no slot could start. Absent: when a slot is free. */
+  /** Whether a run that needs no slot could start. If not implemented, such a run needs a free slot. */
   isReady?(): boolean;
-  /** For metrics. An executor without handler processes has none. */
+  /** Returns statistics for metrics. Not implemented by executors without handler processes. */
   figures?(): ExecutorFigures;
-  /** What holds runs to their limits. */
+  /** Returns the mechanism that enforces resource limits on runs. */
   bounds?(): Bounds['by'];
-  /** Whether this machine can isolate runs. An executor that starts no processes has no answer. */
+  /** Reports whether this machine can isolate runs. Undefined for an executor that starts no processes. */
   isolationSupport?(): IsolationSupport | undefined;
-  /** Takes up a run that an earlier start of the node has left. Absent: runs end with the node. */
+  /** Reattaches to a run from before the node restarted. If not implemented, runs stop when the node does. */
   follow?(spec: RunSpec, events: RunEvents): void;
-  /** Its start is being synced: what takes no process may be done meanwhile. `run` may follow, with the same `work`. */
+  /**
+   * Sets up a run, without starting any process, while its start is being fsynced. `run` may follow with the same
+   * `work`.
+   */
   prepare?(spec: RunSpec): void;
-  /** False when nobody could take it: nothing was started. */
+  /** Starts a run. Returns false, with nothing started, if no handler could accept it. */
   run(spec: RunSpec, events: RunEvents): boolean;
   cancel(job: string, attempt: number): void;
-  /** Called when `free` may have grown. */
+  /** Registers a listener that is called when slots may have become free. */
   onFree(listener: () => void): () => void;
 }
 
-/** Where things are in a run's folder. */
+/** Returns the paths of the standard files and subfolders in a run's folder. */
 export function runPaths(folder: string) {
   return {
     working: `${folder}/working`,
     outputs: `${folder}/outputs`,
-    /** Within them: what was discovered. */
+    /** Folder for discovered datasets, inside `outputs`. */
     found: `${folder}/outputs/found`,
     temporary: `${folder}/tmp`,
     home: `${folder}/home`,
     inputs: `${folder}/inputs`,
     script: `${folder}/tool_script.sh`,
-    /** What the place starts: it sets the environment and runs the script. */
+    /** Entry script that the sandbox or container starts. It sets the environment and runs the tool script. */
     entry: `${folder}/entry.sh`,
     environment: `${folder}/environment.sh`,
     setUp: `${folder}/set_up.sh`,
-    /** Made by `entry`: the tool's own time has begun. */
+    /** Marker file that the entry script creates when the tool's own run time begins. */
     entered: `${folder}/tmp/.entered`,
-    /** Made when `setUp` failed. */
+    /** Marker file that is created if the `setUp` script fails. */
     setUpFailed: `${folder}/tmp/.set_up_failed`,
-    /** Made by `entry` of an isolated run. Its shell reports there if a signal ended the tool, which bubblewrap does not pass on. */
+    /**
+     * Log in which an isolated run's shell reports a signal that killed the tool, since bubblewrap does not pass it on.
+     */
     shellLog: `${folder}/shell.log`,
     stdout: `${folder}/stdout`,
     stderr: `${folder}/stderr`,
   };
 }
 
-/** Set in the environment of every process of a run, so that what escaped its process group can be found. */
+/** Environment variable set in every process of a run, used to find processes that left the run's process group. */
 export const RUN_MARKER = 'GALAXY_JOB_FOLDER';

@@ -1,9 +1,10 @@
 /**
- * What this node does with a job that has no outcome yet.
+ * This node's state for a job that has no outcome yet. The phases are:
  *
- * waiting (inputs' jobs run, or their bytes are fetched) → queued → starting → running → ending → gone
- *        ↘ paused (an input failed)        ↖ its run was lost ↙
- * elsewhere: the run, or the uploaded bytes, are at another node, which will report.
+ * waiting (for input jobs or input content) → queued → starting → running → ending
+ *
+ * A job is `paused` if an input failed, and is queued again if its run is lost. It is `elsewhere` if another node has
+ * the run or the uploaded files, and will report the outcome.
  */
 
 import type { LocalJobState } from '../data/datasets/job-state.js';
@@ -13,8 +14,8 @@ import { describePosition, type JobNote, type JobQueue, type Queued } from './qu
 export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 
 /**
- * `cancelled`: by its owner. `abandoned`: it ends without an outcome, and another node runs it again. `overtaken`: another
- * node's outcome is there. Each stands above those before it.
+ * Reasons to stop a run early, in increasing precedence. `cancelled`: the owner cancelled the job. `abandoned`: another
+ * node will run the job again. `overtaken`: another node's outcome is already in the account log.
  */
 export const UNWANTED = ['cancelled', 'abandoned', 'overtaken'] as const;
 export type Unwanted = (typeof UNWANTED)[number];
@@ -22,36 +23,36 @@ export type Unwanted = (typeof UNWANTED)[number];
 export interface TrackedJob extends Queued {
   phase: Phase;
   reason: string;
-  /** The reason is one that its user can do something about, or has to know. */
+  /** Whether `reason` is shown to the user as a notice, because the user can act on it or needs to know. */
   isHindered: boolean;
-  /** The last attempt that was started, by anyone; 0 before the first. */
+  /** Number of the latest attempt started on any node, or 0 before the first. */
   attempt: number;
-  /** Attempts on this node that ended without a word. */
+  /** Number of attempts on this node that were lost without a result. */
   crashes: number;
-  /** Starts in a row that could not be recorded. */
+  /** Number of consecutive failures to record the job's start. */
   startFailures: number;
-  /** Why its run is to end before its time. */
+  /** Why the run is being stopped early. */
   unwanted?: Unwanted;
   note: JobNote;
-  /** Empty when the log does not have the job. */
+  /** The tool id. Empty if the job is not in the account log. */
   tool: string;
-  /** Where the rules sent it when it came into the queue. An upload has none. */
+  /** The destination that the routing rules chose when the job was queued. Undefined for uploads. */
   destination?: Destination | undefined;
-  /** When the dispatcher took it up last, ms since 1970. */
+  /** When the dispatcher last took the job from the queue, in Unix milliseconds. */
   takenAt?: number;
-  /** While it is `elsewhere`: the name of the node that lends it a slot. */
+  /** Name of the node that runs the job in a lent slot, while the phase is `elsewhere`. */
   lender?: string | undefined;
-  /** That node has yet to answer the offer, so it cannot be asked about the job. */
+  /** Whether the lender has yet to respond to the offer, and so cannot be queried about the job. */
   isOffered?: boolean;
-  /** Why it went to another node or did not, as of the last look. */
+  /** Explains why the job was or was not offloaded to another node at the last check. */
   lending?: string[];
 }
 
-/** Attempts that may be lost before the job is given up. */
+/** Number of lost attempts after which a job fails. */
 export const CRASHES_MAX = 3;
 
 export function crashedTooOften(crashes: number, reason: string): string {
-  return `The job was started ${crashes} times and each time its run was lost; it was given up. The last time ${reason}.`;
+  return `The job failed because its run was interrupted ${crashes} times. On the last attempt, ${reason}.`;
 }
 
 export function newTracked(note: JobNote, history: { attempt: number; crashes: number; tool?: string }): TrackedJob {

@@ -1,4 +1,4 @@
-/** A collection put together anew by rules, as the Rule Builder writes them. Pure. */
+/** The "Apply rules" operation: restructures a collection according to rules from Galaxy's Rule Builder. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
@@ -20,9 +20,12 @@ const REVERSE = new Set(['r', '2', 'r2', 'reverse']);
 const UNPAIRED = new Set(['u', 'unpaired']);
 const PAIR_RANKS = ['paired', 'paired_or_unpaired'];
 
-/** Errors: `operations/impossible`. */
+/**
+ * Parses and validates a rule set.
+ * @throws `operations/impossible`
+ */
 export function readRules(value: JsonValue): RuleSet {
-  const given = typeof value === 'string' ? parsed(value) : value;
+  const given = typeof value === 'string' ? parseRulesJson(value) : value;
   const { data, problem } = check(ruleSet, given);
   if (problem === undefined) return data;
   const rules = isObject(given) && Array.isArray(given.rules) ? given.rules : [];
@@ -37,23 +40,23 @@ function ruleProblem(rules: readonly JsonValue[]): string | undefined {
     if (problem === undefined) continue;
     const type = isObject(rule) && typeof rule.type === 'string' ? rule.type.slice(0, 100) : 'without a type';
     const isKnown = schema.options.some(({ shape }) => shape.type.value === type);
-    return `rule ${index + 1} (${type}): ${isKnown ? sentenceOf(problem, 'it') : 'there is no such type of rule'}`;
+    return `rule ${index + 1} (${type}): ${isKnown ? sentenceOf(problem, 'it') : 'unknown rule type'}`;
   }
   return undefined;
 }
 
-function parsed(text: string): JsonValue {
+function parseRulesJson(text: string): JsonValue {
   const value = parseNestedJson(text, 'The JSON of the rules');
-  if (value === undefined) throw impossible('the rules are not JSON');
+  if (value === undefined) throw impossible('the rules are not valid JSON');
   return value as JsonValue;
 }
 
-/** What the columns that name places make: `list:paired`. */
+/** Returns the collection type, such as `list:paired`, that the mapping's identifier columns produce. */
 export function typeFromRules({ mapping }: RuleSet): string {
   const ranks = (columnsOf(mapping, 'list_identifiers') ?? []).map(() => 'list');
   const pairs = pairsOf(mapping);
   if (pairs) ranks.push(pairs.rank);
-  if (ranks.length === 0) throw impossible('no column is said to hold the identifiers');
+  if (ranks.length === 0) throw impossible('the rules do not define a column for the list identifiers');
   return ranks.join(':');
 }
 
@@ -61,13 +64,13 @@ export function reorganize(inputs: Inputs): Made {
   const rules = readRules(inputs.value('rules'));
   const { mapping } = rules;
   const pairs = pairsOf(mapping);
-  const places = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
+  const identifierColumns = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
   typeFromRules(rules);
   const root: Group = new Map();
   const budget = new Budget('rules', 'The result of the rules');
   for (const row of applyRules(rules, sourcesOf(inputs.elements('input')))) {
-    const names = places.map((at) => cellOf(row, at));
-    const last = pairs ? sideOf(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
+    const names = identifierColumns.map((at) => cellOf(row, at));
+    const last = pairs ? parsePairIndicator(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
     let group = root;
     for (const name of names) {
       const known = group.get(name);
@@ -76,7 +79,8 @@ export function reorganize(inputs: Inputs): Made {
       group.set(name, inner);
       group = inner;
     }
-    if (group.has(last)) throw impossible(`two datasets would stand at "${[...names, last].join('", "')}"`);
+    if (group.has(last))
+      throw impossible(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
     const tags = tagsOf(row, mapping, budget);
     for (const text of [...names, last]) budget.spend('characters', text.length);
     group.set(last, { identifier: last, dataset: row.source.dataset, tags });
@@ -88,7 +92,7 @@ function columnsOf(mapping: RuleSet['mapping'], type: string): number[] | undefi
   return mapping.findLast((one) => one.type === type)?.columns;
 }
 
-/** The innermost level of the result, if the mapping makes pairs. */
+/** Returns the innermost collection type and its indicator column, if the mapping creates pairs. */
 function pairsOf(mapping: RuleSet['mapping']): { rank: string; column: number } | undefined {
   const [rank, other] = PAIR_RANKS.filter((one) => columnsOf(mapping, `${one}_identifier`));
   if (rank === undefined) return undefined;
@@ -115,12 +119,12 @@ function cellOf({ cells }: Row<unknown>, at: number): string {
   return cell;
 }
 
-function sideOf(written: string, rank: string): string {
+function parsePairIndicator(written: string, rank: string): string {
   const side = written.toLowerCase();
   if (FORWARD.has(side)) return 'forward';
   if (REVERSE.has(side)) return 'reverse';
   if (UNPAIRED.has(side) && rank !== 'paired') return 'unpaired';
-  throw impossible(`"${written}" says neither forward nor reverse: use F, R, 1, 2, R1, R2, forward or reverse`);
+  throw impossible(`"${written}" is not a valid paired-end indicator: use F, R, 1, 2, R1, R2, forward or reverse`);
 }
 
 /** As in Galaxy, a copy has only the tags that the mapping gives it, and none of the original's. */

@@ -1,6 +1,6 @@
 /**
- * What an operation made, as entries of the log. Ids follow from the job and the place of a thing, so that two nodes that
- * do the same operation make each thing once.
+ * Converts the result of a collection operation to account log entries. Ids are derived from the job and each element's
+ * position, so two nodes that run the same operation do not create duplicates.
  */
 import { type Content, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -13,17 +13,23 @@ import { checkIdentifiers, type Element, impossible, type Leaf, type Made } from
 
 export type Ending = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
 
-/** Copies that one operation may make in all. */
+/** Maximum number of dataset copies that one operation may create. */
 const COPIES_MAX = 20_000;
 
-/** Errors: `operations/impossible`. */
+/**
+ * Validates the element identifiers in an operation's result.
+ * @throws `operations/impossible`
+ */
 export function checkMade({ collections = {} }: Made): void {
   for (const elements of Object.values(collections)) checkIdentifiers(elements);
 }
 
-/** With the outcome. Errors: `operations/impossible`. */
-export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by: Ending): Draft[] {
-  checkMade(made);
+/**
+ * Builds the log entries for an operation's result, including the job outcome.
+ * @throws `operations/impossible`
+ */
+export function operationDrafts(now: AccountView, job: JobRecord, result: Made, by: Ending): Draft[] {
+  checkMade(result);
   const run = { epoch: by.epoch, attempt: by.attempt };
   const drafts: Draft[] = [];
   let hid = now.nextHid(job.history);
@@ -31,18 +37,18 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
   const copied = ({ dataset, tags }: Leaf, key: string): string => {
     const id = foundId(job.id, key);
     copies += 1;
-    if (copies > COPIES_MAX) throw impossible(`it would make more than ${COPIES_MAX} datasets`);
-    // A copy that a former home began may hold other bytes, so it is written again under its number.
-    const begun = now.get('dataset', id);
+    if (copies > COPIES_MAX) throw impossible(`it would create more than ${COPIES_MAX} datasets`);
+    // A copy written by a former home node may have different content, so rewrite it under the same hid.
+    const existing = now.get('dataset', id);
     const draft = copyDraft(now, dataset, {
       id,
       history: job.history,
-      hid: begun?.hid ?? hid,
+      hid: existing?.hid ?? hid,
       at: by.endedAt,
       sharesJob: true,
     });
     if (draft === undefined) throw impossible(`dataset ${hidOf(dataset)} (${dataset.name}) has no content`);
-    if (begun === undefined) hid += 1;
+    if (existing === undefined) hid += 1;
     const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
     drafts.push({ ...draft, payload });
     return id;
@@ -57,7 +63,7 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
   for (const [output, id] of Object.entries(job.outputCollections ?? {})) {
     const record = now.get('collection', id);
     if (record === undefined) continue;
-    const elements = made.collections?.[output] ?? [];
+    const elements = result.collections?.[output] ?? [];
     const level = levelOf(elements, [output]);
     if (record.sheet) {
       drafts.push(...rowDrafts(id, Object.fromEntries(elements.map(({ identifier, row = [] }) => [identifier, row]))));
@@ -68,17 +74,19 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
   }
   const outputs: Record<string, Content> = {};
   for (const [output, id] of Object.entries(job.outputs)) {
-    const given = made.datasets?.[output];
+    const given = result.datasets?.[output];
     if (given === undefined) continue;
     const { dataset, name = dataset.name } = given;
     const content = contentOf(now, dataset);
-    outputs[output] = content ? { ...content, metadata: metadataOf(content, dataset) } : nothing(dataset.extension);
+    outputs[output] = content
+      ? { ...content, metadata: metadataOf(content, dataset) }
+      : discardedContent(dataset.extension);
     const { extension, genomeBuild, tags = [], info } = dataset;
-    const said: JsonObject = { id, name, extension };
+    const update: JsonObject = { id, name, extension };
     for (const [field, value] of Object.entries({ genomeBuild, tags, info })) {
-      if (value !== undefined) said[field] = value as JsonValue;
+      if (value !== undefined) update[field] = value as JsonValue;
     }
-    drafts.push({ type: 'dataset.updated', payload: said });
+    drafts.push({ type: 'dataset.updated', payload: update });
   }
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its elements.
   return [...drafts, outcomeDraft(job, outputs, by)];
@@ -99,7 +107,7 @@ function outcomeDraft({ id, skipped }: JobRecord, outputs: Record<string, Conten
   });
 }
 
-/** In the place of one whose job never said anything of it. */
-function nothing(extension: string): Content {
+/** Returns placeholder content for a dataset whose job never reported any. */
+function discardedContent(extension: string): Content {
   return { state: 'discarded', extension, files: [], size: 0, peek: '', blurb: '', info: '', metadata: {} };
 }

@@ -1,7 +1,4 @@
-/**
- * What operations on collections work with: what stands in the inputs of a job, and what its outputs are to hold. They
- * say which dataset goes where; the bytes stay where they are.
- */
+/** Input and result types of collection operations. Operations only rearrange datasets; they never copy content. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
@@ -22,21 +19,21 @@ const IDENTIFIER_CHARS_MAX = 1024;
 const TAG_CHARS_MAX = 255;
 const TAGS_MAX = 200;
 
-interface Named {
+interface ElementBase {
   identifier: string;
   /** The element's values in its sample sheet. */
   row?: SheetCell[] | undefined;
 }
 
-export interface Leaf extends Named {
+export interface Leaf extends ElementBase {
   dataset: DatasetRecord;
-  /** Instead of its own. */
+  /** Tags that replace the dataset's own tags. */
   tags?: readonly string[];
 }
 
-export type Element = Leaf | (Named & { elements: readonly Element[] });
+export type Element = Leaf | (ElementBase & { elements: readonly Element[] });
 
-/** By the names of the outputs. */
+/** The collections and datasets that an operation produces, by output name. */
 export interface Made {
   collections?: Record<string, readonly Element[]>;
   datasets?: Record<string, { dataset: DatasetRecord; name?: string }>;
@@ -52,11 +49,11 @@ export class Inputs {
     private readonly texts: ReadonlyMap<string, string>,
   ) {}
 
-  /** What is in a collection that was given as this parameter (`inputs_0|input`). */
+  /** Returns the elements of the collection passed as the parameter `path`, such as `inputs_0|input`. */
   elements(path: string): readonly Element[] {
     const record = this.collection(path);
-    if (record === undefined) throw impossible(`no collection was given as "${path}"`);
-    return this.inside(record, 0);
+    if (record === undefined) throw impossible(`no collection was selected for the input "${path}"`);
+    return this.readElements(record, 0);
   }
 
   collection(path: string): CollectionRecord | undefined {
@@ -69,14 +66,17 @@ export class Inputs {
     return given?.kind === 'dataset' ? this.view.get('dataset', given.id) : undefined;
   }
 
-  /** Errors: `operations/impossible`. */
+  /**
+   * Returns the dataset passed as the parameter `path`.
+   * @throws `operations/impossible` if there is none
+   */
   needed(path: string): DatasetRecord {
     const found = this.dataset(path);
-    if (found === undefined) throw impossible(`no dataset was given as "${path}"`);
+    if (found === undefined) throw impossible(`no dataset was selected for the input "${path}"`);
     return found;
   }
 
-  /** What a dataset is called in the collection that it was taken from, or its own name. */
+  /** Returns the input dataset's element identifier if it came from a collection, or else its name. */
   identifier(path: string): string {
     const read = readReferences(this.value(...path.split('|')));
     const [reference] = 'references' in read ? read.references : [];
@@ -87,7 +87,7 @@ export class Inputs {
     return contentOf(this.view, dataset);
   }
 
-  /** A parameter by the names that lead to it; the places of a repeat are numbers, or stand in the name (`inputs_0`). */
+  /** Returns the parameter value at a path of names. A repeat block is addressed by an index suffix (`inputs_0`). */
   value(...names: readonly string[]): JsonValue {
     let found: JsonValue = this.job.params;
     for (const name of names) {
@@ -104,13 +104,13 @@ export class Inputs {
     return value === null || typeof value === 'object' ? '' : String(value);
   }
 
-  /** How many a repeat has. */
+  /** Returns the number of blocks in a repeat parameter. */
   count(name: string): number {
     const value = this.value(name);
     return Array.isArray(value) ? value.length : 0;
   }
 
-  /** Lines of a dataset that `reads` named, without the blanks around them. */
+  /** Returns the trimmed lines of an input dataset that is listed in the operation's `files`. */
   lines(path: string): string[] {
     const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, INPUT_LIMITS.rules.max.lines + 1);
     new Budget('rules', 'The file').check('lines', lines.length);
@@ -122,11 +122,12 @@ export class Inputs {
     return this.texts.get(id) ?? '';
   }
 
-  private inside(record: CollectionRecord, depth: number): Element[] {
+  private readElements(record: CollectionRecord, depth: number): Element[] {
     return placesIn(this.view, record).map(({ identifier, dataset, collection }): Element => {
       const row = record.sheet?.rows[identifier];
       if (dataset) return { identifier, row, dataset };
-      if (collection && depth < NESTING_MAX) return { identifier, row, elements: this.inside(collection, depth + 1) };
+      if (collection && depth < NESTING_MAX)
+        return { identifier, row, elements: this.readElements(collection, depth + 1) };
       throw impossible(`the element "${identifier}" is missing`);
     });
   }
@@ -136,12 +137,12 @@ export function impossible(reason: string) {
   return operationErrors('impossible', { reason });
 }
 
-/** The datasets of all levels, in order. */
+/** Returns the datasets at all nesting levels, in order. */
 export function leaves(elements: readonly Element[]): DatasetRecord[] {
   return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : leaves(one.elements)));
 }
 
-/** Errors: `operations/impossible` when two elements of one list have one name, or one has none. */
+/** @throws `operations/impossible` if an element identifier is empty, too long, or not unique in its list */
 export function checkIdentifiers(elements: readonly Element[]): void {
   const seen = new Set<string>();
   for (const one of elements) {
@@ -151,7 +152,7 @@ export function checkIdentifiers(elements: readonly Element[]): void {
         `the identifier "${one.identifier.slice(0, 40)}…" has more than ${IDENTIFIER_CHARS_MAX} characters`,
       );
     }
-    if (seen.has(one.identifier)) throw impossible(`two elements would be called "${one.identifier}"`);
+    if (seen.has(one.identifier)) throw impossible(`two elements would have the identifier "${one.identifier}"`);
     seen.add(one.identifier);
     if ('elements' in one) checkIdentifiers(one.elements);
   }
@@ -166,7 +167,10 @@ export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | nu
   return keyed.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)).map(({ item }) => item);
 }
 
-/** The tags in some cells, which Galaxy also splits at commas and semicolons. Errors: `operations/impossible`. */
+/**
+ * Parses tags from table cells, splitting at commas and semicolons as Galaxy does.
+ * @throws `operations/impossible`
+ */
 export function tagsIn(cells: readonly string[]): string[] {
   const written = new Set(cells.flatMap((cell) => cell.match(/[^,;]+/g) ?? []));
   if (written.size > TAGS_MAX) throw impossible(`a dataset would have more than ${TAGS_MAX} tags`);

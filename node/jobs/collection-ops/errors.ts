@@ -1,10 +1,10 @@
-/** Why an operation on collections cannot be done. */
+/** Errors of collection operations. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const operationErrors = defineErrors('operations', {
   impossible: {
     kind: 'bad-request',
-    say: 'The operation cannot be done: {reason}.',
-    mend: 'Change what is named, and run it again.',
+    say: 'The collection operation failed: {reason}.',
+    mend: 'Correct the input or the setting in the tool form, then run the tool again.',
   },
 });

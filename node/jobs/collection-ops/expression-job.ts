@@ -1,6 +1,6 @@
 /**
- * The job of an expression tool. Like an operation it needs no process and no slot, and a dataset that it hands on
- * keeps its bytes, however large they are.
+ * Runs the jobs of expression tools. Like collection operations, they need no process or slot, and datasets that they
+ * pass through are not copied.
  */
 
 import { mainFile } from '../../../protocol/account/entries.js';
@@ -28,11 +28,14 @@ export type ExpressionDeps = ConversionDeps & {
 
 /** Evaluates one job at a time for each account, so that a long list neither fills the sandbox's queue nor delays others. */
 export function expressionEvaluator(deps: ExpressionDeps): (view: AccountView, job: JobRecord) => Promise<Made> {
-  const turns = new Turns();
-  return (view, job) => turns.take(view.account, () => expressionResult(deps, view, job));
+  const mutex = new Turns();
+  return (view, job) => mutex.take(view.account, () => expressionResult(deps, view, job));
 }
 
-/** Errors: `toolbox/expression`, `toolbox/expression-failed`, `operations/impossible`. */
+/**
+ * Evaluates an expression tool's job.
+ * @throws `toolbox/expression`, `toolbox/expression-failed`, `operations/impossible`
+ */
 async function expressionResult(deps: ExpressionDeps, view: AccountView, record: JobRecord): Promise<Made> {
   const { toolbox, blobs, links } = deps;
   const tool = toolOf(deps, view, record);

@@ -1,4 +1,4 @@
-/** Operations that a file tells what to do with which element. Pure. */
+/** Collection operations that filter, relabel or tag elements according to a text file. */
 import { type Element, type Inputs, impossible, type Made, renamed, tagsIn } from './elements.js';
 
 const IDENTIFIER = /^[\p{L}\p{N}_\- .,]+$/u;
@@ -22,26 +22,36 @@ export function relabel(inputs: Inputs): Made {
   const elements = inputs.elements('input');
   const lines = inputs.lines('how|labels');
   if (isStrict && lines.length !== elements.length) {
-    throw impossible(`the file has ${lines.length} lines, and the collection ${elements.length} elements`);
+    throw impossible(
+      `the number of lines in the file (${lines.length}) differs from the number of elements (${elements.length})`,
+    );
   }
-  const labels = how === 'txt' ? byPlace(lines, elements) : byName(inputs, lines, elements, isStrict);
+  const labels =
+    how === 'txt' ? labelsByPosition(lines, elements) : labelsByIdentifier(inputs, lines, elements, isStrict);
   for (const label of labels) {
     if (!IDENTIFIER.test(label))
       throw impossible(
-        `"${label}" cannot be an identifier, which has only letters, digits, spaces and the signs - _ . ,`,
+        `"${label}" is not a valid identifier, which may contain only letters, digits, spaces and the characters - _ . ,`,
       );
   }
   return { collections: { output: renamed(inputs, 'input', (_, index) => labels[index] ?? '') } };
 }
 
-function byPlace(lines: readonly string[], elements: readonly Element[]): string[] {
+function labelsByPosition(lines: readonly string[], elements: readonly Element[]): string[] {
   if (lines.length < elements.length) {
-    throw impossible(`the file has ${lines.length} lines, and the collection ${elements.length} elements`);
+    throw impossible(
+      `the file has fewer lines (${lines.length}) than the collection has elements (${elements.length})`,
+    );
   }
   return lines.slice(0, elements.length);
 }
 
-function byName(inputs: Inputs, lines: readonly string[], elements: readonly Element[], isStrict: boolean): string[] {
+function labelsByIdentifier(
+  inputs: Inputs,
+  lines: readonly string[],
+  elements: readonly Element[],
+  isStrict: boolean,
+): string[] {
   const isExtended = inputs.text('how', 'how_select') === 'tabular_extended';
   const column = (name: string, usual: number) => (isExtended ? Number(inputs.text('how', name)) || usual : usual) - 1;
   const [from, to] = [column('from', 1), column('to', 2)];
@@ -50,18 +60,20 @@ function byName(inputs: Inputs, lines: readonly string[], elements: readonly Ele
     const cells = line.split('\t');
     const [old, label] = [cells[from], cells[to]];
     if (old === undefined || label === undefined || (!isExtended && cells.length !== 2)) {
-      throw impossible(`line ${index + 1} of the file has ${cells.length} columns`);
+      throw impossible(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
     }
     labels.set(old, label);
   }
   return elements.map(({ identifier }) => {
     const label = labels.get(identifier) ?? (isStrict ? undefined : identifier);
-    if (label === undefined) throw impossible(`the file does not name the element "${identifier}"`);
+    if (label === undefined) throw impossible(`the file has no new identifier for the element "${identifier}"`);
     return label.trim();
   });
 }
 
-/** The first column names an element, of a pair too; the others are its tags. */
+/**
+ * Tags elements from a file. The first column is an element identifier (also within pairs), and the others are tags.
+ */
 export function tagFromFile(inputs: Inputs): Made {
   const how = inputs.text('how');
   const tags = new Map(

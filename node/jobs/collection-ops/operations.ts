@@ -1,6 +1,8 @@
 /**
- * The operations on collections, by the ids that Galaxy's tools have. Each is a small function from what stands in the
- * inputs to what is to stand in the outputs; when it may be asked, and how the log comes to say it, is the same for all.
+ * This folder implements Galaxy's collection operations (zip, filter, merge and so on), which run inside the node.
+ *
+ * This file lists the operations by tool id. Each is a small function from inputs to outputs; readiness checks and
+ * writing to the account log are shared.
  */
 import { type MainFile, mainFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
@@ -28,22 +30,24 @@ import { filter, filterNull, harmonize, isNotEmpty, isOk, mayHoldNothing, NULL_B
 export interface Operation {
   make(inputs: Inputs): Made;
   /**
-   * What it needs to know of its datasets. `places`: where they stand, so that it is done while they are still made.
-   * `ends`: how they ended. `ends-or-pause`: the same, and one that waits for a person is taken for failed.
-   * `success`: they must all have succeeded.
+   * What the operation requires of its input datasets:
+   * - `places`: only their positions, so it can run while they are still being computed.
+   * - `ends`: they have finished.
+   * - `ends-or-pause`: they have finished or are paused, which counts as failed.
+   * - `success`: they have all succeeded.
    */
   needs: 'places' | 'ends' | 'ends-or-pause' | 'success';
   /** The output whose datasets are replaced by nulls, if these inputs call for one. */
   nullOutput?(inputs: Inputs): string | undefined;
-  /** Parameters whose files it reads: these must have succeeded. */
+  /** Parameters whose files the operation reads. These datasets must have succeeded. */
   files?: readonly string[];
-  /** Which datasets of the collection it has to look into. */
+  /** Whether the operation needs to read the content of this element. */
   looksInto?(dataset: DatasetRecord, size: number): boolean;
 }
 
 const OPERATIONS: Record<OperationId, Operation> = {
   __ZIP_COLLECTION__: { make: zip, needs: 'places' },
-  // An output that is a dataset of its own gets its content with the end of the job.
+  // A plain dataset output gets its content from the job's outcome, so the inputs must have finished.
   __UNZIP_COLLECTION__: { make: unzip, needs: 'ends' },
   __EXTRACT_DATASET__: { make: extract, needs: 'ends' },
   __FLATTEN__: { make: flatten, needs: 'places' },
@@ -79,7 +83,7 @@ export function operationOf(tool: string): Operation | undefined {
   return Object.hasOwn(OPERATIONS, tool) ? OPERATIONS[tool as OperationId] : undefined;
 }
 
-/** What an operation reads, by dataset. */
+/** Returns the input datasets whose content the operation reads, each with its main file. */
 export function filesRead(
   operation: Operation,
   view: AccountView,

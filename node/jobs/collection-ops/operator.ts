@@ -1,6 +1,6 @@
 /**
- * Does operations on collections in the log of their account, at its home. There is no process, no place in the queue of
- * jobs and no slot: an operation is one write, as soon as its inputs are known.
+ * Runs collection operations on the account's home node. An operation needs no process, queue position or slot: it is a
+ * single write to the account log, made as soon as its inputs are known.
  */
 
 import { Readable } from 'node:stream';
@@ -37,7 +37,7 @@ export interface OperatorDeps {
   clock: Clock;
 }
 
-/** A file that says what to do with which element has room for long names of as many elements as there may be. */
+/** Maximum size of a file that an operation reads. It allows long identifiers for the largest collection. */
 const FILE_BYTES_MAX = 16 * 1024 ** 2;
 
 export class Operator {
@@ -47,7 +47,10 @@ export class Operator {
     private readonly executor: string,
   ) {}
 
-  /** Refuses what is known to be impossible before anything is written. Errors: `operations/impossible`. */
+  /**
+   * Rejects an operation that is already known to fail, before anything is written.
+   * @throws `operations/impossible`
+   */
   async check(view: AccountView, tool: string, job: Asking): Promise<void> {
     const operation = operationOf(tool);
     if (operation === undefined) return;
@@ -56,25 +59,29 @@ export class Operator {
       needed.add(blob);
       return this.deps.blobs.has(blob);
     };
-    const facts = { peerId: this.executor, hasBlob, isPaused: () => false };
-    const ready = operationReadiness(view, job, operation, facts);
+    const context = { peerId: this.executor, hasBlob, isPaused: () => false };
+    const ready = operationReadiness(view, job, operation, context);
     if (ready.is === 'failed') throw impossible(ready.reason.replace(/\.$/, ''));
-    // The job fetches a damaged file again, and is checked then.
+    // Skip the check if a file is damaged. The job fetches the file again and is validated then.
     for (const blob of needed) if (!(await hasIntact(this.deps.blobs, blob))) return;
     if (ready.is === 'ready') checkMade(operation.make(await this.inputs(view, job, operation)));
   }
 
-  /** `also` is committed with the outcome. Errors: `operations/impossible`, those of the log. */
+  /**
+   * Runs the operation and commits `also` with its outcome.
+   * @throws `operations/impossible`, or an account log error
+   */
   async perform(account: string, id: string, attempt: number, also: readonly StoreOp[]): Promise<void> {
     const { log, leases, blobs, clock } = this.deps;
     const before = await log.view(account);
-    const asked = before.get('job', id);
-    const operation = asked && (operationOf(asked.tool) ?? (await this.evaluated(before, asked)));
-    const texts = asked && operation ? await this.texts(before, asked, operation) : new Map<string, string>();
-    const finish = asked && operation && (await this.stepEffects(asked, operation, new Inputs(before, asked, texts)));
-    // A node that stands alone has epoch 0, and no other home can do its operations.
-    const isRecorded = asked && finish && !asked.skipped && (leases.current(account)?.epoch ?? 0) > 0;
-    const selection = isRecorded ? selectionOf(before, finish(new Inputs(before, asked, texts))) : undefined;
+    const submitted = before.get('job', id);
+    const operation = submitted && (operationOf(submitted.tool) ?? (await this.evaluated(before, submitted)));
+    const texts = submitted && operation ? await this.texts(before, submitted, operation) : new Map<string, string>();
+    const finish =
+      submitted && operation && (await this.stepEffects(submitted, operation, new Inputs(before, submitted, texts)));
+    // A standalone node has epoch 0. It needs no element list, because no other home node can run its operations.
+    const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
+    const selection = isRecorded ? selectionOf(before, finish(new Inputs(before, submitted, texts))) : undefined;
     const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
     let isStale = false;
     await log.append(account, (now) => {
@@ -84,22 +91,24 @@ export class Operator {
       }
       const epoch = outcomeEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
-      const made = (finish ?? operation.make)(new Inputs(now, job, texts));
-      isStale = selection !== undefined && selection !== selectionOf(now, made);
+      const result = (finish ?? operation.make)(new Inputs(now, job, texts));
+      isStale = selection !== undefined && selection !== selectionOf(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
-      return { drafts: operationDrafts(now, job, made, ending), also: [...also] };
+      return { drafts: operationDrafts(now, job, result, ending), also: [...also] };
     });
     // An input changed while the list was being stored.
     if (isStale) await this.perform(account, id, attempt, also);
   }
 
   private async evaluated(view: AccountView, job: JobRecord): Promise<Operation | undefined> {
-    const made = await this.deps.evaluate?.(view, job);
-    return made && { needs: 'ends', make: () => made };
+    const result = await this.deps.evaluate?.(view, job);
+    return result && { needs: 'ends', make: () => result };
   }
 
-  /** The operation with the effects of its workflow step. Files are read here, because the log's write cannot wait. */
+  /**
+   * Wraps the operation to apply its workflow step's actions. Reads files in advance, as the log append is synchronous.
+   */
   private async stepEffects(job: JobRecord, operation: Operation, before: Inputs): Promise<Operation['make']> {
     const { blobs, links, datatypes } = this.deps;
     if (job.skipped) {
@@ -148,10 +157,10 @@ export class Operator {
 
   private async read(path: string, name: string): Promise<string> {
     const plain = await readPrefix(path, FILE_BYTES_MAX);
-    const packing = compressionOf(plain.bytes);
-    if (packing === 'xz') throw impossible(`"${name}" is packed in a way that is not read here`);
-    const prefix = packing ? await readPackedPrefix(path, packing, FILE_BYTES_MAX) : plain;
-    if (prefix?.truncated) throw impossible(`"${name}" is longer than ${FILE_BYTES_MAX / 1024 ** 2} MiB`);
+    const compression = compressionOf(plain.bytes);
+    if (compression === 'xz') throw impossible(`"${name}" is compressed with xz, which this tool cannot read`);
+    const prefix = compression ? await readPackedPrefix(path, compression, FILE_BYTES_MAX) : plain;
+    if (prefix?.truncated) throw impossible(`"${name}" is larger than ${FILE_BYTES_MAX / 1024 ** 2} MiB`);
     return prefix?.bytes.toString('utf8') ?? '';
   }
 }

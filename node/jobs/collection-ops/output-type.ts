@@ -1,11 +1,14 @@
-/** The type of an operation's output collection, which must be known when the job is submitted. Pure. */
+/** Determines the type of an operation's output collection, which must be known when the job is submitted. */
 import type { ExpandedJob, Tool, ToolCollection, ToolContext } from '../../toolbox/tool.js';
 import type { SubmittedCollection } from '../job.js';
 import { readRules, typeFromRules } from './apply-rules.js';
 
 type OutputType = Partial<Pick<SubmittedCollection, 'collectionType' | 'sheet'>>;
 
-/** Empty where the type that the wrapper declares is right. Errors: `operations/impossible`. */
+/**
+ * Returns the output's collection type, or `{}` if the wrapper's declared type applies.
+ * @throws `operations/impossible`
+ */
 export function operationOutputType(tool: Tool, output: string, job: ExpandedJob, context: ToolContext): OutputType {
   const given = (path = '') => context.collection(job.inputs[path]?.[0]?.id ?? '');
   const source = given(tool.outputs.find(({ name }) => name === output)?.typeSource);

@@ -1,4 +1,4 @@
-/** Whether an operation can be done now: what is missing is waited for as other jobs wait. Pure. */
+/** Decides whether a collection operation can run now, or which inputs it must wait for. */
 import { mainFile } from '../../../protocol/account/entries.js';
 import {
   type AccountView,
@@ -18,8 +18,8 @@ export interface OperationFacts {
   isPaused(job: string): boolean;
 }
 
-/** Whether anything is still to come of the job that makes it. */
-function isOpen(view: AccountView, dataset: DatasetRecord): boolean {
+/** Whether the job that produces the dataset has yet to finish. */
+function isPending(view: AccountView, dataset: DatasetRecord): boolean {
   if (contentOf(view, dataset) !== undefined || dataset.job === undefined) return false;
   const job = view.get('job', dataset.job);
   return job === undefined || (job.outcome === undefined && !job.cancelled);
@@ -43,9 +43,9 @@ export function operationReadiness(
   const datatypes = newDatatypes(job);
   const isRetyped = (dataset: DatasetRecord) => datatypes.some((extension) => extension !== dataset.extension);
   const awaited = datasets.filter((dataset) => {
-    if (!isOpen(view, dataset)) return false;
+    if (!isPending(view, dataset)) return false;
     if (files.has(dataset.id)) return true;
-    // Without the name of an output nothing can be shared yet.
+    // A copy can only refer to an unfinished dataset through its output name.
     if (operation.needs === 'places') return dataset.output === undefined || isRetyped(dataset);
     const pausedBy = dataset.job !== undefined && isPaused(dataset.job);
     return !(operation.needs === 'ends-or-pause' && pausedBy);
@@ -59,7 +59,7 @@ export function operationReadiness(
   for (const dataset of datasets) {
     const state = contentOf(view, dataset)?.state;
     if (files.has(dataset.id) && state !== 'ok' && state !== 'empty') {
-      return { is: 'failed', reason: `Dataset ${hidOf(dataset)} (${dataset.name}), which is to be read, failed.` };
+      return { is: 'failed', reason: `Dataset ${hidOf(dataset)} (${dataset.name}) cannot be read because it failed.` };
     }
     if (operation.needs === 'success' && (state === undefined || state === 'error')) {
       const reason = `Dataset ${hidOf(dataset)} (${dataset.name}) failed. Remove it with "Filter failed datasets" first.`;
@@ -69,7 +69,7 @@ export function operationReadiness(
   const read = filesRead(operation, view, job.inputs, datasets);
   for (const { dataset, file } of read) {
     if (file.linked === undefined || file.linked.node === peerId) continue;
-    const reason = `Dataset ${hidOf(dataset)} (${dataset.name}), which is to be read, stays at ${file.linked.nodeName}.`;
+    const reason = `Dataset ${hidOf(dataset)} (${dataset.name}) is a linked file that can only be read at ${file.linked.nodeName}.`;
     return { is: 'failed', reason };
   }
   const blobs = read.flatMap(({ file }) => (file.linked || hasBlob(file.id) ? [] : [file.id]));
@@ -78,6 +78,6 @@ export function operationReadiness(
     if (file && !file.linked && !hasBlob(file.id)) blobs.push(file.id);
   }
   return blobs.length > 0
-    ? { is: 'fetching', reason: 'fetching a file that says what to do from other nodes', blobs }
+    ? { is: 'fetching', reason: 'fetching an input file from other nodes', blobs }
     : { is: 'ready' };
 }

@@ -1,8 +1,8 @@
-/** Operations that put the elements of collections together in another way. Pure. */
+/** Collection operations that restructure collections, such as zip, flatten and merge. */
 import { asList } from '../../toolbox/parameters/collection-type.js';
 import { type Element, type Inputs, impossible, type Made, renamed } from './elements.js';
 
-/** What one duplication may make. */
+/** Maximum number of elements that a duplication or cross product may create. */
 const COPIES_MAX = 10_000;
 
 export function zip(inputs: Inputs): Made {
@@ -17,18 +17,18 @@ export function unzip(inputs: Inputs): Made {
   const elements = inputs.elements('input');
   const named = (identifier: string) => {
     const found = elements.find((one) => one.identifier === identifier);
-    if (found === undefined || !('dataset' in found)) throw impossible(`the pair has no "${identifier}"`);
+    if (found === undefined || !('dataset' in found)) throw impossible(`the pair has no "${identifier}" dataset`);
     return { dataset: found.dataset };
   };
   return { datasets: { forward: named('forward'), reverse: named('reverse') } };
 }
 
 export function flatten(inputs: Inputs): Made {
-  const joint = inputs.text('join_identifier') || '_';
+  const separator = inputs.text('join_identifier') || '_';
   const flat = (elements: readonly Element[], above: string): Element[] =>
     elements.flatMap((one) => {
       const identifier = `${above}${one.identifier}`;
-      return 'dataset' in one ? [{ ...one, identifier }] : flat(one.elements, `${identifier}${joint}`);
+      return 'dataset' in one ? [{ ...one, identifier }] : flat(one.elements, `${identifier}${separator}`);
     });
   return { collections: { output: flat(inputs.elements('input'), '') } };
 }
@@ -38,7 +38,7 @@ export function nest(inputs: Inputs): Made {
   return { collections: { output } };
 }
 
-/** Only the type changes, which output-type.ts decides. */
+/** Converts a sample sheet to a list. Only the collection type changes (see output-type.ts). */
 export function convertSheet(inputs: Inputs): Made {
   return { collections: { output: inputs.elements('input') } };
 }
@@ -53,12 +53,13 @@ export function merge(inputs: Inputs): Made {
     type === types[0] || `${type}_or_unpaired` === types[0] || (type === 'paired' && types[0] === 'list');
   const other = types.find((type, index) => !fits(type) && lists[index]?.length);
   if (other !== undefined) throw impossible(`a ${other} cannot be merged into a ${types[0]}`);
-  /** In which of the lists each name stands first, and in how many. */
+  /** Identifier → the index of the first list that contains it, and the number of lists that do. */
   const names = new Map<string, { first: number; count: number }>();
   for (const [index, list] of lists.entries()) {
     for (const { identifier } of list) {
       const known = names.get(identifier);
-      if (known && rule === 'fail') throw impossible(`"${identifier}" stands in more than one of the collections`);
+      if (known && rule === 'fail')
+        throw impossible(`the identifier "${identifier}" occurs in more than one of the collections`);
       names.set(identifier, known ? { ...known, count: known.count + 1 } : { first: index, count: 1 });
     }
   }
@@ -94,16 +95,16 @@ export function buildList(inputs: Inputs): Made {
 
 export function extract(inputs: Inputs): Made {
   const elements = inputs.elements('input');
-  const found = chosen(inputs, elements);
+  const found = selectElement(inputs, elements);
   if (found === undefined) {
     const wanted = inputs.text('which', 'identifier') || inputs.text('which', 'index');
     throw impossible(elements.length === 0 ? 'the collection is empty' : `the collection has no element "${wanted}"`);
   }
-  if (!('dataset' in found)) throw impossible(`the element "${found.identifier}" is a collection`);
+  if (!('dataset' in found)) throw impossible(`the element "${found.identifier}" is a collection, not a dataset`);
   return { datasets: { output: { dataset: found.dataset, name: found.identifier } } };
 }
 
-function chosen(inputs: Inputs, elements: readonly Element[]): Element | undefined {
+function selectElement(inputs: Inputs, elements: readonly Element[]): Element | undefined {
   switch (inputs.text('which', 'which_dataset')) {
     case 'by_identifier': {
       const wanted = inputs.text('which', 'identifier');
@@ -119,19 +120,20 @@ function chosen(inputs: Inputs, elements: readonly Element[]): Element | undefin
 export function duplicate(inputs: Inputs): Made {
   const dataset = inputs.needed('input');
   const count = Number(inputs.text('number'));
-  if (!(count >= 0 && count <= COPIES_MAX)) throw impossible(`a collection has from 0 to ${COPIES_MAX} copies`);
-  // Galaxy writes a missing name as Python does.
+  if (!(count >= 0 && count <= COPIES_MAX))
+    throw impossible(`the number of copies must be between 0 and ${COPIES_MAX}`);
+  // Galaxy renders a missing name as Python's `None`.
   const name = String(inputs.value('element_identifier') ?? 'None');
   const output = Array.from({ length: count }, (_, index) => ({ identifier: `${name} ${index + 1}`, dataset }));
   return { collections: { output } };
 }
 
-/** Every element of the first with every one of the second: two lists that a tool goes along one by one. */
+/** Returns the cross product of two collections as two flat lists, which a tool can map over pairwise. */
 export function crossFlat(inputs: Inputs): Made {
-  const joint = inputs.text('join_identifier') || '_';
-  const [first, second] = crossed(inputs);
+  const separator = inputs.text('join_identifier') || '_';
+  const [first, second] = crossProductInputs(inputs);
   const pairs = first.flatMap((a) =>
-    second.map((b) => ({ identifier: `${a.identifier}${joint}${b.identifier}`, a, b })),
+    second.map((b) => ({ identifier: `${a.identifier}${separator}${b.identifier}`, a, b })),
   );
   return {
     collections: {
@@ -142,7 +144,7 @@ export function crossFlat(inputs: Inputs): Made {
 }
 
 export function crossNested(inputs: Inputs): Made {
-  const [first, second] = crossed(inputs);
+  const [first, second] = crossProductInputs(inputs);
   return {
     collections: {
       output_a: first.map((a) => ({
@@ -154,13 +156,13 @@ export function crossNested(inputs: Inputs): Made {
   };
 }
 
-function crossed(inputs: Inputs): [readonly Element[], readonly Element[]] {
+function crossProductInputs(inputs: Inputs): [readonly Element[], readonly Element[]] {
   const [first, second] = [inputs.elements('input_a'), inputs.elements('input_b')];
-  if (first.length * second.length > COPIES_MAX) throw impossible(`it would make more than ${COPIES_MAX} elements`);
+  if (first.length * second.length > COPIES_MAX) throw impossible(`it would create more than ${COPIES_MAX} elements`);
   return [first, second];
 }
 
-/** Pairs and single files of a mixed collection, each in one of its own. */
+/** Splits a mixed collection into one collection of pairs and one of unpaired datasets. */
 export function splitPaired(inputs: Inputs): Made {
   const [paired, unpaired]: [Element[], Element[]] = [[], []];
   for (const one of inputs.elements('input')) {

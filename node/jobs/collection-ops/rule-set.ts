@@ -1,6 +1,6 @@
 /**
- * The rules of Galaxy's Rule Builder: they make of a table with one row for each dataset another one, and a mapping says
- * which columns then name the places in a collection. Pure; regular expressions run within a number of steps.
+ * The rules of Galaxy's Rule Builder. They transform a table with one row per dataset, and a mapping then selects the
+ * columns that hold the element identifiers. Regular expressions run with a step limit.
  */
 
 import { z } from 'zod';
@@ -19,12 +19,12 @@ const whole = z.number().int();
 /** The client leaves this option out when a rule is edited. */
 const invert = z.boolean().default(false);
 /** The client sends the numbers of some fields as text. */
-const typed = (number: z.ZodNumber) =>
+const numberOrText = (number: z.ZodNumber) =>
   z.preprocess((value) => (typeof value === 'string' ? pythonFloat(value) : value), number);
 
 const rule = z.discriminatedUnion('type', [
   z.object({ type: z.literal('add_column_metadata'), value: text }),
-  z.object({ type: z.literal('add_column_from_sample_sheet_index'), value: typed(column) }),
+  z.object({ type: z.literal('add_column_from_sample_sheet_index'), value: numberOrText(column) }),
   z.object({ type: z.literal('add_column_group_tag_value'), value: text, default_value: text.nullish() }),
   z.object({ type: z.literal('add_column_concatenate'), target_column_0: column, target_column_1: column }),
   z.object({ type: z.literal('add_column_basename'), target_column: column }),
@@ -33,7 +33,7 @@ const rule = z.discriminatedUnion('type', [
     target_column: column,
     expression: text,
     replacement: text.nullish(),
-    group_count: typed(whole.min(0).max(100)).nullish(),
+    group_count: numberOrText(whole.min(0).max(100)).nullish(),
     allow_unmatched: z.boolean().nullish(),
   }),
   z.object({ type: z.literal('add_column_rownum'), start: whole }),
@@ -57,7 +57,7 @@ const rule = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('add_filter_compare'),
     target_column: column,
-    value: typed(z.number()),
+    value: numberOrText(z.number()),
     compare_type: z.enum(['less_than', 'less_than_equal', 'greater_than', 'greater_than_equal']),
   }),
   z.object({ type: z.literal('sort'), target_column: column, numeric: z.boolean() }),
@@ -83,7 +83,7 @@ export interface Row<T> {
   source: T;
 }
 
-/** What a row can be asked besides its cells. */
+/** Metadata of the collection element behind a table row, available to rules. */
 export interface Source {
   identifiers: readonly string[];
   tags: readonly string[];
@@ -93,12 +93,12 @@ export interface Source {
   columns?: readonly SheetCell[] | undefined;
 }
 
-/** `applyRules` adds the number and type of the rule to the message. */
+/** Error in a single rule. `applyRules` adds the rule's number and type to the message. */
 class RuleFailure extends Error {}
 
-/** The reads of 10,000 paired samples. A rule may double the rows. */
+/** Maximum number of rows, enough for 10,000 paired samples. A rule may double the number of rows. */
 const ROWS_MAX = 20_000;
-/** Steps of all regular expressions together. A pattern with several groups takes about 200 on a file name. */
+/** Step budget shared by all regular expressions. A pattern with several groups takes about 200 on a file name. */
 const STEPS = { base: 100_000, perMatch: 5000, max: 5_000_000 };
 /** Copying this many cells costs as much as handling one row. */
 const CELLS_PER_OPERATION = 32;
@@ -110,7 +110,10 @@ const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
   remove_columns: 2,
 };
 
-/** Errors: `operations/impossible`, `input/over-limit`. */
+/**
+ * Applies the rules to a table with one row per source.
+ * @throws `operations/impossible`, `input/over-limit`
+ */
 export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, given: readonly T[]): Row<T>[] {
   checkPatterns(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
@@ -126,12 +129,12 @@ export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, 
         throw error;
       throw impossible(`rule ${index + 1} (${one.type}): ${error.message}`);
     }
-    if (rows.length > ROWS_MAX) throw impossible(`rule ${index + 1} makes more than ${ROWS_MAX} rows`);
+    if (rows.length > ROWS_MAX) throw impossible(`rule ${index + 1} produces more than ${ROWS_MAX} rows`);
   }
   return rows;
 }
 
-/** Charges for what a rule will read and copy. */
+/** Charges the budget for the cells that a rule will read and copy. */
 function chargeRule(rule: Rule, rows: readonly Row<Source>[], budget: Budget): void {
   const readsTags =
     rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
@@ -177,13 +180,13 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
     case 'add_column_basename':
       return adding((row) => cellOf(row, rule.target_column).replace(/^.*\//s, ''));
     case 'add_column_regex':
-      return byPattern(rule, rows, effort, budget);
+      return addRegexColumns(rule, rows, effort, budget);
     case 'add_column_rownum':
       return adding((_, index) => String(index + rule.start));
     case 'add_column_value':
       return adding(() => String(rule.value));
     case 'add_column_substr':
-      return adding((row) => part(cellOf(row, rule.target_column), rule.length, rule.substr_type));
+      return adding((row) => substring(cellOf(row, rule.target_column), rule.length, rule.substr_type));
     case 'remove_columns':
       return rows.map((row) => ({ ...row, cells: row.cells.filter((_, at) => !rule.target_columns.includes(at)) }));
     case 'add_filter_regex': {
@@ -209,7 +212,7 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
         return { ...row, cells: row.cells.map((cell, at) => (at === a ? second : at === b ? first : cell)) };
       });
     }
-    // Each row becomes two: a column that one of the lists names is in its row alone, the first list first.
+    // Split each row in two. A listed column appears only in the row for its list; the first list takes precedence.
     case 'split_columns': {
       const { target_columns_0: first, target_columns_1: second } = rule;
       const without = (row: Row<T>, leftOut: (at: number) => boolean) => ({
@@ -245,7 +248,7 @@ function sheetCell(at: number, { columns }: Source): string {
   return String(columns[at] ?? '');
 }
 
-function byPattern<T>(
+function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
   rows: Row<T>[],
   effort: Effort,
@@ -256,7 +259,9 @@ function byPattern<T>(
   const template = typeof replacement === 'string' ? pattern.replacement(replacement) : undefined;
   const isByGroups = template === undefined && groups;
   if (isByGroups && groups !== pattern.groupCount) {
-    throw new RuleFailure(`it asks for ${groups} groups, but the expression ${expression} has ${pattern.groupCount}`);
+    throw new RuleFailure(
+      `the number of groups is set to ${groups}, but the expression ${expression} has ${pattern.groupCount}`,
+    );
   }
   // Each new column has a template of texts and group numbers.
   const templates = isByGroups ? Array.from({ length: groups }, (_, at) => [at + 1]) : [template ?? [0]];
@@ -265,7 +270,7 @@ function byPattern<T>(
     const cell = cellOf(row, target);
     const found = pattern.search(new Input(cell), effort);
     if (found === undefined && !rule.allow_unmatched) {
-      throw new RuleFailure(`the expression ${expression} finds nothing in "${cell}"`);
+      throw new RuleFailure(`the expression ${expression} does not match "${cell}"`);
     }
     const added = templates.map((parts) => (found ? expanded(parts, found, budget) : ''));
     return withCells(row, added, budget);
@@ -281,7 +286,7 @@ function expanded(parts: readonly (string | number)[], found: Found, budget: Bud
   return cell;
 }
 
-function part(cell: string, length: number, how: (Rule & { type: 'add_column_substr' })['substr_type']): string {
+function substring(cell: string, length: number, how: (Rule & { type: 'add_column_substr' })['substr_type']): string {
   // Python counts code points.
   const characters = /[\ud800-\udbff]/.test(cell) ? [...cell] : cell;
   const cut = how.endsWith('prefix') ? length : Math.max(0, characters.length - length);

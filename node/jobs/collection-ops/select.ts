@@ -1,11 +1,11 @@
-/** Operations that leave elements out, or order them. Pure. */
+/** Collection operations that filter or sort elements. */
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { type Element, type Inputs, impossible, leaves, type Made, sortedBy } from './elements.js';
 
-type Keeps = (dataset: DatasetRecord, inputs: Inputs) => boolean;
+type DatasetPredicate = (dataset: DatasetRecord, inputs: Inputs) => boolean;
 
-/** A pair stays when both of its files do. With a `replacement`, no element is removed. */
-export function filter(keeps: Keeps, { replacesInPairs = false } = {}): (inputs: Inputs) => Made {
+/** Creates a filter operation. A pair passes if both datasets do. With a `replacement`, no element is removed. */
+export function filter(keeps: DatasetPredicate, { replacesInPairs = false } = {}): (inputs: Inputs) => Made {
   return (inputs) => {
     const elements = inputs.elements('input');
     const replacement = inputs.dataset('replacement');
@@ -20,24 +20,24 @@ export function filter(keeps: Keeps, { replacesInPairs = false } = {}): (inputs:
   };
 }
 
-export const isOk: Keeps = (dataset, inputs) => {
+export const isOk: DatasetPredicate = (dataset, inputs) => {
   const state = inputs.content(dataset)?.state;
   return state === 'ok' || state === 'empty';
 };
 
-/** A packed file of a few bytes may hold nothing: those are unpacked, and come as texts. */
-export const isNotEmpty: Keeps = (dataset, inputs) => {
+/** Whether a dataset has any data. Very small compressed files may be empty, so their decompressed text is checked. */
+export const isNotEmpty: DatasetPredicate = (dataset, inputs) => {
   const size = inputs.content(dataset)?.size ?? 0;
   return size > 0 && (!mayHoldNothing(dataset, size) || inputs.bytesOf(dataset).length > 0);
 };
 
-const PACKED_NOTHING_BYTES_MAX = 128;
+const EMPTY_COMPRESSED_BYTES_MAX = 128;
 
 export function mayHoldNothing({ extension }: Pick<DatasetRecord, 'extension'>, size: number): boolean {
-  return size > 0 && size <= PACKED_NOTHING_BYTES_MAX && /(?:gz|bz2|bgzip)$/.test(extension);
+  return size > 0 && size <= EMPTY_COMPRESSED_BYTES_MAX && /(?:gz|bz2|bgzip)$/.test(extension);
 }
 
-/** What a step that was not run leaves in the place of its output. */
+/** Whether the dataset is the null placeholder that a skipped workflow step produces. */
 export function isNull(dataset: DatasetRecord, inputs: Inputs): boolean {
   const content = inputs.content(dataset);
   if (content?.state === 'discarded') return true;
@@ -46,7 +46,7 @@ export function isNull(dataset: DatasetRecord, inputs: Inputs): boolean {
 
 export const NULL_BYTES_MAX = 16;
 
-/** Galaxy refuses a replacement within pairs here too, but 0.2.0 accepted it. */
+/** Removes or replaces null elements. Unlike Galaxy, allows a replacement within pairs, because 0.2.0 did. */
 export function filterNull(inputs: Inputs): Made {
   return filter((dataset) => !isNull(dataset, inputs), { replacesInPairs: true })(inputs);
 }
@@ -67,17 +67,19 @@ function numberIn(identifier: string): bigint {
 
 function inOrderOf(names: readonly string[], elements: readonly Element[]): Element[] {
   if (names.length !== elements.length) {
-    throw impossible(`the file has ${names.length} lines, and the collection ${elements.length} elements`);
+    throw impossible(
+      `the number of lines in the file (${names.length}) differs from the number of elements (${elements.length})`,
+    );
   }
   const byName = new Map(elements.map((one) => [one.identifier, one]));
   return names.map((name) => {
     const found = byName.get(name);
-    if (found === undefined) throw impossible(`the collection has no element "${name}", which the file names`);
+    if (found === undefined) throw impossible(`the file lists "${name}", but the collection has no such element`);
     return found;
   });
 }
 
-/** What both have, in the order of the first. */
+/** Reduces two collections to the identifiers that they have in common, in the order of the first. */
 export function harmonize(inputs: Inputs): Made {
   const first = inputs.elements('input1');
   const second = inputs.collection('input2') ? inputs.elements('input2') : first;

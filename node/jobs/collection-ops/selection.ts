@@ -1,12 +1,15 @@
 /**
- * Describes the collections that an operation made, in the form of a tool's discovered outputs. The fold keeps only one home's
- * elements, so result-conflicts.ts restores those of another home from this list. Pure.
+ * Describes an operation's output collections in the format of a tool's discovered outputs. Applying the account log
+ * retains only one home node's elements, so result-conflicts.ts restores another's from this list.
  */
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
 import { DEPTH_MAX, FOUND_MAX, type FoundList, LIST_BYTES_MAX } from '../outputs/found.js';
 import type { Element, Leaf, Made } from './elements.js';
 
-/** The list as JSON. Undefined if there is no collection, an element is unfinished, or the result exceeds a list's limits. */
+/**
+ * Serialises the result's elements as JSON. Returns undefined if there is no collection, an element is unfinished, or
+ * the list would be too large.
+ */
 export function selectionOf(view: AccountView, { collections }: Made): string | undefined {
   if (collections === undefined) return undefined;
   const list: FoundList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };

@@ -1,4 +1,4 @@
-/** Applies the actions of a workflow step, or the fact that it is skipped, to the result of an operation. Pure. */
+/** Applies a workflow step's post-job actions, or its being skipped, to the result of a collection operation. */
 
 import type { Content, Inspected } from '../../../protocol/account/entries.js';
 import type { DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
@@ -11,14 +11,17 @@ export function newDatatypes({ outputChanges = {} }: Pick<JobRecord, 'outputChan
   return Object.values(outputChanges).flatMap(({ extension }) => extension ?? []);
 }
 
-/** `inspect` returns the metadata of a dataset under another datatype. A skipped dataset keeps its type, as in Galaxy. */
+/**
+ * Applies a step's datatype, name and tag changes. `inspect` returns a dataset's metadata under another datatype. A
+ * skipped dataset keeps its type, as in Galaxy.
+ */
 export function withOutputChanges(
-  made: Made,
+  result: Made,
   { outputChanges = {} }: Pick<JobRecord, 'outputChanges'>,
   inputs: Inputs,
   inspect: (dataset: DatasetRecord, extension: string) => Inspected | undefined,
 ): Made {
-  const changed = withDatasets(made, (dataset, output) => {
+  const changed = withDatasets(result, (dataset, output) => {
     const { extension = dataset.extension } = outputChanges[output] ?? {};
     if (extension === dataset.extension || inputs.content(dataset)?.blurb === 'skipped') return dataset;
     const inspected = inspect(dataset, extension);
@@ -34,7 +37,9 @@ export function withOutputChanges(
   return changed;
 }
 
-/** The structure that the operation gives, filled with nulls. It is empty if the inputs, often nulls too, allow none. */
+/**
+ * Returns the result of a skipped step: the usual structure filled with nulls, or nothing if the inputs are invalid.
+ */
 export function skippedResult(make: () => Made, content: Content): Made {
   try {
     return withNulls(make(), content);
@@ -45,25 +50,25 @@ export function skippedResult(make: () => Made, content: Content): Made {
 }
 
 /** Replaces the datasets of the output `only`, or of all outputs, by nulls. */
-export function withNulls(made: Made, content: Content, only?: string): Made {
-  return withDatasets(made, (dataset, output) =>
+export function withNulls(result: Made, content: Content, only?: string): Made {
+  return withDatasets(result, (dataset, output) =>
     only === undefined || output === only
       ? { ...dataset, extension: VALUE_TYPE, content, metadata: {}, moreFiles: [] }
       : dataset,
   );
 }
 
-function withDatasets(made: Made, change: (dataset: DatasetRecord, output: string) => DatasetRecord): Made {
+function withDatasets(result: Made, change: (dataset: DatasetRecord, output: string) => DatasetRecord): Made {
   const within = (elements: readonly Element[], output: string): Element[] =>
     elements.map((one) =>
       'elements' in one
         ? { ...one, elements: within(one.elements, output) }
         : { ...one, dataset: change(one.dataset, output) },
     );
-  const collections = Object.entries(made.collections ?? {}).map(([output, all]) => [output, within(all, output)]);
-  const datasets = Object.entries(made.datasets ?? {}).map(([output, one]) => [
+  const collections = Object.entries(result.collections ?? {}).map(([output, all]) => [output, within(all, output)]);
+  const datasets = Object.entries(result.datasets ?? {}).map(([output, one]) => [
     output,
     { ...one, dataset: change(one.dataset, output) },
   ]);
-  return { ...made, collections: Object.fromEntries(collections), datasets: Object.fromEntries(datasets) };
+  return { ...result, collections: Object.fromEntries(collections), datasets: Object.fromEntries(datasets) };
 }

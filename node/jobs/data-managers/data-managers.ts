@@ -1,7 +1,9 @@
 /**
- * Data managers are tools whose jobs fill this node's data tables. Jobs follow their account from node to node, and tables
- * and admin rights do not, so such a job names the node that accepted it and runs nowhere else. Its lines are written
- * before its outcome: whoever sees the job end well finds them, and doing it all again after a crash changes nothing.
+ * This folder supports data managers: tools whose jobs fill this node's data tables.
+ *
+ * Jobs move between nodes with their account, but tables and admin rights do not, so a data manager's job runs only on
+ * the node that accepted it. Table rows are written before the outcome, so they exist once the job shows as successful.
+ * Repeating the write after a crash is idempotent.
  */
 import { existsSync } from 'node:fs';
 import { readFile, realpath, stat } from 'node:fs/promises';
@@ -30,38 +32,47 @@ export interface DataManagersDeps {
 export interface DataManagersOptions {
   peerId: string;
   dataFolder: string;
-  /** `tool-data` of the data folder. */
+  /** Path of `tool-data` in the data folder. */
   toolData: string;
-  /** Where reference data stays. */
+  /** Folder in which reference data is stored. */
   folder: string;
 }
 
-/** Among the parameters of a job: the PeerId of the node whose tables it fills. */
+/** Name of the job parameter that holds the PeerId of the node whose data tables the job fills. */
 export const NODE_PARAMETER = '__tables_of__';
 const OUTPUT_FORMAT = 'data_manager_json';
 const OUTPUT_BYTES_MAX = 16 * 2 ** 20;
 
 export class DataManagers {
-  private readonly turns = new Turns();
+  private readonly mutex = new Turns();
 
   constructor(
     private readonly deps: DataManagersDeps,
     private readonly options: DataManagersOptions,
   ) {}
 
-  /** The parameters with which a job is accepted. Errors: `data-manager/admin-needed`. */
+  /**
+   * Checks admin rights and returns the job's parameters, pinned to this node.
+   * @throws `data-manager/admin-needed`
+   */
   admit(account: string, tool: Pick<Tool, 'name'>, state: JsonObject): JsonObject {
     if (!this.deps.isAdmin(account)) throw dataManagerErrors('admin-needed', { tool: tool.name });
     return { ...state, [NODE_PARAMETER]: this.options.peerId };
   }
 
-  /** Asked again at the start, when the job may be another node's and the rights gone. Errors: those of `data-manager`. */
+  /**
+   * Re-checks a job before it starts, since the account may have moved or lost its admin rights.
+   * @throws `data-manager/other-node`, `data-manager/admin-needed`
+   */
   mayStart(account: string, tool: Pick<Tool, 'name'>, params: JsonObject): void {
     if (params[NODE_PARAMETER] !== this.options.peerId) throw dataManagerErrors('other-node');
     this.admit(account, tool, params);
   }
 
-  /** Does nothing unless this was a good run of a data manager. Errors: `data-manager/bad-output`, and the disk's. */
+  /**
+   * Updates the data tables after a successful data manager run. Ignores other runs.
+   * @throws `data-manager/bad-output`, or a file system error
+   */
   async fillTables({ job, folder: run, work }: RunSpec, result: RunResult): Promise<void> {
     if (work.kind !== 'command' || work.command.dataManager === undefined || result.state !== 'ok') return;
     const { tables, log } = this.deps;
@@ -71,50 +82,51 @@ export class DataManagers {
       const reason = failed ? `its output ${failed.name} failed` : `the tool has no output of format ${OUTPUT_FORMAT}`;
       throw dataManagerErrors('bad-output', { reason });
     }
-    // Outputs leave the run's folder only after the tables were filled.
+    // Missing outputs mean that the tables were already filled, because outputs are only moved away afterwards.
     if (!files.every((file) => existsSync(file))) return;
     const extraFiles = new Map(work.outputs.map(({ name, file }) => [name, filesFolder(file)]));
     const places = { job, run, extraFiles, data: resolve(this.options.folder) };
     const changes = planChanges(work.command.dataManager, await Promise.all(files.map(readJson)), places, tables);
     for (const { source } of changes.moves) {
-      if (await leadsOutside(run, dirname(source))) throw notOfJob(source);
+      if (await leadsOutside(run, dirname(source))) throw foreignFileError(source);
     }
     const linked = work.links?.map(({ target }) => target) ?? [];
-    const isPassing = await this.passing(work.isolation && [run, ...work.isolation.blobs, ...linked]);
-    // Two jobs may move files of the same names.
-    await this.turns.take('tables', async () => {
-      for (const move of changes.moves) await moveFiles(move, isPassing);
+    const isTransient = await this.transientFilePredicate(work.isolation && [run, ...work.isolation.blobs, ...linked]);
+    // Serialise the updates, because two jobs may move files to the same paths.
+    await this.mutex.take('tables', async () => {
+      for (const move of changes.moves) await moveFiles(move, isTransient);
       for (const { name, add, remove } of changes.tables) {
         addLines(tables, name, add);
         for (const fields of remove) removeDataTableRow(tables, name, fields);
       }
     });
     const filled = changes.tables.map(({ name }) => name);
-    log.info({ job, tables: filled, ignored: changes.ignored }, 'a data manager changed data tables');
+    log.info({ job, tables: filled, ignored: changes.ignored }, 'data manager updated data tables');
   }
 
   /**
-   * In the data folder only reference data lasts: runs are removed, and datasets can be purged. The node copies such a file when a
-   * link points to it, so for an isolated job the returned function throws unless the file is among the `visible` paths.
-   * Those are also copied from the shared folder and from file sources, which are hidden from later jobs.
+   * Returns a predicate for whether a link's target may disappear and must be copied. In the data folder, only
+   * reference data is permanent: runs are removed and datasets can be purged. For an isolated job, the predicate throws
+   * for a file in the data folder that is not among the `visible` paths. Visible files in the shared folder and in file
+   * sources are copied too, because they are hidden from later jobs.
    */
-  private async passing(visible: readonly string[] | undefined): Promise<(file: string) => boolean> {
+  private async transientFilePredicate(visible: readonly string[] | undefined): Promise<(file: string) => boolean> {
     const both = async (path: string) => [resolve(path), await realpath(path).catch(() => resolve(path))];
     const { dataFolder, toolData, folder } = this.options;
-    const [all, lasting] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
+    const [all, permanent] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
     const allowed = visible && (await Promise.all(visible.map(both))).flat();
     return (file) => {
       const isIn = (paths: string[]) => paths.some((one) => !outside(one, file));
-      if (isIn(lasting)) return false;
+      if (isIn(permanent)) return false;
       if (allowed === undefined) return isIn(all);
-      if (isIn(all) && !isIn(allowed)) throw notOfJob(file);
+      if (isIn(all) && !isIn(allowed)) throw foreignFileError(file);
       return isIn(allowed);
     };
   }
 }
 
-function notOfJob(file: string) {
-  return dataManagerErrors('bad-output', { reason: `${file} is not a file of the job` });
+function foreignFileError(file: string) {
+  return dataManagerErrors('bad-output', { reason: `${file} does not belong to the job` });
 }
 
 async function readJson(file: string): Promise<unknown> {
@@ -125,6 +137,6 @@ async function readJson(file: string): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw refuse('is not JSON');
+    throw refuse('is not valid JSON');
   }
 }

@@ -1,4 +1,6 @@
-/** From what a data manager wrote to the files that move and the lines that come and go. Pure: nothing is changed here. */
+/**
+ * Computes, from a data manager's output, the files to move and the table rows to add or remove. Has no side effects.
+ */
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
@@ -21,19 +23,19 @@ export interface Move {
 
 export interface TableChanges {
   moves: Move[];
-  /** Each line is its fields in order. */
+  /** Rows to add to and remove from each table. A row is the list of its fields. */
   tables: { name: string; add: string[][]; remove: string[][] }[];
-  /** Tables that the tool wrote lines for and its configuration does not name. */
+  /** Tables for which the tool wrote rows although its configuration does not declare them. */
   ignored: string[];
 }
 
 export interface RunPlaces {
   job: string;
-  /** The folder of the run, which is removed after it. */
+  /** The run's folder, which is removed after the run. */
   run: string;
-  /** By output: the folder of its extra files. */
+  /** Output name → the output's extra files folder. */
   extraFiles: ReadonlyMap<string, string>;
-  /** Where reference data stays. */
+  /** Folder in which reference data is stored. */
   data: string;
 }
 
@@ -51,25 +53,28 @@ const change = z.union([
   z.strictObject({ add: rows.default([]), remove: rows.default([]) }),
   rows.transform((add) => ({ add, remove: [] })),
 ]);
-const written = z.object({ data_tables: z.record(z.string(), change) });
+const outputSchema = z.object({ data_tables: z.record(z.string(), change) });
 
 const refuse = (reason: string) => dataManagerErrors('bad-output', { reason });
 
-/** `outputs`: the JSON of each. Errors: `data-manager/bad-output`, `toolbox/template`. */
+/**
+ * Plans file moves and table changes from the parsed JSON `outputs`.
+ * @throws `data-manager/bad-output`, `toolbox/template`
+ */
 export function planChanges(
   manager: DataManager,
   outputs: readonly unknown[],
-  places: RunPlaces,
+  paths: RunPlaces,
   tables: Pick<DataTables, 'definition'>,
 ): TableChanges {
   const changes: TableChanges = { moves: [], tables: [], ignored: [] };
-  const said = outputs.flatMap((output) => {
-    const { data, problem } = check(written, output);
+  const reported = outputs.flatMap((output) => {
+    const { data, problem } = check(outputSchema, output);
     if (problem !== undefined) throw refuse(`in the output of the data manager ${sentenceOf(problem)}`);
     return Object.entries(data.data_tables);
   });
   const lastMoves = new Map<string, string>();
-  for (const [name, { add, remove }] of said) {
+  for (const [name, { add, remove }] of reported) {
     const declared = manager.tables.find((table) => table.name === name);
     if (declared === undefined && !manager.undeclaredTables) {
       changes.ignored.push(name);
@@ -77,28 +82,27 @@ export function planChanges(
     }
     const definition = tables.definition(name);
     if (definition === undefined) throw refuse(`this node has no data table ${name}`);
-    if (declared === undefined) for (const source of places.extraFiles.values()) lastMoves.set(source, places.data);
+    if (declared === undefined) for (const source of paths.extraFiles.values()) lastMoves.set(source, paths.data);
     const added = add
-      .map((one) => (declared ? declaredRow(one, declared.columns, places, changes.moves) : plainRow(one, places)))
-      .map((one) => fieldsOf(outOfRun(one, places, lastMoves), definition));
+      .map((one) => (declared ? declaredRow(one, declared.columns, paths, changes.moves) : plainRow(one, paths)))
+      .map((one) => fieldsOf(relocateRunPaths(one, paths, lastMoves), definition));
     changes.tables.push({ name, add: added, remove: remove.map((one) => fieldsOf(one, definition)) });
   }
   if (changes.tables.length === 0 && changes.ignored.length > 0) {
     throw refuse(
-      `the data manager wrote lines for ${changes.ignored.join(', ')}, which its configuration does not name`,
+      `the data manager wrote rows for ${changes.ignored.join(', ')}, which its configuration does not declare`,
     );
   }
   for (const [source, target] of lastMoves) changes.moves.push({ source, target, relativeLinks: false });
   for (const { source, target } of changes.moves) {
-    if (outside(places.run, source)) throw refuse(`${source} is not a file of the job`);
-    if (outside(places.data, target))
-      throw refuse(`${target} is outside the folder for reference data, ${places.data}`);
+    if (outside(paths.run, source)) throw refuse(`${source} does not belong to the job`);
+    if (outside(paths.data, target)) throw refuse(`${target} is outside the folder for reference data, ${paths.data}`);
   }
   return changes;
 }
 
-/** A column sees the translated values of those before it. */
-function declaredRow(given: Row, columns: readonly ManagedColumn[], places: RunPlaces, moves: Move[]): Row {
+/** Translates a row of a declared table and collects its moves. Each column sees the translated earlier columns. */
+function declaredRow(given: Row, columns: readonly ManagedColumn[], paths: RunPlaces, moves: Move[]): Row {
   const values = new Map(Object.entries(given));
   for (const { name, tableName } of columns) {
     const value = values.get(tableName) ?? values.get(name);
@@ -107,25 +111,25 @@ function declaredRow(given: Row, columns: readonly ManagedColumn[], places: RunP
   for (const { tableName, output, moves: wanted, translations, spot } of columns) {
     let value = values.get(tableName);
     if (output === undefined || value === undefined) continue;
-    const extraFiles = places.extraFiles.get(output);
+    const extraFiles = paths.extraFiles.get(output);
     if (extraFiles === undefined) throw refuse(`the data manager has no output "${output}"`);
-    const names = new Map<string, Value>([...values, ['GALAXY_DATA_MANAGER_DATA_PATH', places.data]]);
+    const names = new Map<string, Value>([...values, ['GALAXY_DATA_MANAGER_DATA_PATH', paths.data]]);
     const fill = (text: string) =>
       translated(false, () => templateAt(text, spot, { check: false, python: 3 }).render(names)).trim();
     for (const { source, target, relativeLinks } of wanted) {
       moves.push({
         source: resolve(extraFiles, fill(source.base), fill(source.path)),
-        target: resolve(places.data, fill(target.base), fill(target.path)),
+        target: resolve(paths.data, fill(target.base), fill(target.path)),
         relativeLinks,
       });
     }
-    for (const { kind, text } of translations) value = kind === 'abspath' ? resolve(places.data, value) : fill(text);
+    for (const { kind, text } of translations) value = kind === 'abspath' ? resolve(paths.data, value) : fill(text);
     values.set(tableName, value);
   }
   return Object.fromEntries(values);
 }
 
-/** For a table that is not declared all files move, and a column for a path is known by its name. */
+/** Rewrites the paths in a row of an undeclared table. All files are moved, and path columns are recognised by name. */
 function plainRow(given: Row, { data, extraFiles }: RunPlaces): Row {
   const moved = (path: string) => [...extraFiles.values()].reduce((text, from) => text.replace(from, () => data), path);
   return Object.fromEntries(
@@ -136,31 +140,34 @@ function plainRow(given: Row, { data, extraFiles }: RunPlaces): Row {
   );
 }
 
-/** Galaxy keeps extra files with the dataset, so some data managers name them where they are. Here the run's folder goes. */
-function outOfRun(given: Row, places: RunPlaces, lastMoves: Map<string, string>): Row {
-  const kept = (value: string) => {
-    for (const [output, source] of places.extraFiles) {
+/**
+ * Relocates paths that point into the run's folder, which will be removed. Some data managers write such paths because
+ * Galaxy keeps extra files with the dataset.
+ */
+function relocateRunPaths(given: Row, paths: RunPlaces, lastMoves: Map<string, string>): Row {
+  const relocate = (value: string) => {
+    for (const [output, source] of paths.extraFiles) {
       if (!value.includes(source)) continue;
-      const target = lastMoves.get(source) ?? join(places.data, 'jobs', places.job, output);
+      const target = lastMoves.get(source) ?? join(paths.data, 'jobs', paths.job, output);
       lastMoves.set(source, target);
       return value.replaceAll(source, () => target);
     }
-    if (value.includes(places.run)) throw refuse(`a line names ${value}, which is removed with the job's folder`);
+    if (value.includes(paths.run)) throw refuse(`a row refers to ${value}, which is removed with the job's folder`);
     return value;
   };
-  return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, kept(value)]));
+  return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, relocate(value)]));
 }
 
 function fieldsOf(given: Row, definition: TableDefinition): string[] {
   const { name: table, separator, comment, empty } = definition;
   const values = new Map(Object.entries(given));
-  if (!values.get('value')?.trim()) throw refuse(`a line for ${table} has no value`);
+  if (!values.get('value')?.trim()) throw refuse(`a row for ${table} has an empty "value" column`);
   const fields = columnNames(definition).map((name) => {
-    // Galaxy does the same with a separator in a field.
+    // Replace separators inside a field, as Galaxy does.
     const text = (values.get(name) || empty.get(name) || '').replaceAll(separator, separator === ' ' ? '_' : ' ');
     if (text.length <= FIELD_CHARS_MAX && !hasControlCharacters(text)) return text;
-    throw refuse(`the ${name} of a line for ${table} is too long or holds a line end`);
+    throw refuse(`the ${name} column of a row for ${table} is too long or contains a control character`);
   });
-  if (fields[0]?.trimStart().startsWith(comment)) throw refuse(`a line for ${table} would be read as a comment`);
+  if (fields[0]?.trimStart().startsWith(comment)) throw refuse(`a row for ${table} would be read as a comment`);
   return fields;
 }

@@ -1,7 +1,6 @@
 /**
- * What follows a run, and a start that came to nothing: the job's outcome, another attempt, a wait for room, or its return to
- * its account's home. Each way ends with the job being held no more, unless the node stops first. Which way it takes is
- * decided in next.ts.
+ * Handles the end of a run or a failed start: records the outcome, retries, waits for disk space, or returns the job to
+ * its home node. next.ts decides which. Every path releases the job from the dispatcher, unless the node stops first.
  */
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
@@ -45,39 +44,39 @@ export interface AfterRunDeps {
 }
 
 export interface AfterRunOptions {
-  /** Absolute. Each attempt has a folder in it. */
+  /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
-  /** Pause before a start that could not be recorded is tried again; doubles up to the second. */
+  /** Initial delay before retrying a start that could not be recorded. Doubles up to `retryMaxMs`. */
   retryMs: number;
   retryMaxMs: number;
 }
 
-/** The side that starts jobs. */
+/** The part of the dispatcher that starts queued jobs. */
 export interface Starter {
   readonly isStopped: boolean;
-  /** There may be room for another job. */
+  /** Starts queued jobs if there are free slots. */
   pump(): void;
 }
 
-/** What the owner of a held job is told about it. */
+/** Callbacks that notify the job tracker about a job that the dispatcher holds. */
 export interface HeldEvents {
-  /** Phase or reason changed. `isHindered`: its user is to be told the reason. */
+  /** Called when the job's phase or reason changes. With `isHindered`, the reason is shown to the user. */
   moved(item: TrackedJob, phase: TrackedJob['phase'], reason: string, isHindered?: boolean): void;
-  /** It is held no more and has no outcome: the owner puts it where it belongs. */
+  /** Called when the job is released without an outcome. The job tracker must schedule it again. */
   refused(item: TrackedJob, view: AccountView, why?: string): void;
-  /** Its outcome is durable, or it needs none. */
+  /** Called when the job's outcome is durable, or the job needs no outcome. */
   ended(item: TrackedJob): void;
-  /** It will not be run to its end here, and its account is at home elsewhere. Followed by `ended`. */
+  /** Called when this node will not finish the job and leaves it to the account's home node. Followed by `ended`. */
   gaveUp(item: TrackedJob, reason: string): void;
 }
 
-/** Somebody may cancel it meanwhile. */
-const ROOM_PAUSE_DOUBLED_MAX = 3;
-/** The pause between tries has long reached its longest then. */
+/** Maximum number of backoff doublings while waiting for disk space. Low, so that a cancellation is noticed soon. */
+const SPACE_BACKOFF_DOUBLINGS_MAX = 3;
+/** Cap on the count of start failures. The retry delay reaches its maximum well before this count. */
 const START_FAILURES_COUNTED_MAX = 30;
 
 export class AfterRun {
-  private readonly room: RoomClaims;
+  private readonly reservations: RoomClaims;
 
   constructor(
     private readonly deps: AfterRunDeps,
@@ -85,13 +84,13 @@ export class AfterRun {
     private readonly starter: Starter,
     private readonly events: HeldEvents,
   ) {
-    this.room = new RoomClaims(
+    this.reservations = new RoomClaims(
       () => (deps.freeBytes ?? freeBytesAt)(options.jobsFolder),
       (job) => deps.held.has(job) || deps.queue.has(job),
     );
   }
 
-  /** What the executor is to call about this run. */
+  /** Creates the callbacks through which the executor reports on a run. */
   eventsOf(item: TrackedJob, ready: ReadyRun): RunEvents {
     const { spec } = ready;
     const isCurrent = () => !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
@@ -110,61 +109,67 @@ export class AfterRun {
       },
       finished: (result) => {
         if (!isCurrent()) return;
-        this.events.moved(item, 'ending', 'its outputs are taken in');
-        this.deps.background.run('ending a job', () => this.finish(item, ready, result));
+        this.events.moved(item, 'ending', 'saving the outputs');
+        this.deps.background.run('finishing a job', () => this.finish(item, ready, result));
       },
       lost: (reason) => {
-        if (isCurrent()) this.deps.background.run('taking up a lost job', () => this.lost(item, ready, reason));
+        if (isCurrent()) this.deps.background.run('handling a lost run', () => this.handleLostRun(item, ready, reason));
       },
     };
   }
 
-  /** Its start is in the log, and no handler took it. */
+  /** Handles a job whose start was recorded but which no handler accepted. */
   notTaken(item: TrackedJob): void {
     const step = next(item, { is: 'not taken' });
     if (step.do === 'give up') {
-      this.deps.background.run('giving a job back', () => this.giveUp(item, step.why));
+      this.deps.background.run('returning a job to its home node', () => this.giveUp(item, step.why));
       return;
     }
-    // The slot was gone: the attempt is in the log, and its number is not used again.
-    this.deps.background.run('taking up a job that no handler took', async () => {
+    // The slot is no longer free. The attempt is already in the account log, so its number is not reused.
+    this.deps.background.run('requeueing a job that no handler accepted', async () => {
       await this.forgive(item);
-      await this.again(item, step.why);
+      await this.retry(item, step.why);
     });
   }
 
-  /** Does a step that leads off the way to an outcome of its run. */
+  /** Carries out a step that leaves the normal path: giving up, failing, retrying or requeueing the job. */
   async leave(item: TrackedJob, step: Step, ran?: Ran): Promise<void> {
     if (step.do === 'give up') await this.giveUp(item, step.why);
     else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
-    else if (step.do === 'again') await this.again(item, step.why);
-    else if (step.do === 'put back') await this.putBack(item, step.why, step.pause ? async () => true : undefined);
-    else this.letGo(item);
+    else if (step.do === 'again') await this.retry(item, step.why);
+    else if (step.do === 'put back') await this.reschedule(item, step.why, step.pause ? async () => true : undefined);
+    else this.release(item);
   }
 
-  /** Ends a job that does not run, or runs no more. */
+  /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
   async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     this.deps.held.add(item);
     this.events.moved(item, 'ending', message);
     const step = next(item, { is: 'ending', as: end, why: message });
     if (step.do === 'give up') return this.giveUp(item, step.why);
     await this.deps.runEnd.recordWithout(item, end, message, ran);
-    this.letGo(item);
+    this.release(item);
   }
 
-  /** An attempt that is in the log and was no crash. What cannot be written now is in the next such note. */
+  /** Excludes a recorded attempt from the job's crash count. If the write fails, the next one includes the change. */
   async forgive(item: TrackedJob): Promise<void> {
     item.note = { ...item.note, forgiven: item.note.forgiven + 1 };
     await this.deps.store.commit([this.deps.queue.record(item.note)]).catch((error: unknown) => {
-      this.deps.logger.info({ job: item.job, reason: describeError(error) }, 'an attempt could not be forgiven yet');
+      this.deps.logger.info(
+        { job: item.job, reason: describeError(error) },
+        'failed to save that an attempt does not count as a crash',
+      );
     });
   }
 
-  /** It goes where it belongs now; with `mayTry` after a pause, and when that agrees: a sealed account may leave, or go on here. */
-  private async putBack(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
+  /**
+   * Returns the job to the job tracker. With `mayTry`, first backs off until that returns true, which gives a sealed
+   * account time to move or reopen.
+   */
+  private async reschedule(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
     this.events.moved(item, 'queued', reason, reason.startsWith(NO_ROOM));
     this.deps.held.release(item);
-    // A limit that it counted against has room again.
+    // Releasing the job may have unblocked others under the same concurrency limit.
     if (mayTry !== undefined) this.starter.pump();
     if (mayTry !== undefined) {
       const failures = item.startFailures;
@@ -175,15 +180,15 @@ export class AfterRun {
     if (this.starter.isStopped) return;
     const view = await this.deps.log.view(item.account);
     if (this.starter.isStopped || this.deps.held.has(item.job)) return;
-    // Whether a write that failed is there after all is known only now.
+    // Re-read the attempt number, because a write that reported a failure may still have been applied.
     const inLog = Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number);
     item.attempt = Math.max(0, item.attempt - 1, ...inLog);
     this.events.refused(item, view);
   }
 
   private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
-    const doubt = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
-    if (doubt !== undefined) return this.lost(item, ready, doubt);
+    const problem = result.state === 'stopped' ? undefined : await this.inputProblem(item, ready, result);
+    if (problem !== undefined) return this.handleLostRun(item, ready, problem);
     const blobs = takingOnce(this.deps.blobs, ready.spec);
     const again = await this.resubmission(item, result);
     if (result.state === 'ok' && item.lane !== 'batch')
@@ -191,7 +196,7 @@ export class AfterRun {
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {
       const step = next(item, { is: 'finished', result, resubmit: again?.reason });
-      if (step.do === 'wait for room') return this.waitForRoom(item, result);
+      if (step.do === 'wait for room') return this.waitForSpace(item, result);
       if (step.do === 'resubmit' && again !== undefined) return this.resubmit(item, again);
       if (step.do !== 'take in') return this.leave(item, step, { ready, result, blobs });
       try {
@@ -206,16 +211,16 @@ export class AfterRun {
           return;
         }
         this.events.moved(item, 'ending', NO_ROOM, true);
-        await this.pause(Math.min(tries, ROOM_PAUSE_DOUBLED_MAX));
-        // The next start goes on with it.
+        await this.pause(Math.min(tries, SPACE_BACKOFF_DOUBLINGS_MAX));
+        // The node resumes saving the outputs after its next start.
         if (this.starter.isStopped) return;
       }
     }
     await this.deps.runEnd.record(item, outcome);
-    this.letGo(item);
+    this.release(item);
   }
 
-  /** Why the run's result cannot be trusted. Its inputs were intact at its start, but a disk can damage them at any time. */
+  /** Returns why the run's result cannot be trusted, if an input was damaged on disk during the run. */
   private async inputProblem(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<string | undefined> {
     const { log, blobs, clock, background } = this.deps;
     const read = new Set(Object.values(ready.inputBlobs));
@@ -235,67 +240,67 @@ export class AfterRun {
     }
   }
 
-  /** Only its account's home can start it again. */
+  /** Checks whether the routing rules resubmit the failed job. Only the account's home node can resubmit. */
   private async resubmission(item: TrackedJob, result: RunResult): Promise<Resubmission | undefined> {
     if (result.failure === undefined || this.deps.leases.current(item.account) === undefined) return undefined;
     return this.deps.router.resubmission(await this.deps.log.view(item.account), item, result);
   }
 
   private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: Resubmission): Promise<void> {
-    this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'a job is resubmitted');
-    // In this order a crash runs it again as it was, and does not count the same failure twice.
+    this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'resubmitting job');
+    // Discard the run first, so that a crash reruns the job unchanged instead of counting the failure twice.
     await this.deps.runEnd.discard(item);
     item.note = { ...item.note, resubmitted };
     await this.forgive(item);
-    await this.again(item, reason, delayMs);
+    await this.retry(item, reason, delayMs);
   }
 
-  /** Its run failed for want of room alone, and nothing of it stays. It starts again when there is what it needs. */
-  private async waitForRoom(item: TrackedJob, result: RunResult): Promise<void> {
+  /** Discards a run that failed because the disk was full, and restarts the job once there is enough space. */
+  private async waitForSpace(item: TrackedJob, result: RunResult): Promise<void> {
     const { neededBytes = 0 } = result;
     await this.forgive(item);
     await this.deps.runEnd.discard(item);
-    const isMoreRoom = await this.room.lackedBy(item, neededBytes);
+    const isMoreRoom = await this.reservations.lackedBy(item, neededBytes);
     const isOver = async () => {
       const job = (await this.deps.log.view(item.account)).get('job', item.job);
       return job === undefined || job.cancelled || job.outcome !== undefined;
     };
     const mayTry = async () => (await isOver()) || isMoreRoom();
-    const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB have to be free)` : '';
-    // Somebody may have cancelled it meanwhile.
+    const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB needed)` : '';
+    // The job may have been cancelled in the meantime.
     const step = next(item, { is: 'finished', result });
-    if (step.do === 'wait for room') await this.putBack(item, `${step.why}${needed}`, mayTry);
+    if (step.do === 'wait for room') await this.reschedule(item, `${step.why}${needed}`, mayTry);
     else await this.leave(item, step);
   }
 
-  /** Twice as long after each failure. */
+  /** Sleeps with exponential backoff. */
   private pause(failures: number): Promise<void> {
     const { retryMs, retryMaxMs } = this.options;
     const ms = pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs });
     return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
   }
 
-  private async lost(item: TrackedJob, ready: ReadyRun, reason: string): Promise<void> {
+  private async handleLostRun(item: TrackedJob, ready: ReadyRun, reason: string): Promise<void> {
     const { leases, logger, blobs, clock } = this.deps;
     const result = { ...(await logsIn(ready.spec.folder)), exitCode: null, startedAt: item.takenAt ?? clock.now() };
     item.crashes += 1;
-    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
+    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'job run was lost');
     const step = next(item, { is: 'lost', reason, isHome: leases.current(item.account) !== undefined });
     await this.leave(item, step, { ready, result, blobs });
   }
 
-  /** Its note goes with it; the account's home runs it again. */
+  /** Removes the job from this node, so that the account's home node runs it again. */
   private async giveUp(item: TrackedJob, reason: string): Promise<void> {
     await this.deps.store.commit([this.deps.queue.forget(item.job)]).catch((error: unknown) => {
-      this.deps.logger.warn({ job: item.job, err: error }, 'the note of a job that was given up could not be removed');
+      this.deps.logger.warn({ job: item.job, err: error }, 'failed to remove the queue record of an abandoned job');
     });
     await this.deps.runEnd.clean(item);
     if (item.unwanted !== 'overtaken') this.events.gaveUp(item, reason);
-    this.letGo(item);
+    this.release(item);
   }
 
-  /** It is routed anew: the rules, and the machine's slots, may be others than when its run began. */
-  private async again(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
+  /** Requeues the job and routes it again, since the rules or the number of slots may have changed. */
+  private async retry(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
     const { clock, background, log } = this.deps;
     await this.deps.runEnd.discard(item);
     if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
@@ -310,7 +315,7 @@ export class AfterRun {
     this.starter.pump();
   }
 
-  private letGo(item: TrackedJob): void {
+  private release(item: TrackedJob): void {
     this.events.ended(item);
     this.deps.held.release(item);
     this.starter.pump();

@@ -1,11 +1,13 @@
 /**
- * From the queue to a handler; after-run.ts goes on from there. Woken by whoever pushes a job or frees a slot; it never
- * looks by itself.
+ * This folder takes accepted jobs through their phases: waiting for inputs, dispatch, retries and recovery.
  *
- * A job's run is decided by the log as it is at that moment: inputs, parameters, cancellation. The start is in the log
- * (`job.started`, fsynced under this home's lease) before any process is: a home that takes over meanwhile either finds
- * it, and leaves the run to this node, or has refused it, and nothing runs here. A crash in between costs one attempt.
- * That entry may be in the batch that accepts the job (early-start.ts).
+ * The dispatcher passes jobs from the queue to handlers, and after-run.ts continues from there. It never polls: it is
+ * woken when a job is queued or a slot is freed.
+ *
+ * A run is built from the current account log (inputs, parameters, cancellation). `job.started` is fsynced under this
+ * home node's lease before any process starts. A new home node therefore either finds the entry and leaves the run to
+ * this node, or has rejected it, and nothing runs. A crash in between costs one attempt. The entry may be in the batch
+ * that accepts the job (early-start.ts).
  */
 
 import { join } from 'node:path';
@@ -50,7 +52,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   leases: LeaseSource;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
   tables: Pick<DataTables, 'table'>;
-  /** What decides where tools run; absent where none needs anything. */
+  /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
   programs?: Programs;
   capabilities?: Capabilities | undefined;
   isolation?: JobIsolation;
@@ -58,11 +60,11 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put' | 'wasDamaged'>;
   links: Pick<LinkedFiles, 'path'>;
-  /** The room on the disk that a folder is on; a test may fill it. */
+  /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
   outbox: Outbox;
   store: Pick<Store, 'commit'>;
-  /** What people call this node. */
+  /** Returns this node's display name. */
   nodeName?: () => string;
   clock: Clock;
   logger: Logger;
@@ -75,26 +77,26 @@ export interface DispatcherOptions extends AfterRunOptions {
   cores: number;
   memoryMb: number;
   limits: RunLimits;
-  /** Jobs that batch systems have of this node at a time. */
+  /** Maximum number of jobs that this node has in batch systems at a time. */
   batchSlots?: number | undefined;
-  /** Nothing starts before `open`. */
+  /** Whether jobs wait until `open` is called. */
   startsClosed: boolean;
 }
 
-/** What the dispatcher tells its owner, and asks it. */
+/** Callbacks through which the dispatcher notifies and queries the job tracker. */
 export interface DispatcherEvents extends HeldEvents {
-  /** May it run at this moment? */
+  /** Whether the job is still ready to run. */
   mayRun(item: TrackedJob, view: AccountView): boolean;
   verifyInputs?(item: TrackedJob): Promise<boolean>;
 }
 
 export const BATCH_SLOTS = 200;
-const RECORDING = 'its start is recorded';
+const RECORDING = 'recording the start of the job';
 
 export class Dispatcher {
   readonly intake: Intake;
   readonly router: Router;
-  /** Estimates rest on the runs that this machine has seen since the node started. */
+  /** Run times observed on this machine since the node started, used for wait estimates. */
   readonly runTimes = new RunTimes();
   private readonly slots: Slots;
   private readonly held = new HeldJobs((item) => this.slots.release(item));
@@ -120,7 +122,7 @@ export class Dispatcher {
     deps.executor.onFree(() => this.pump());
   }
 
-  /** Gives jobs to handlers while there are both. */
+  /** Dispatches queued jobs until the queue is empty or no slot is free. */
   pump(): void {
     while (!this.stopped) {
       const item = this.slots.take(this.intake.takes);
@@ -129,14 +131,15 @@ export class Dispatcher {
     }
   }
 
-  /** Whether a slot is free that no job in the queue wants. */
+  /** Whether the queue is empty and a slot is free. */
   get isWaitingForWork(): boolean {
     return !this.stopped && this.deps.queue.size === 0 && this.slots.free > 0;
   }
 
   /**
-   * Takes a job that is being accepted, while `isWaitingForWork`. Gives the entry of its start, for the same batch; undefined
-   * when it has to wait. `accepted`: whether that batch was synced. If not, the job is to be withdrawn.
+   * Dispatches a job that is still being accepted. Call only while `isWaitingForWork`. `accepted` resolves to whether
+   * the accepting batch was fsynced; if not, the caller must `withdraw` the job.
+   * @returns The `job.started` entry for that batch, or undefined if the job has to wait.
    */
   takeEarly(item: TrackedJob, accepted: Promise<boolean>): Draft | undefined {
     this.deps.queue.push(item);
@@ -145,7 +148,7 @@ export class Dispatcher {
       return undefined;
     }
     this.hold(item, accepted);
-    return this.startOf(item, item.attempt + 1);
+    return this.startEntry(item, item.attempt + 1);
   }
 
   withdraw(item: TrackedJob): void {
@@ -154,21 +157,21 @@ export class Dispatcher {
     this.pump();
   }
 
-  /** Takes up a run that an earlier start of the node has left: it is this node's again, whoever is its account's home. */
+  /** Reattaches to a run from before the node restarted, even if the account now has another home node. */
   follow(item: TrackedJob, { spec, givenAt }: KeptRun): void {
     const { commandLine = '', inputBlobs = {}, epoch = item.note.epoch } = spec.facts ?? {};
     this.held.add(item);
-    // The rules may have changed since it was given.
+    // Use the run's saved resources, because the routing rules may have changed since it started.
     Object.assign(item, { lane: spec.batch ? 'batch' : 'local', cost: spec.batch ? spec.cores : spec.slots });
     this.slots.occupy(item);
     item.takenAt = givenAt;
-    // It was counted as an attempt without an end.
+    // The attempt was counted as a crash because it has no outcome, but it has survived.
     item.crashes = Math.max(0, item.crashes - 1);
-    this.events.moved(item, spec.batch ? 'starting' : 'running', 'found again after a restart of this node');
+    this.events.moved(item, spec.batch ? 'starting' : 'running', 'recovered after a restart of this node');
     this.deps.executor.follow?.(spec, this.afterRun.eventsOf(item, { spec, commandLine, inputBlobs, epoch }));
   }
 
-  /** False while it is neither being prepared nor running nor ending here. */
+  /** Whether the job is being prepared, running or finishing on this node. */
   holds(job: string): boolean {
     return this.held.has(job);
   }
@@ -177,7 +180,7 @@ export class Dispatcher {
     return this.held.list();
   }
 
-  /** Whether every job may start that is in the queue. */
+  /** Whether the dispatcher currently starts all kinds of jobs. */
   get isTaking(): boolean {
     return !this.stopped && this.intake.takes === 'all';
   }
@@ -186,35 +189,35 @@ export class Dispatcher {
     return this.stopped;
   }
 
-  /** From here on nothing starts, and nothing that a handler says changes anything. */
+  /** Stops starting jobs, and ignores all further messages from handlers. */
   stop(): void {
     this.stopped = true;
   }
 
-  /** Resolves when `isDone`, which is asked each time one job less is held; rejects with the signal's reason before. */
+  /** Waits until `isDone` returns true, re-checking whenever a job is released. Rejects if the signal aborts. */
   until(isDone: () => boolean, signal: AbortSignal): Promise<void> {
     return this.held.until(isDone, signal);
   }
 
   cancel(item: TrackedJob): void {
-    this.unwant(item, 'cancelled');
+    this.abortRun(item, 'cancelled');
   }
 
   abandon(item: TrackedJob): void {
-    this.unwant(item, 'abandoned');
+    this.abortRun(item, 'abandoned');
   }
 
-  /** Another node's outcome is in the log: what runs here is for nothing. */
+  /** Kills the local run because another node's outcome is already in the account log. */
   overtake(item: TrackedJob): void {
-    this.unwant(item, 'overtaken');
+    this.abortRun(item, 'overtaken');
   }
 
-  private unwant(item: TrackedJob, why: Unwanted): void {
+  private abortRun(item: TrackedJob, why: Unwanted): void {
     if (item.unwanted === undefined || UNWANTED.indexOf(why) > UNWANTED.indexOf(item.unwanted)) item.unwanted = why;
     this.deps.executor.cancel(item.job, item.attempt);
   }
 
-  /** Ends a job that does not run, or runs no more. */
+  /** Finishes a job without a regular run result, for example because it was cancelled or could not start. */
   endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     return this.afterRun.endWithout(item, end, message, ran);
   }
@@ -225,10 +228,10 @@ export class Dispatcher {
     this.deps.background.run('starting a job', () => this.begin(item, accepted));
   }
 
-  /** With `accepted`, its start is being written already, and it is prepared meanwhile. */
+  /** Prepares and starts a job. If `accepted` is set, its start is already being written during the preparation. */
   private async begin(item: TrackedJob, accepted: Promise<boolean> | undefined): Promise<void> {
     let isPreparing = true;
-    // Once: it may have been taken again by the time this ends.
+    // Report only once, because the job may have been dispatched again before this method returns.
     const prepared = () => {
       if (isPreparing) this.slots.prepared(item);
       isPreparing = false;
@@ -250,7 +253,7 @@ export class Dispatcher {
       prepared();
       if (this.stopped) return;
       const step = next(item, { is: 'noted', start });
-      if (step.do === 'give') this.give(item, ready, step.why);
+      if (step.do === 'give') this.sendToExecutor(item, ready, step.why);
       else await this.afterRun.leave(item, step);
     } finally {
       prepared();
@@ -258,19 +261,21 @@ export class Dispatcher {
     }
   }
 
-  /** Its run, or the step that it takes in place of one. Undefined: it is held no more, or the node stops. */
+  /**
+   * Returns the prepared run, or the step to take instead. Undefined if the job was released or the node is stopping.
+   */
   private async prepare(item: TrackedJob, isEarly: boolean): Promise<ReadyRun | Step | undefined> {
-    // The log shows a job that is being accepted only when the step that took it is over.
+    // Yield first: the view only shows a job that is being accepted once the synchronous append callback has returned.
     if (isEarly) await Promise.resolve();
     const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);
-    // The files may have changed while the job was queued. `mayRun` sees the result.
+    // Reference files may have changed while the job was queued. `mayRun` uses the result of this check.
     for (const reference of job?.references ?? []) await this.deps.capabilities?.references.verify(reference);
     if (this.stopped || !this.held.holds(item)) return undefined;
     const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
     if (first.do !== 'prepare' || job === undefined) return first;
     item.attempt = first.attempt;
-    // A stop of the node forgives the attempts of jobs in this phase.
+    // Enter `starting` now, so that a node shutdown does not count this attempt as a crash.
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
@@ -278,7 +283,7 @@ export class Dispatcher {
       if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
       const sharedHome = join(this.options.jobsFolder, 'home');
-      const asked = {
+      const request = {
         job,
         view,
         fetch: item.note.fetch,
@@ -287,14 +292,14 @@ export class Dispatcher {
         destination: item.destination,
         isLoan: item.note.loan !== undefined,
       };
-      return { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
+      return { ...(await prepareRun(this.deps, request)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isNoRoom(error)) return next(item, { is: 'noted', start: 'failed' });
       return { do: 'end', as: isLacking(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 
-  private give(item: TrackedJob, ready: ReadyRun, why: string): void {
+  private sendToExecutor(item: TrackedJob, ready: ReadyRun, why: string): void {
     const { commandLine, inputBlobs, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
@@ -305,14 +310,14 @@ export class Dispatcher {
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
-  private startOf({ job }: TrackedJob, attempt: number): Draft {
+  private startEntry({ job }: TrackedJob, attempt: number): Draft {
     const payload = { id: job, attempt, executor: this.options.executor, startedAt: this.deps.clock.now() };
     return { type: 'job.started', payload };
   }
 
   private async recordStart(item: TrackedJob): Promise<StartRecord> {
     if (!needsStartRecord(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
-    const start = this.startOf(item, item.attempt);
+    const start = this.startEntry(item, item.attempt);
     try {
       const { entries } = await this.deps.log.append(item.account, (view) =>
         this.events.mayRun(item, view) ? [start] : [],
@@ -322,7 +327,7 @@ export class Dispatcher {
       if (isDomainError(error, 'log/not-home')) return 'refused';
       if (!this.stopped) {
         const data = { job: item.job, reason: describeError(error) };
-        this.deps.logger.info(data, 'a job was not started: its start could not be recorded');
+        this.deps.logger.info(data, 'job not started: failed to record its start');
       }
       return 'failed';
     }

@@ -1,9 +1,9 @@
 /**
- * A job that could start the moment it is accepted has `job.started` in the batch that accepts it, and so waits for one fsync
- * in place of two. It goes through the queue and takes its slot as any job does, only before that batch is written; nothing of
- * it runs until the batch is synced.
+ * Saves one fsync for a job that can start immediately, by writing `job.started` in the batch that accepts it. The job
+ * goes through the queue and takes a slot as usual, but before the batch is written. No process starts until the batch
+ * is fsynced.
  *
- * It passes nobody: the queue is empty then, and no job that was accepted before it is still on its way there.
+ * Such a job never overtakes another: the queue must be empty, with no earlier job about to be added.
  */
 import { entrySchemas } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -26,7 +26,7 @@ export interface EarlyStartDeps {
   };
 }
 
-/** The batch that accepts some jobs. `notes`: one for each that is to run, in their order. */
+/** The write batch that accepts jobs. `notes` has one queue record for each job that will run, in order. */
 export interface Acceptance {
   drafts: Draft[];
   also: StoreOp[];
@@ -34,15 +34,18 @@ export interface Acceptance {
 }
 
 export class EarlyStart {
-  /** Batches that are being written and have jobs for the queue. */
-  private underWay = 0;
+  /** Number of batches being written whose jobs will be added to the queue. */
+  private pendingBatches = 0;
 
   constructor(private readonly deps: EarlyStartDeps) {}
 
-  /** As the log's `append`. The places of the jobs in the queue are reserved, and stay the caller's when this rejects. */
+  /**
+   * Appends to the account log and starts jobs early where possible. The caller reserves queue capacity beforehand, and
+   * must release it if this method rejects.
+   */
   async append(account: string, build: (view: AccountView) => Acceptance): ReturnType<AccountLog['append']> {
     const taken: TrackedJob[] = [];
-    let leavesSome = false;
+    let hasJobsToQueue = false;
     let settle = (_isAccepted: boolean) => {};
     const accepted = new Promise<boolean>((resolve) => {
       settle = resolve;
@@ -57,8 +60,8 @@ export class EarlyStart {
           taken.push(start.item);
           starts.push(start.draft);
         }
-        leavesSome = taken.length < notes.length;
-        if (leavesSome) this.underWay += 1;
+        hasJobsToQueue = taken.length < notes.length;
+        if (hasJobsToQueue) this.pendingBatches += 1;
         return { drafts: starts.length === 0 ? drafts : [...drafts, ...starts], also };
       });
       settle(true);
@@ -71,14 +74,14 @@ export class EarlyStart {
       }
       throw error;
     } finally {
-      if (leavesSome) this.underWay -= 1;
+      if (hasJobsToQueue) this.pendingBatches -= 1;
     }
   }
 
   private take(note: JobNote, view: AccountView, drafts: readonly Draft[], accepted: Promise<boolean>) {
     const { dispatcher, keeper } = this.deps;
-    if (this.underWay > 0 || !dispatcher.isWaitingForWork) return undefined;
-    // Two requests may bring the same job of a workflow.
+    if (this.pendingBatches > 0 || !dispatcher.isWaitingForWork) return undefined;
+    // Two requests may submit the same workflow job.
     const record = view.get('job', note.job) === undefined ? recordIn(drafts, note.job) : undefined;
     if (record === undefined) return undefined;
     if (keeper.placeOf(newTracked(note, { attempt: 0, crashes: 0 }), view, record).in !== 'queue') return undefined;
@@ -98,7 +101,7 @@ export class EarlyStart {
   }
 }
 
-/** The job as the log will have it. */
+/** Builds the job's record as it will appear once the drafts are applied. */
 function recordIn(drafts: readonly Draft[], job: string): JobRecord | undefined {
   const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
   const submitted = draft && entrySchemas['job.submitted'].safeParse(draft.payload).data;

@@ -1,11 +1,11 @@
-/** The jobs that the dispatcher has taken out of the queue and not let go: prepared, running or ending here. */
+/** The jobs that the dispatcher has taken from the queue and is preparing, running or finishing. */
 
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { TrackedJob } from '../tracked.js';
 
 export class HeldJobs {
   private readonly held = new Map<string, TrackedJob>();
-  private readonly less = new Listeners();
+  private readonly releaseListeners = new Listeners();
 
   constructor(private readonly onRelease: (item: TrackedJob) => void) {}
 
@@ -13,7 +13,7 @@ export class HeldJobs {
     return this.held.has(job);
   }
 
-  /** Whether it is this very one, and not one of the same id that was taken up since. */
+  /** Whether this exact object is held, rather than a later one with the same job id. */
   holds(item: TrackedJob): boolean {
     return this.held.get(item.job) === item;
   }
@@ -31,11 +31,11 @@ export class HeldJobs {
       this.held.delete(item.job);
       this.onRelease(item);
     }
-    this.less.tell();
+    this.releaseListeners.tell();
   }
 
-  /** Resolves when `isDone`, which is asked each time one job less is held; rejects with the signal's reason before. */
+  /** Waits until `isDone` returns true, re-checking whenever a job is released. Rejects if the signal aborts. */
   async until(isDone: () => boolean, signal: AbortSignal): Promise<void> {
-    while (!isDone()) await this.less.next(signal);
+    while (!isDone()) await this.releaseListeners.next(signal);
   }
 }

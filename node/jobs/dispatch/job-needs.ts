@@ -19,7 +19,9 @@ export interface JobNeedsDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'>
 const asNeed = (line: Reference): Need => ({ kind: 'reference', ...line });
 
 export class JobNeeds {
-  /** The jobs that wait only for something that this node lacks, each with the function that ends its watch. */
+  /**
+   * Jobs that wait only for a missing tool, program or reference data, each with a function that stops watching for it.
+   */
   readonly waiting = new Map<TrackedJob, () => void>();
   private readonly completing = new WeakSet<TrackedJob>();
 
@@ -33,7 +35,9 @@ export class JobNeeds {
     return lack ?? capabilities.firstLack(job.references?.map(asNeed) ?? this.unrecordedLines(view, job));
   }
 
-  /** An earlier release recorded only the keys of a job's lines, in its parameters. */
+  /**
+   * Derives the required data table rows from the parameters, for jobs that an earlier release recorded without them.
+   */
   unrecordedLines(view: AccountView, job: JobRecord): Need[] {
     const tool = job.references || job.outcome ? undefined : toolOf(this.deps, view, job);
     return tool ? chosenLines(tool, job.params, this.deps.tables).map(asNeed) : [];

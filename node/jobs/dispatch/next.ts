@@ -1,97 +1,99 @@
 /**
- * What follows for a job that the dispatcher holds when something has happened to it. Pure: dispatcher.ts and after-run.ts
- * do what this says, and decide nothing by themselves.
+ * The state machine of a dispatched job: a pure function from an event to the next step. dispatcher.ts and after-run.ts
+ * carry out the steps. The normal path is:
  *
- *   taken → prepare → noted → give → finished → take in
- *                       ↘ put back      ↘ wait for room, resubmit
- *                      not taken, lost → again
+ * `taken` → `prepare` → `noted` (start recorded) → `give` (to a handler) → `finished` → `take in` (store outputs)
  *
- * A job that nobody wants any more leaves this way at the next event; one that is `ending` has left it already.
+ * `taken` and `noted` may lead to `put back`, `finished` to `wait for room` or `resubmit`, and `not taken` and `lost`
+ * to `again`. An aborted job leaves the path at its next event; an `ending` job has already left it.
  */
 import type { EndWithout } from '../outputs/outcome.js';
 import type { RunResult } from '../run-spec.js';
 import { CRASHES_MAX, crashedTooOften, type TrackedJob } from '../tracked.js';
 
-/** `failed`: it cannot be written at the moment. `refused`: the job must not start here. */
+/**
+ * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.
+ */
 export type StartRecord = 'recorded' | 'refused' | 'failed';
 
 export type JobEvent =
-  /** Out of the queue. `isKnown`: the log has it. */
+  /** The job was taken from the queue. `isKnown` tells whether it is in the account log. */
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
-  /** Its start is in the log, or is not. */
+  /** The attempt to record the job's start has completed. */
   | { is: 'noted'; start: StartRecord }
-  /** Its start is in the log, and no handler took it. */
+  /** The job's start was recorded, but no handler accepted the run. */
   | { is: 'not taken' }
-  /** It cannot be run to an outcome of its own, for a reason that is known already. */
+  /** The job must finish without a run result, for the reason in `why`. */
   | { is: 'ending'; as: EndWithout; why: string }
-  /** `resubmit`: why the rules have it run again. */
+  /** The run has finished. `resubmit` is the reason, if the routing rules resubmit the job. */
   | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
-  /** Every process of its run is gone, and has left no word. `crashes` counts this one already. */
+  /** The run's processes are gone without a result. The job's `crashes` already includes this loss. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
 export type Step = { why: string } & (
   | { do: 'prepare'; attempt: number }
   | { do: 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
-  /** To where it belongs; with `pause`, not at once. */
+  /** Return the job to the job tracker, after a delay if `pause` is set. */
   | { do: 'put back'; pause: boolean }
-  /** Its account's home runs it again. */
+  /** Drop the job, so that the account's home node runs it again. */
   | { do: 'give up' }
   | { do: 'end'; as: EndWithout }
 );
 
 export type Held = Pick<TrackedJob, 'unwanted' | 'attempt' | 'crashes' | 'note'>;
 
-export const NO_ROOM = 'the disk of this node is full; it goes on when there is room';
-const NOT_RECORDED = 'its start could not be recorded yet';
+export const NO_ROOM = 'the disk of this node is full; the job will resume when there is free space';
+const NOT_RECORDED = 'the start of the job could not be recorded yet';
 
 export function next(job: Held, event: JobEvent): Step {
-  const step = nextOfOwn(job, event);
+  const step = nextStepForOwnJob(job, event);
   if (job.note.loan === undefined) return step;
-  // The job's home has counted the attempt.
+  // Use the attempt number that the job's home node assigned.
   if (step.do === 'prepare') return { ...step, attempt: job.note.loan.attempt };
-  // A lent slot is good for one run. Whatever else is to be done is for the job's home, whose bounds may be wider.
-  if (event.is === 'not taken') return { do: 'give up', why: 'the slot was gone' };
+  // A lent slot covers a single run. Retries are left to the job's home node, whose resource limits may be higher.
+  if (event.is === 'not taken') return { do: 'give up', why: 'the slot was no longer free' };
   const failure = event.is === 'finished' ? event.result.failure : undefined;
   if (failure === 'memory_limit_reached' || failure === 'walltime_reached') {
-    return { do: 'give up', why: 'it needs more memory or time than it is given there' };
+    return { do: 'give up', why: 'the job exceeded the memory or time limit of that node' };
   }
-  if (failure === 'unknown_error') return { do: 'give up', why: 'it failed there, and not by a word of its tool' };
+  if (failure === 'unknown_error')
+    return { do: 'give up', why: 'the job failed on that node for a reason that the tool did not report' };
   return step.do === 'give' || step.do === 'take in' ? step : { do: 'give up', why: step.why };
 }
 
 /**
- * Whether this node has to write the job's start into the log. The home of a job in a lent slot has written it. An upload of an
- * account that is elsewhere starts without a record: the home knows that its bytes are here.
+ * Whether this node must write `job.started`. For a job in a lent slot, the home node has written it. An upload of an
+ * account that has moved needs no entry, because the home node knows which node has the files.
  */
 export function needsStartRecord({ note }: Pick<Held, 'note'>, isHome: boolean): boolean {
   return note.loan === undefined && (isHome || note.fetch === undefined);
 }
 
-function nextOfOwn(job: Held, event: JobEvent): Step {
+function nextStepForOwnJob(job: Held, event: JobEvent): Step {
   if (event.is === 'ending') return { do: 'end', as: event.as, why: event.why };
-  // Whether it is still wanted is asked on its way back to the queue.
+  // Cancellation is checked when the job is requeued.
   if (event.is === 'not taken') return { do: 'again', why: '' };
   if (job.unwanted === 'abandoned' || job.unwanted === 'overtaken') {
-    return { do: 'give up', why: 'the node that ran it gave it up because it is leaving' };
+    return { do: 'give up', why: 'the node that was running the job is leaving the network' };
   }
-  if (event.is === 'taken' && !event.isKnown) return { do: 'forget', why: 'the log does not have it' };
+  if (event.is === 'taken' && !event.isKnown) return { do: 'forget', why: 'the job is not in the account log' };
   if (job.unwanted === 'cancelled' || (event.is === 'finished' && event.result.state === 'stopped')) {
-    const when = event.is === 'taken' || event.is === 'noted' ? 'before it started' : 'while it ran';
+    const when = event.is === 'taken' || event.is === 'noted' ? 'before it started' : 'while it was running';
     return { do: 'end', as: 'deleted', why: `The job was cancelled ${when}.` };
   }
   switch (event.is) {
     case 'taken':
       return event.mayRun
-        ? { do: 'prepare', attempt: job.attempt + 1, why: 'it is its turn' }
-        : { do: 'put back', pause: false, why: 'it may not run at the moment' };
+        ? { do: 'prepare', attempt: job.attempt + 1, why: 'the job is next in the queue' }
+        : { do: 'put back', pause: false, why: 'the job is not ready to run' };
     case 'noted':
       return event.start === 'recorded'
-        ? { do: 'give', why: 'given to a handler' }
+        ? { do: 'give', why: 'sent to a job handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
     case 'finished':
       if (event.result.noRoom) return { do: 'wait for room', why: NO_ROOM };
       if (event.resubmit !== undefined) return { do: 'resubmit', why: event.resubmit };
-      return { do: 'take in', why: 'its outputs are taken in' };
+      return { do: 'take in', why: 'saving the outputs' };
     case 'lost':
       return afterLoss(job, event);
   }
@@ -99,7 +101,7 @@ function nextOfOwn(job: Held, event: JobEvent): Step {
 
 function afterLoss(job: Held, { reason, isHome }: Extract<JobEvent, { is: 'lost' }>): Step {
   if (job.crashes >= CRASHES_MAX) return { do: 'end', as: 'error', why: crashedTooOften(job.crashes, reason) };
-  // The bytes of an upload are only here, whoever is home.
+  // An upload must be retried on this node, which has the only copy of its files.
   const staysHere = isHome || job.note.fetch !== undefined;
   return { do: staysHere ? 'again' : 'give up', why: `attempt ${job.attempt} was lost: ${reason}` };
 }

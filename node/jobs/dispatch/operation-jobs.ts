@@ -1,4 +1,6 @@
-/** Jobs that are operations on collections. They need no slot and no handler: the node writes their outputs itself (node/jobs/collection-ops). */
+/**
+ * Schedules collection operation jobs. They need no slot or handler: the node writes their outputs (collection-ops/).
+ */
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Background } from '../../../protocol/runtime/lifecycle.js';
@@ -21,7 +23,7 @@ export interface OperationJobsDeps extends OperatorDeps {
   background: Background;
 }
 
-/** Another attempt would fail in the same way. */
+/** Error codes that fail the job, because a retry would fail in the same way. */
 const FINAL_ERRORS = [
   'operations/impossible',
   'input/over-limit',
@@ -32,12 +34,12 @@ const FINAL_ERRORS = [
 
 export class OperationJobs {
   readonly operator: Operator;
-  /** Those that are being written. */
+  /** Job id → completion of an operation whose result is being written. */
   private readonly operating = new Map<string, Promise<void>>();
 
   constructor(
     private readonly deps: OperationJobsDeps,
-    /** `executor`: PeerId of this node. `retryMaxMs`: the pause after a write that failed. */
+    /** `executor` is this node's PeerId. `retryMaxMs` is the delay before retrying a failed write. */
     private readonly options: { executor: string; retryMaxMs: number },
   ) {
     this.operator = new Operator(deps, options.executor);
@@ -47,17 +49,17 @@ export class OperationJobs {
     return this.operating.has(job);
   }
 
-  /** One write ends the job; what cannot be written now is tried again. */
+  /** Runs the operation, which finishes the job in a single write. A failed write is retried. */
   begin(item: TrackedJob): void {
     const { keeper, dispatcher, background, queue, logger, clock } = this.deps;
     if (!dispatcher.isTaking) {
-      keeper.move(item, 'waiting', 'this node starts no jobs at the moment');
+      keeper.move(item, 'waiting', 'this node is not starting jobs at the moment');
       return;
     }
-    keeper.move(item, 'ending', 'its outputs are put together');
+    keeper.move(item, 'ending', 'building the outputs');
     let resolve = () => {};
     this.operating.set(item.job, new Promise((done) => (resolve = done)));
-    background.run('an operation on collections', async (signal) => {
+    background.run('running a collection operation', async (signal) => {
       try {
         if ((await keeper.verifyInputs?.(item)) !== false) {
           await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
@@ -68,10 +70,13 @@ export class OperationJobs {
           await dispatcher.endWithout(item, 'error', describeError(error));
           return;
         }
-        keeper.move(item, 'waiting', 'its outputs could not be written yet');
+        keeper.move(item, 'waiting', 'the outputs could not be saved yet');
         resolve();
         if (!isDomainError(error, 'log/not-home')) {
-          logger.info({ job: item.job, err: error }, 'an operation could not be written yet');
+          logger.info(
+            { job: item.job, err: error },
+            'failed to write the result of a collection operation, will retry',
+          );
         }
         await sleep(clock, this.options.retryMaxMs, signal);
       } finally {
@@ -82,7 +87,7 @@ export class OperationJobs {
     });
   }
 
-  /** Resolves when those of these jobs that are operations, and could be done, have been. */
+  /** Waits for any collection operations among these jobs that are currently being written. */
   async done(jobs: readonly string[]): Promise<void> {
     await Promise.all(jobs.map((job) => this.operating.get(job)));
   }

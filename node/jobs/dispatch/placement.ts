@@ -1,4 +1,6 @@
-/** Where a job that does not run belongs now. Pure: the log and what this node knows in, a place with its reason out. */
+/**
+ * Decides how to schedule a job that is not running, from the account log and this node's state. Has no side effects.
+ */
 
 import { isUnable } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
@@ -14,26 +16,26 @@ import { CRASHES_MAX, crashedTooOften, type TrackedJob } from '../tracked.js';
 import { type ReadinessFacts, readiness } from './readiness.js';
 
 export type Place =
-  /** It has ended; this node need not remember it. */
+  /** The job has finished, so this node can stop tracking it. */
   | { in: 'nowhere' }
-  /** It is to be ended without a run. */
+  /** The job must be finished without running. */
   | { in: 'outcome'; end: EndWithout; reason: string }
   | { in: 'queue' }
   /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
   | { in: 'lacking'; lack: Lack }
-  /** The node does it itself, at once: node/jobs/collection-ops. */
+  /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
-      /** The deleted inputs. The job is placed again when one of them changes. */
+      /** Ids of the deleted inputs. The job is re-evaluated when one of them changes. */
       deleted?: string[] | undefined;
       reason: string;
       jobs: string[];
       blobs: string[];
-      /** The sizes of those blobs, where known. */
+      /** Sizes of the awaited blobs, where known. */
       sizes?: ReadonlyMap<string, number> | undefined;
-      /** Conversions that it waits for and nobody has begun. */
+      /** Datatype conversions that the job needs and that have not been submitted yet. */
       convert?: readonly JobConversion[];
     };
 
@@ -47,48 +49,50 @@ export function placeOf(
   item: Pick<TrackedJob, 'crashes' | 'note'>,
   job: JobRecord | undefined,
   view: AccountView,
-  facts: PlaceFacts,
+  context: PlaceFacts,
 ): Place {
   if (job === undefined) return { in: 'nowhere' };
-  // An upload that another node gave up for want of its bytes is still to be taken in where they are.
+  // An upload that another node failed for lack of its files must still run on the node that has them.
   const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && isUnable(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };
   if (item.crashes >= CRASHES_MAX) {
-    return { in: 'outcome', end: 'error', reason: crashedTooOften(item.crashes, 'the node ended') };
+    return { in: 'outcome', end: 'error', reason: crashedTooOften(item.crashes, 'the node stopped unexpectedly') };
   }
-  // An upload's bytes are here and nowhere else: it runs here whoever is home, and is reported there.
+  // Only this node has an upload's files, so it runs the upload and reports the outcome to the current home node.
   if (item.note.fetch !== undefined) return { in: 'queue' };
   const { elsewhere } = item.note;
   const lent = lentAttempt(job);
   if (lent !== undefined && lent.executor === elsewhere) {
     const { executor: peer, lender } = lent;
-    return { in: 'elsewhere', peer, lender, reason: `runs at ${lender}, which lends a slot` };
+    return { in: 'elsewhere', peer, lender, reason: `running at ${lender}, which has lent a job slot` };
   }
-  if (typeof elsewhere === 'string') return { in: 'elsewhere', peer: elsewhere, reason: 'runs on at its former home' };
+  if (typeof elsewhere === 'string')
+    return { in: 'elsewhere', peer: elsewhere, reason: "still running at the account's former home node" };
   const holder = uploadNode(job);
-  if (holder === facts.peerId) {
+  if (holder === context.peerId) {
     const reason = 'The uploaded bytes are no longer on this node. Upload them again.';
     return { in: 'outcome', end: 'unable', reason };
   }
   if (holder !== undefined) {
-    return { in: 'elsewhere', peer: holder, reason: 'waits for the node that holds the uploaded bytes' };
+    return { in: 'elsewhere', peer: holder, reason: 'waiting for the node that has the uploaded files' };
   }
-  if (!facts.isHome) {
-    return { in: 'waiting', reason: "waits for the account's home to be here again", jobs: [], blobs: [] };
+  if (!context.isHome) {
+    return { in: 'waiting', reason: 'waiting for the account to return to this node', jobs: [], blobs: [] };
   }
-  if ((job.params[NODE_PARAMETER] ?? facts.peerId) !== facts.peerId) {
-    const reason = 'this data manager fills the tables of another node, and goes on when your account is back there';
+  if ((job.params[NODE_PARAMETER] ?? context.peerId) !== context.peerId) {
+    const reason =
+      'this data manager fills the data tables of another node, and will resume when your account is back on that node';
     return { in: 'paused', reason, jobs: [], blobs: [] };
   }
   const operation = operationOf(job.tool);
-  const ready = operation ? operationReadiness(view, job, operation, facts) : readiness(view, job, facts);
-  const lack = ready.is === 'ready' && !operation ? facts.lackOf?.(job) : undefined;
+  const ready = operation ? operationReadiness(view, job, operation, context) : readiness(view, job, context);
+  const lack = ready.is === 'ready' && !operation ? context.lackOf?.(job) : undefined;
   if (lack)
     return item.note.loan ? { in: 'outcome', end: 'unable', reason: `it needs ${lack.text}` } : { in: 'lacking', lack };
   switch (ready.is) {
     case 'ready':
-      return { in: operation || facts.isExpression?.(job) ? 'operation' : 'queue' };
+      return { in: operation || context.isExpression?.(job) ? 'operation' : 'queue' };
     case 'failed':
       return { in: 'outcome', end: 'error', reason: ready.reason };
     case 'fetching':

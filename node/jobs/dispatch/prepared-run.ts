@@ -1,6 +1,6 @@
 /**
- * What a handler gets to run a job: command, files and outputs, decided by the log as it is at that moment. Nothing is
- * started or written here.
+ * Builds the specification that a handler needs to run a job (command, files and outputs) from the current account log.
+ * Starts and writes nothing.
  */
 
 import { type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
@@ -32,7 +32,7 @@ import { type Programs, programsUsed, runPlace } from './run-place.js';
 export interface PreparedRun {
   spec: RunSpec;
   commandLine: string;
-  /** Dataset → the blob that it stood for. */
+  /** Input dataset id → the blob that held its content when the run was prepared. */
   inputBlobs: Record<string, string>;
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
@@ -44,7 +44,7 @@ export interface ToPrepare {
   /** The files of an upload. */
   fetch: readonly FetchFile[] | undefined;
   sharedHome: string;
-  /** The job is another node's, so it may read only the reference data that it was accepted with. */
+  /** Whether the job belongs to another node. It may then read only the reference data recorded at submission. */
   isLoan?: boolean;
   run: Omit<RunSpec, 'job' | 'work'>;
   destination?: Pick<Destination, 'env' | 'setUp'> | undefined;
@@ -52,7 +52,7 @@ export interface ToPrepare {
 
 class ToolMissing extends Error {}
 
-/** This node has not got what the job needs; another one may have run it. */
+/** Whether the error means that this node lacks something that the job needs, which another node might have. */
 export function isLacking(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
@@ -63,7 +63,10 @@ export function isLacking(error: unknown): boolean {
   );
 }
 
-/** Errors are plain ones, in words for the job's owner, and those of the toolbox. */
+/**
+ * Builds the run specification for a job.
+ * @throws A toolbox error, or a plain `Error` worded for the job's owner
+ */
 export async function prepareRun(
   deps: {
     toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
@@ -79,11 +82,11 @@ export async function prepareRun(
   { job, view, fetch, run, sharedHome, destination, isLoan }: ToPrepare,
 ): Promise<PreparedRun> {
   const { toolbox } = deps;
-  // The job will see only the files that its preparation has asked for.
+  // Record the files that the preparation accesses, because they are the only ones that the job will see.
   const reads = new Set<string>();
   const linkedFiles: string[] = [];
   const recorded = recordingTables(deps.tables);
-  const { tables, asked } = recording(recorded.tables);
+  const { tables, asked } = trackTableReads(recorded.tables);
   const blobs = {
     path: (blob: string) => {
       const path = deps.blobs.path(blob);
@@ -103,7 +106,7 @@ export async function prepareRun(
   }
   const tool = toolOf(deps, view, job);
   if (tool === undefined)
-    throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed here.`);
+    throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed on this node.`);
   if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
   const links: RunLink[] = [];
@@ -116,8 +119,8 @@ export async function prepareRun(
     inputBlobs[id] = main.id;
     const extra = content.files.filter(({ role, path }) => role === 'extra' && staysInside(path));
     if (extra.length === 0 && main.linked === undefined) continue;
-    // Tools look for them in the folder that is named after the file. And what was linked has a name of its own choice,
-    // which a script might take for more than a name.
+    // Link the input under a standard name. Tools expect extra files in a folder named after the main file, and a
+    // linked file's own name could contain shell syntax.
     const file = `${runPaths(run.folder).inputs}/dataset_${id}.dat`;
     linked.set(id, file);
     if (main.linked) {
@@ -132,13 +135,13 @@ export async function prepareRun(
   const submitted = currentJob(loaded(tool), { state: job.params, inputs: job.inputs });
   const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
-  // Validators, columns and choices could not look at unfinished or deferred data when the job was submitted.
+  // Validate again: validators, columns and options could not inspect unfinished or deferred data at submission.
   const errors = Object.entries(
     (Object.keys(job.inputs).length > 0 && toolbox.expand?.(tool, expanded.state, context).errors) || {},
   );
   const unrelated = errors.length > 0 ? toolbox.expand?.(tool, expanded.state, withoutContents(context)).errors : {};
-  const misfit = errors.find(([path]) => unrelated?.[path] === undefined);
-  if (misfit) throw new Error(`The data does not fit the parameter ${misfit[0]}. ${misfit[1]}`);
+  const invalid = errors.find(([path]) => unrelated?.[path] === undefined);
+  if (invalid) throw new Error(`The input data is not valid for the parameter ${invalid[0]}. ${invalid[1]}`);
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const recordedNames = new Map(Object.keys(job.outputs).map((name) => [currentOutput(tool, name), name]));
@@ -153,7 +156,7 @@ export async function prepareRun(
     linkTarget: (path) => links.find((link) => link.path === path)?.target,
     plan,
     workFolder: runPaths(run.folder).working,
-    // An index is a path for templates: `$input.metadata.bam_index`.
+    // Templates see a metadata file as a path, for example `$input.metadata.bam_index`.
     metadataPath: (dataset, name) => {
       const record = view.get('dataset', dataset);
       const files = (record && contentOf(view, record)?.files) ?? [];
@@ -165,10 +168,12 @@ export async function prepareRun(
   const command =
     (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
     toolbox.prepare(tool, expanded, context, files);
-  // A template can compute a key from an input that was unfinished when the job was accepted.
+  // A template may read an unrecorded data table row if its key comes from an input that was unfinished at submission.
   const [unforeseen] = looksUpLines(tool) ? otherLinesIn(command, recorded.read, job.references ?? []) : [];
   if (unforeseen && isLoan)
-    throw new Error(`it reads "${unforeseen.key}" (${unforeseen.table}), which it was not accepted with`);
+    throw new Error(
+      `the job reads the reference data "${unforeseen.key}" (${unforeseen.table}), which was not recorded at submission`,
+    );
   const outputs = Object.keys(job.outputs).map((name): RunOutput => {
     const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(currentOutput(tool, name)) ?? {};
     const record = view.get('dataset', job.outputs[name] ?? '');
@@ -198,8 +203,8 @@ export async function prepareRun(
   const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads, ...linkedFiles]);
   const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment: destination?.env ?? {} };
   const isolation = place === undefined && run.batch === undefined ? await deps.isolation?.of(needs) : undefined;
-  // Through a shared home, a job could read what other users' jobs left there, and plant start-up files for them.
-  const isApart = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
+  // A shared HOME folder would let a job read other users' files and plant start-up files for their jobs.
+  const isIsolated = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const work: RunWork = {
     kind: 'command',
@@ -208,7 +213,7 @@ export async function prepareRun(
     outputs,
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),
-    ...(command.home === 'shared' && !isApart ? { sharedHome } : {}),
+    ...(command.home === 'shared' && !isIsolated ? { sharedHome } : {}),
     ...(place ? { place } : {}),
     ...(isolation ? { isolation } : {}),
     ...(setUp ? { setUp } : {}),
@@ -218,13 +223,13 @@ export async function prepareRun(
     spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
-    // The job cache could not tell whether an unforeseen line has changed.
+    // Exclude the job from the job cache, which could not detect changes to an unrecorded data table row.
     digests: unforeseen ? undefined : digests,
     programs: programsUsed(deps.programs, tool),
   };
 }
 
-function recording(all: ToolContextDeps['tables']): { tables: ToolContextDeps['tables']; asked: TableRows[] } {
+function trackTableReads(all: ToolContextDeps['tables']): { tables: ToolContextDeps['tables']; asked: TableRows[] } {
   const asked: TableRows[] = [];
   const table = (name: string) => {
     const found = all.table(name);

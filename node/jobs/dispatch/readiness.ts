@@ -1,4 +1,4 @@
-/** Whether a job's inputs are there. Pure: the view and what this node holds in, a word with its reason out. */
+/** Decides whether a job's inputs are ready, from the account view and this node's blobs. Has no side effects. */
 import type { Content, LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { contentOf, hidOf } from '../../../protocol/account/records.js';
@@ -10,13 +10,13 @@ import { type Converted, cannotConvert, insteadOf, isFetch } from '../submit/con
 
 export type Readiness =
   | { is: 'ready' }
-  /** For the outcomes of these jobs. */
+  /** The job waits for the outcomes of `jobs`. */
   | { is: 'waiting'; reason: string; jobs: string[]; convert?: (Converted & { is: 'absent' })[] }
-  /** The inputs are decided; their bytes are on other nodes. */
+  /** The inputs have finished, but their content must be fetched from other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
-  /** An input failed, is among the `deleted` datasets, or will not come while another job is paused. */
+  /** An input failed, was deleted, or depends on another paused job. */
   | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
-  /** It can never run. */
+  /** The job can never run. */
   | { is: 'failed'; reason: string };
 
 export interface ReadinessFacts {
@@ -26,14 +26,14 @@ export interface ReadinessFacts {
   isPaused(job: string): boolean;
   /** The reason that a paused job shows. */
   whyPaused?(job: string): string | undefined;
-  /** Asked when the content of all inputs is known. */
+  /** Returns the datatype conversions that the job needs. Called once all inputs have finished. */
   conversions?(job: JobRecord): Converted[];
 }
 
 const LIST_MAX = 3;
 const FIRST_CAUSE = '. First cause: ';
 
-export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFacts): Readiness {
+export function readiness(view: AccountView, job: JobRecord, context: ReadinessFacts): Readiness {
   const waiting: DatasetRecord[] = [];
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
@@ -47,7 +47,7 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
     const content = contentOf(view, dataset);
     if (dataset.deleted) deleted.push(dataset);
     else if (content === undefined) {
-      if (dataset.job !== undefined && facts.isPaused(dataset.job)) paused.push(dataset);
+      if (dataset.job !== undefined && context.isPaused(dataset.job)) paused.push(dataset);
       else waiting.push(dataset);
     } else if (!isUsable(content)) failed.push(dataset);
   }
@@ -66,13 +66,13 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
   if (failed.length > 0) {
     return {
       is: 'paused',
-      reason: `${list(failed)} failed; the job waits for it to be made again`,
+      reason: `${list(failed)} failed; the job is paused until the failed input is produced by a successful rerun`,
       jobs: jobsOf(failed),
     };
   }
   if (paused.length > 0) {
-    // Only the first cause has a remedy, so it is passed down a chain of paused jobs.
-    const upstream = facts.whyPaused?.(paused[0]?.job ?? '');
+    // Pass the root cause down a chain of paused jobs, because it is the only one that the user can fix.
+    const upstream = context.whyPaused?.(paused[0]?.job ?? '');
     const cause = upstream ? FIRST_CAUSE + upstream.split(FIRST_CAUSE).at(-1) : '';
     const reason = `waiting for ${list(paused, false)}, whose job is paused${cause}`;
     return { is: 'paused', reason, jobs: jobsOf(paused) };
@@ -80,23 +80,23 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
   if (waiting.length > 0) {
     return { is: 'waiting', reason: `waiting for ${list(waiting, false)}`, jobs: jobsOf(waiting) };
   }
-  const conversions = facts.conversions?.(job) ?? [];
-  const away = staysElsewhere(view, job, conversions, facts.peerId);
-  if (away) {
-    const reason = `${named(away.dataset)} stays at ${away.linked.nodeName}, where it was linked and not copied; the job can run there`;
+  const conversions = context.conversions?.(job) ?? [];
+  const remote = staysElsewhere(view, job, conversions, context.peerId);
+  if (remote) {
+    const reason = `${named(remote.dataset)} is a linked file at ${remote.linked.nodeName}; the job can only run on that node`;
     return { is: 'paused', reason, jobs: [] };
   }
-  const unconverted = notConverted(conversions);
+  const unconverted = checkConversions(conversions);
   if (unconverted) return unconverted;
   const lengthsOf = ownLengths(view);
   const sizes = new Map<string, number>();
   const absent = inputDatasets(view, job, insteadOf(conversions)).flatMap(({ dataset }) => {
     if (dataset === undefined) return [];
     const content = contentOf(view, dataset);
-    // A tool that reads them would take a build whose file is elsewhere for one without chromosomes.
+    // Fetch a custom build's chromosome lengths too, or a tool would treat the build as having no chromosomes.
     const lengths = lengthsOf(genomeBuildOf({ record: dataset, content }));
     const needed = [...(content?.files ?? []).map(({ blob }) => blob), ...(lengths === undefined ? [] : [lengths])];
-    const blobs = needed.filter((blob) => !facts.hasBlob(blob));
+    const blobs = needed.filter((blob) => !context.hasBlob(blob));
     if (blobs.length === 0) return [];
     for (const { blob, size } of content?.files ?? []) sizes.set(blob, size);
     return [{ dataset, blobs }];
@@ -116,22 +116,22 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
   return { is: 'ready' };
 }
 
-/** An input that only another node can read; what is being converted of it there is waited for. */
+/** Returns a linked input that only another node can read. Ignores inputs whose conversion is already in progress. */
 export function staysElsewhere(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
   conversions: readonly Converted[],
   peerId: string,
 ): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
-  const underWay = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
+  const converting = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
   for (const { id, dataset } of inputDatasets(view, job, insteadOf(conversions))) {
     const linked = dataset && contentOf(view, dataset)?.linked;
-    if (linked && linked.node !== peerId && !underWay.has(id)) return { dataset, linked };
+    if (linked && linked.node !== peerId && !converting.has(id)) return { dataset, linked };
   }
   return undefined;
 }
 
-function notConverted(conversions: readonly Converted[]): Readiness | undefined {
+function checkConversions(conversions: readonly Converted[]): Readiness | undefined {
   for (const one of conversions) {
     if (one.is === 'failed') return { is: 'failed', reason: describeError(cannotConvert(one, one.reason)) };
   }
@@ -142,13 +142,13 @@ function notConverted(conversions: readonly Converted[]): Readiness | undefined 
   return {
     is: 'waiting',
     reason: `waiting for ${list([...sources.values()], false)} to be ${isFetch(first) ? 'fetched' : `converted to ${first.to}`}`,
-    // They are run in their order: when the last has ended, hardly one is left, and the job was looked at once and not for each.
+    // Wait only for the last conversion. They run in order, so this avoids re-checking the job after each one.
     jobs: open.slice(-1).map(({ job }) => job),
     convert: open.filter((one) => one.is === 'absent'),
   };
 }
 
-/** Waits for collections whose elements a job discovers: they are known when it has ended. */
+/** Returns a waiting or paused state if an input collection is not populated yet or failed to populate. */
 export function unfilledCollections(view: AccountView, job: Pick<JobRecord, 'inputs'>): Readiness | undefined {
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const record = kind === 'collection' ? view.get('collection', id) : undefined;
@@ -158,12 +158,14 @@ export function unfilledCollections(view: AccountView, job: Pick<JobRecord, 'inp
     const named = `collection ${hidOf(record)}`;
     return population.is === 'new'
       ? { is: 'waiting', reason: `waiting for ${named}`, jobs }
-      : { is: 'paused', reason: `${named} could not be made: ${population.reason}`, jobs };
+      : { is: 'paused', reason: `${named} could not be created: ${population.reason}`, jobs };
   }
   return undefined;
 }
 
-/** Every dataset that the job reads, those inside collections included. `instead`: what it reads in the place of one. */
+/**
+ * Returns every dataset that the job reads, including collection elements. `instead` maps an input to its substitute.
+ */
 export function inputDatasets(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,

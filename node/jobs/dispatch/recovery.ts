@@ -1,6 +1,6 @@
 /**
- * What a start of the node does about the jobs of an earlier one. Each job that has a note is taken up, with its run where that
- * is still on the disk. Everything else in the folder of jobs is removed, and its processes are ended, before any job starts.
+ * Recovers jobs at node startup. Each job with a queue record is tracked again, and reattached to its run if that is
+ * still on disk. Everything else in the jobs folder is removed, and its processes are killed, before any job starts.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
@@ -42,11 +42,11 @@ export class Recovery {
     const notes = (await this.deps.queue.load()).map((note) =>
       note.fetch === undefined ? note : { ...note, fetch: filesHere(note.fetch, folder) },
     );
-    const runs = await this.runsFound(notes);
+    const runs = await this.findRuns(notes);
     await this.clearLeftovers(notes, [...runs.values()]);
     this.deps.keeper.listen();
     await this.deps.outbox.start();
-    // What runs has its slots before anything else can start.
+    // Recover running jobs first, so that they occupy their slots before other jobs can start.
     const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
     for (const note of [...running, ...others]) {
       const view = viewOfLoan(note) ?? (await this.deps.log.view(note.account));
@@ -57,27 +57,28 @@ export class Recovery {
       else if (note.loan === undefined) this.deps.keeper.consider(item, view);
     }
     giveBackWaiting(this.deps, 'that node was restarted');
-    if (runs.size > 0)
-      this.deps.logger.info({ runs: runs.size }, 'runs of an earlier start were found and are followed');
-    this.deps.background.run('looking for jobs without a note', (signal) => this.adoptAll(signal));
+    if (runs.size > 0) this.deps.logger.info({ runs: runs.size }, 'reattached to runs from before the restart');
+    this.deps.background.run('adopting jobs without a queue record', (signal) => this.adoptAll(signal));
   }
 
-  /** Jobs of accounts at home here that the log has and no note names: they came from another node. */
+  /**
+   * Adopts unfinished jobs that are in a local account's log but have no queue record, as they came from another node.
+   */
   private async adoptAll(signal: AbortSignal): Promise<void> {
     const { log, leases, across, logger } = this.deps;
     for await (const account of log.census.where(({ openJobs }) => openJobs > 0)) {
       signal.throwIfAborted();
       if (leases.current(account) === undefined) continue;
       await across.adopt(account).catch((err: unknown) => {
-        // The jobs of the accounts behind it must not wait for that.
+        // A corrupt account must not block the jobs of the remaining accounts.
         if (!isDomainError(err, 'log/corrupt')) throw err;
-        logger.error({ account, err }, 'the jobs of a damaged account cannot be taken up');
+        logger.error({ account, err }, 'failed to adopt the jobs of a corrupt account');
       });
     }
   }
 
-  /** By job: the runs on the disk that are the last attempt of a job which this node has not ended. */
-  private async runsFound(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
+  /** Returns, by job id, the runs on disk that are this node's latest attempt of an unfinished job. */
+  private async findRuns(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
     const found = new Map<string, KeptRun>();
     if (this.deps.executor.follow === undefined) return found;
     const byJob = new Map(notes.map((note) => [note.job, note]));
@@ -98,24 +99,24 @@ export class Recovery {
     await makeFolders(this.options.jobsFolder, 0o700);
     const folders = runs.map(({ spec }) => spec.folder);
     const kept = new Set(folders.flatMap((folder) => [folder, stateFolder(folder)]).map((folder) => basename(folder)));
-    // Tools share it.
+    // Preserve the shared HOME folder, which running tools may be using.
     if (runs.length > 0) kept.add('home');
     for (const folder of runFoldersIn(this.options.jobsFolder)) {
       if (folders.includes(folder)) continue;
       await removeStagedInputs(folder).catch((err: unknown) => {
-        this.deps.logger.warn({ folder, err }, 'the staged inputs of an earlier job could not be removed');
+        this.deps.logger.warn({ folder, err }, 'failed to remove the staged inputs of an earlier job');
       });
       const reason = damageOfRun(folder);
-      if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'a run cannot be followed, and is ended');
+      if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'cannot reattach to a run, killing it');
     }
     const ended = sweep(this.options.jobsFolder, folders);
     for (const { spec } of keptRunsIn(this.options.jobsFolder)) if (!folders.includes(spec.folder)) removeFence(spec);
-    if (ended > 0) this.deps.logger.warn({ processes: ended }, 'processes of jobs of an earlier start were ended');
+    if (ended > 0) this.deps.logger.warn({ processes: ended }, 'killed leftover job processes from before the restart');
     for (const name of await readdir(this.options.jobsFolder)) {
       if (name === 'spool' || kept.has(name)) continue;
       await rm(join(this.options.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 }).catch(
         (err: unknown) => {
-          this.deps.logger.warn({ name, err }, 'what an earlier job left could not be removed');
+          this.deps.logger.warn({ name, err }, 'failed to remove leftover job files');
         },
       );
     }

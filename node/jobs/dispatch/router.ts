@@ -1,4 +1,4 @@
-/** Asks the administrator's rules (routing/) about jobs of this node, and turns their answer into what a run is given. */
+/** Applies the administrator's routing rules (routing/) to jobs, and converts the result to a run's resources. */
 
 import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
 import { allowedSources } from '../../data/file-sources/file-sources.js';
@@ -9,7 +9,7 @@ import type { TrackedJob } from '../tracked.js';
 import { inputDatasets } from './readiness.js';
 
 export interface RouterDeps {
-  /** Absent: there are no rules. */
+  /** The routing rules, if any are configured. */
   routing?: Routing;
   /** The names of an account's roles and groups at this node. */
   belongsTo?: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
@@ -17,13 +17,13 @@ export interface RouterDeps {
 }
 
 export interface RouterOptions {
-  /** What a job is told where no rule says otherwise. */
+  /** Number of cores announced to a job when no rule sets it. */
   cores: number;
   memoryMb: number;
   limits: RunLimits;
 }
 
-/** `local` and `upload` share this machine's slots. */
+/** The kind of slot that a queued job waits for. `local` and `upload` share this machine's slots. */
 export type Lane = 'local' | 'upload' | 'batch';
 
 export type Provision = Pick<RunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
@@ -45,19 +45,19 @@ export class Router {
   }
 
   route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): Route {
-    if (!this.routing.isEmpty) return this.routing.route(this.factsOf(view, job, note));
+    if (!this.routing.isEmpty) return this.routing.route(this.buildRoutingInput(view, job, note));
     return {
       is: 'placed',
       destination: this.routing.withoutRules,
-      steps: ['There are no rules: it runs on this machine.'],
+      steps: ['No routing rules are configured, so the job runs on this machine.'],
     };
   }
 
-  /** Says what a job waits for in the queue, and how much of it. It must not be in there meanwhile. */
+  /** Sets the kind and number of slots that the job needs. Must not be called while the job is in the queue. */
   place(item: TrackedJob, destination: Destination | undefined): void {
     const lane: Lane = destination === undefined ? 'upload' : destination.runner === 'local' ? 'local' : 'batch';
     const cores = Math.ceil(destination?.cores ?? 1);
-    // One that is wider than the machine has it for itself.
+    // A job that needs more cores than the machine has takes all slots.
     const slots = this.routing.isEmpty && this.options.limits.coresMax === undefined ? 1 : cores;
     const cost = lane === 'batch' ? cores : Math.max(1, Math.min(slots, this.deps.executor.slots()));
     Object.assign(item, { destination, lane, cost, claim: destination?.claim });
@@ -86,16 +86,23 @@ export class Router {
     };
   }
 
-  /** Whether the rules have a failed run tried again. */
+  /** Returns the resubmission that the rules prescribe for a failed run, if any. */
   resubmission(view: AccountView, item: TrackedJob, result: RunResult): Resubmission | undefined {
     const job = view.get('job', item.job);
     const { failure, startedAt, endedAt } = result;
     if (job === undefined || failure === undefined || this.routing.isEmpty) return undefined;
     const [secondsRunning, secondsSinceQueued] = [(endedAt - startedAt) / 1000, (endedAt - job.createdAt) / 1000];
-    return this.routing.resubmit(this.factsOf(view, job, item.note), { failure, secondsRunning, secondsSinceQueued });
+    return this.routing.resubmit(this.buildRoutingInput(view, job, item.note), {
+      failure,
+      secondsRunning,
+      secondsSinceQueued,
+    });
   }
 
-  /** An upload gets its owner's file sources when it starts, because a deferred dataset is fetched long after its request. */
+  /**
+   * Returns the run's limits. An upload's file sources are resolved now, as a deferred one starts long after its
+   * request.
+   */
   private limitsOf({ account, note }: TrackedJob): RunLimits {
     const { limits } = this.options;
     if (note.fetch === undefined) return limits;
@@ -103,7 +110,7 @@ export class Router {
     return { ...limits, fileSources: allowedSources(limits.fileSources ?? [], user) };
   }
 
-  private factsOf(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobFacts {
+  private buildRoutingInput(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobFacts {
     const { account } = view;
     const { email = '', username = '' } = view.get('account', account) ?? {};
     const { roles = [], groups = [] } = this.deps.belongsTo?.(account) ?? {};

@@ -1,6 +1,6 @@
 /**
- * Where a job's tool runs and what its programs need before it, as the toolbox's resolver decides at that moment. Whoever
- * must be confined and cannot be, is refused here too: programs may have gone since the job was submitted.
+ * Resolves where a job's tool runs (host, sandbox or container) and its set-up code. A tool that must be confined but
+ * cannot be is rejected again at this point, because programs may have been removed since submission.
  */
 
 import { basename, dirname } from 'node:path';
@@ -12,10 +12,10 @@ import type { RunPlace } from '../run-spec.js';
 
 export type Programs = Pick<RequirementResolver, 'refuse'>;
 
-/** Each entry takes up to about 150 bytes of the outcome. */
+/** Maximum number of packages recorded in a job's outcome. Each takes up to about 150 bytes. */
 const RECORDED_MAX = 40;
 
-/** The record of where a job's programs come from. It has no path of this machine. */
+/** Describes where a job's programs come from, for its outcome. Includes no local paths. */
 export function programsUsed(programs: Programs | undefined, tool: Tool): JobOutcome['programs'] {
   if (programs === undefined || !tool.requirements?.length) return undefined;
   const { packages, container } = programs.refuse(tool);
@@ -28,7 +28,10 @@ export function programsUsed(programs: Programs | undefined, tool: Tool): JobOut
   });
 }
 
-/** `reads`: files of this node that the job's command names. Errors: `toolbox/programs`, `toolbox/unconfined`. */
+/**
+ * Chooses the tool's sandbox or container and set-up code. `reads` lists the local files that the command uses.
+ * @throws `toolbox/programs`, `toolbox/unconfined`
+ */
 export function runPlace(
   programs: Programs | undefined,
   tool: Tool,
@@ -49,14 +52,14 @@ export function runPlace(
     return { ...before, place: { kind: 'sandbox', reads: [...reads, ...condaPrefixes(packages)] } };
   if (place === 'nowhere' || container === undefined) throw toolErrors('unconfined', { tool: tool.id });
   const { readable, engineEnvironment, ...use } = container;
-  // Beside a file that a user wrote lie those of others.
-  const beside = confine === undefined ? [dirname(tool.file)] : [];
+  // Do not mount the folder of a user-defined tool, because it also contains other users' tools.
+  const toolFolders = confine === undefined ? [dirname(tool.file)] : [];
   return {
     ...before,
     place: {
       kind: 'container',
       ...use,
-      reads: [...reads, ...beside, ...readable],
+      reads: [...reads, ...toolFolders, ...readable],
       confined: confine !== undefined,
       engineEnvironment: { ...engineEnvironment },
     },

@@ -1,6 +1,6 @@
 /**
- * Keeps every job without outcome where it belongs: waiting, paused, in the queue, with the dispatcher, at another node.
- * Everything moves by events: an outcome wakes the jobs that wait for it, a blob the jobs that need its bytes.
+ * Tracks every unfinished job and moves it between phases: waiting, paused, queued, dispatched or on another node. It
+ * is event-driven: a new outcome or blob wakes the jobs that wait for it.
  */
 
 import { isUnable } from '../../../protocol/account/outcome-rank.js';
@@ -32,11 +32,11 @@ import { type Place, placeOf } from './placement.js';
 export interface KeeperDeps extends DispatcherDeps {
   store: Store;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
-  /** Brings a blob of the account to this node; rejects when no holder can be reached now. */
+  /** Fetches a blob of the account to this node. Rejects if no holder is reachable. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string, size?: number) => Promise<void>;
-  /** A job that ran in a lent slot has left this node's care, with an outcome or without. */
+  /** Called when this node is done with a job that ran in a lent slot, with or without an outcome. */
   onLoanEnded?: (account: string) => void;
-  /** A job that this node was running for an account at home elsewhere will not be reported. */
+  /** Called when this node abandons a job of an account whose home is another node. */
   onGaveUp: (account: string, job: string, reason: string) => void;
 }
 
@@ -51,8 +51,8 @@ export interface JobChange {
   state: JobState;
 }
 
-/** So many jobs are routed again before others get a turn. */
-const PLACED_PER_TURN = 200;
+/** Number of jobs that are routed again before yielding to the event loop. */
+const REROUTE_BATCH_SIZE = 200;
 const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
 export class Keeper {
@@ -64,12 +64,12 @@ export class Keeper {
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
-  /** The notes of batches that are being written. The view shows their jobs already, but they are not tracked yet. */
+  /** Queue records in batches that are being written. Their jobs are already in the view but are not tracked yet. */
   readonly accepting = new Set<readonly JobNote[]>();
   readonly forgotten = new Listeners<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
-  /** With the node that has the run, or the bytes. */
-  private readonly elsewhere = new Map<TrackedJob, string>();
+  /** Remote jobs, each with the PeerId of the node that has its run or its uploaded files. */
+  private readonly remoteJobs = new Map<TrackedJob, string>();
   private readonly conversions: ConversionSubmitter;
   private readonly waiters = new Waiters();
   private readonly listeners = new Listeners<JobChange>();
@@ -102,11 +102,11 @@ export class Keeper {
       ...{ queue: deps.queue, clock: deps.clock, runTimes: this.dispatcher.runTimes },
       running: () => this.dispatcher.running(),
       slots: () => deps.executor.slots(),
-      hindrance: () => this.hindrance(),
+      hindrance: () => this.blockedReason(),
     });
   }
 
-  /** Begins to follow the log and the blobs. */
+  /** Subscribes to new account log entries and blobs. */
   listen(): void {
     this.unsubscribe.push(
       this.deps.log.onApplied((applied) => this.onApplied(applied)),
@@ -126,7 +126,7 @@ export class Keeper {
     return this.table.values();
   }
 
-  /** One account's, in order of acceptance. */
+  /** Returns an account's tracked jobs in order of acceptance. */
   of(account: string): TrackedJob[] {
     return [...this.table.values()].filter((item) => item.account === account);
   }
@@ -136,9 +136,9 @@ export class Keeper {
     return item && this.prospects.describe(item);
   }
 
-  /** Jobs that another node runs, or whose uploaded bytes it has. */
+  /** Returns the jobs whose run or uploaded files are on another node. */
   jobsElsewhere(): ElsewhereJob[] {
-    const known = [...this.elsewhere].filter(([item]) => !item.isOffered);
+    const known = [...this.remoteJobs].filter(([item]) => !item.isOffered);
     return known.map(([{ account, job, note, lender }, peer]) => ({
       account,
       job,
@@ -150,7 +150,7 @@ export class Keeper {
     }));
   }
 
-  /** Uploads without an outcome. */
+  /** Number of unfinished uploads. */
   get uploads(): number {
     let count = 0;
     for (const { note } of this.table.values()) if (note.fetch !== undefined) count += 1;
@@ -160,13 +160,13 @@ export class Keeper {
   counts(): { queued: number; running: number; slots: number } {
     const slots = this.deps.executor.slots();
     let lent = 0;
-    for (const { lender } of this.elsewhere.keys()) if (lender !== undefined) lent += 1;
+    for (const { lender } of this.remoteJobs.keys()) if (lender !== undefined) lent += 1;
     return { queued: this.table.size - this.runningCount - lent, running: this.runningCount, slots };
   }
 
-  /** Why nothing in the queue starts, whatever its place. */
-  private hindrance(): string | undefined {
-    if (!this.dispatcher.isTaking) return 'this node starts no jobs at the moment';
+  /** Returns the reason why no queued job can start, if there is one. */
+  private blockedReason(): string | undefined {
+    if (!this.dispatcher.isTaking) return 'this node is not starting jobs at the moment';
     return this.runningCount === 0 && this.deps.executor.free() === 0 ? 'no job handler is ready' : undefined;
   }
 
@@ -174,7 +174,7 @@ export class Keeper {
     return this.listeners.add(listener);
   }
 
-  /** `isReserved`: its place in the queue was counted before. */
+  /** Starts tracking a job. `isReserved` means that the job already counts against the queue's capacity. */
   track(note: JobNote, record: JobRecord | undefined, isReserved = false): TrackedJob {
     const known = this.table.get(note.job);
     if (known !== undefined) return known;
@@ -188,7 +188,7 @@ export class Keeper {
     return item;
   }
 
-  /** A run that an earlier start has left. Its job may have been cancelled since, or ended by another node. */
+  /** Reattaches to a run from before the restart, and kills it if the job was cancelled or finished by another node. */
   follow(item: TrackedJob, run: KeptRun, view: AccountView, record: JobRecord): void {
     const { cancelled, outcome } = record;
     const { router } = this.dispatcher;
@@ -201,7 +201,7 @@ export class Keeper {
     else if (cancelled) this.dispatcher.cancel(item);
   }
 
-  /** Puts a job that is not held by the dispatcher where it belongs now; `why` is said of it while it is in the queue. */
+  /** Re-evaluates a job that is not dispatched and moves it to the right phase. `why` is shown while it is queued. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
     const view = viewOfLoan(item.note) ?? ofAccount;
     this.needs.completeDigests(item, view.get('job', item.job));
@@ -209,38 +209,42 @@ export class Keeper {
       return;
     this.waiters.leave(item.job);
     this.needs.leave(item);
-    const place = this.placeOf(item, view);
-    if (place.in === 'queue') {
+    const decision = this.placeOf(item, view);
+    if (decision.in === 'queue') {
       this.enqueue(item, view, why);
       return;
     }
     this.deps.queue.remove(item.job);
-    if (place.in === 'nowhere') {
-      this.deps.background.run('forgetting a job', () => this.deps.store.commit([this.deps.queue.forget(item.job)]));
+    if (decision.in === 'nowhere') {
+      this.deps.background.run("removing a job's queue record", () =>
+        this.deps.store.commit([this.deps.queue.forget(item.job)]),
+      );
       this.forget(item);
-    } else if (place.in === 'outcome') {
-      this.deps.background.run('ending a job', () => this.dispatcher.endWithout(item, place.end, place.reason));
-    } else if (place.in === 'lacking') {
-      this.needs.wait(item, place.lack, () => this.wake([item.job]));
-      this.move(item, 'waiting', `waits for ${place.lack.text}`, true);
-    } else if (place.in === 'operation') {
+    } else if (decision.in === 'outcome') {
+      this.deps.background.run('finishing a job', () =>
+        this.dispatcher.endWithout(item, decision.end, decision.reason),
+      );
+    } else if (decision.in === 'lacking') {
+      this.needs.wait(item, decision.lack, () => this.wake([item.job]));
+      this.move(item, 'waiting', `waiting for ${decision.lack.text}`, true);
+    } else if (decision.in === 'operation') {
       this.operations.begin(item);
-    } else if (place.in === 'elsewhere') {
-      this.elsewhere.set(item, place.peer);
-      item.lender = place.lender;
-      this.move(item, 'elsewhere', place.reason);
+    } else if (decision.in === 'elsewhere') {
+      this.remoteJobs.set(item, decision.peer);
+      item.lender = decision.lender;
+      this.move(item, 'elsewhere', decision.reason);
     } else {
-      if (place.convert) this.conversions.submitFor(item);
-      this.waiters.wait(item.job, 'job', place.jobs);
-      this.waiters.wait(item.job, 'blob', place.blobs);
-      this.waiters.wait(item.job, 'dataset', place.deleted ?? []);
-      this.move(item, place.in, place.reason);
-      for (const blob of new Set(place.blobs))
-        this.bring(item.account, blob, item.note.loan?.home, place.sizes?.get(blob));
+      if (decision.convert) this.conversions.submitFor(item);
+      this.waiters.wait(item.job, 'job', decision.jobs);
+      this.waiters.wait(item.job, 'blob', decision.blobs);
+      this.waiters.wait(item.job, 'dataset', decision.deleted ?? []);
+      this.move(item, decision.in, decision.reason);
+      for (const blob of new Set(decision.blobs))
+        this.fetchBlob(item.account, blob, item.note.loan?.home, decision.sizes?.get(blob));
     }
   }
 
-  /** Its inputs are there, so the rules can say where it goes. */
+  /** Routes and queues a job whose inputs are ready. */
   private enqueue(item: TrackedJob, view: AccountView, why: string): void {
     const { queue, background } = this.deps;
     const { router } = this.dispatcher;
@@ -252,7 +256,7 @@ export class Keeper {
         return;
       }
       if (route?.is === 'fails') {
-        background.run('ending a job', () => this.dispatcher.endWithout(item, 'error', route.reason));
+        background.run('finishing a job', () => this.dispatcher.endWithout(item, 'error', route.reason));
         return;
       }
       item.tool = record.tool;
@@ -267,7 +271,9 @@ export class Keeper {
     this.dispatcher.pump();
   }
 
-  /** Another node's job never waits in the queue, so it passes none of this node's users: it starts at once, or goes back. */
+  /**
+   * Starts another node's job immediately or returns it. It is never left queued, so it cannot overtake local users.
+   */
   private startLoan(item: TrackedJob): void {
     const { queue, background } = this.deps;
     if (queue.peek(['local', 'upload']) === undefined) {
@@ -275,8 +281,8 @@ export class Keeper {
       this.dispatcher.pump();
       if (!queue.remove(item.job)) return;
     }
-    background.run('giving a job back', () =>
-      this.dispatcher.endWithout(item, 'unable', 'it has no free slot any more'),
+    background.run('returning a job to its home node', () =>
+      this.dispatcher.endWithout(item, 'unable', 'that node no longer has a free slot'),
     );
   }
 
@@ -300,7 +306,7 @@ export class Keeper {
     });
   }
 
-  /** False if a file that the job reads is damaged or missing. Placing the job again then fetches that file. */
+  /** Returns false if an input file is damaged or missing. Re-evaluating the job then fetches that file. */
   async verifyInputs(item: TrackedJob): Promise<boolean> {
     const { log, blobs, background } = this.deps;
     const needed = new Set<string>();
@@ -315,8 +321,8 @@ export class Keeper {
     if (phase === before && reason === item.reason) return;
     item.phase = phase;
     if (phase !== 'elsewhere') {
-      this.elsewhere.delete(item);
-      if (item.lender !== undefined) item.lending = [`It came back from ${item.lender}.`];
+      this.remoteJobs.delete(item);
+      if (item.lender !== undefined) item.lending = [`The job was returned by ${item.lender}.`];
       item.lender = undefined;
     }
     item.reason = reason;
@@ -328,7 +334,7 @@ export class Keeper {
 
   forget(item: TrackedJob): void {
     if (!this.table.delete(item.job)) return;
-    this.elsewhere.delete(item);
+    this.remoteJobs.delete(item);
     this.waiters.leave(item.job);
     this.needs.leave(item);
     if (isRunning(item.phase)) this.runningCount -= 1;
@@ -362,20 +368,22 @@ export class Keeper {
     this.wake(woken);
   }
 
-  /** A job that runs here has ended by another node's word: its run, and its note, are given up. */
+  /** Kills the local run and removes the queue record of a job that another node has finished. */
   private yieldTo(job: string, executor: unknown): void {
     const item = this.table.get(job);
-    // One that is ending sees the other outcome when it records its own.
+    // A job that is already finishing will see the other outcome when it records its own.
     if (item === undefined || executor === this.options.executor || item.phase === 'ending') return;
     this.dispatcher.overtake(item);
-    this.deps.background.run('forgetting a job', () => this.deps.store.commit([this.deps.queue.forget(job)]));
+    this.deps.background.run("removing a job's queue record", () =>
+      this.deps.store.commit([this.deps.queue.forget(job)]),
+    );
   }
 
   wake(jobs: Iterable<string>): void {
     for (const job of jobs) {
       const item = this.table.get(job);
       if (item === undefined) continue;
-      this.deps.background.run('looking at a waiting job again', async () => {
+      this.deps.background.run('re-evaluating a waiting job', async () => {
         this.consider(item, viewOfLoan(item.note) ?? (await this.deps.log.view(item.account)));
       });
     }
@@ -386,7 +394,7 @@ export class Keeper {
   }
 
   private announce(account: string, job: string): void {
-    this.deps.background.run('announcing the end of a job', async () => {
+    this.deps.background.run('announcing a finished job', async () => {
       const record = (await this.deps.log.view(account)).get('job', job);
       if (record !== undefined) this.emit(account, job, jobState(record, this.local(job)));
     });
@@ -396,16 +404,16 @@ export class Keeper {
     this.listeners.tell({ account, job, state });
   }
 
-  /** The node takes jobs again. */
+  /** Re-evaluates all waiting jobs. Called when the node resumes starting jobs. */
   wakeOperations(): void {
     this.wake([...this.table.values()].filter(({ phase }) => phase === 'waiting').map(({ job }) => job));
   }
 
-  /** Rules or slots have changed. A job that is wider than the slots that are left would never start otherwise. */
+  /** Routes waiting jobs again after the rules or slots change. Otherwise a job could need more slots than exist. */
   placeAnew(): void {
-    this.deps.background.run('placing jobs anew', async (signal) => {
+    this.deps.background.run('rerouting jobs', async (signal) => {
       for (const [index, item] of [...this.table.values()].entries()) {
-        if (index % PLACED_PER_TURN === PLACED_PER_TURN - 1) await nextTurn();
+        if (index % REROUTE_BATCH_SIZE === REROUTE_BATCH_SIZE - 1) await nextTurn();
         if (signal.aborted) return;
         if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
         const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
@@ -414,8 +422,8 @@ export class Keeper {
     });
   }
 
-  /** Asks for a blob until it is here or nobody waits for it. */
-  private bring(account: string, blob: string, from?: string, size?: number): void {
+  /** Fetches a blob, retrying until it arrives or no job needs it. */
+  private fetchBlob(account: string, blob: string, from?: string, size?: number): void {
     if (!this.waiters.begin(blob)) return;
     this.deps.background.run('fetching an input', async (signal) => {
       const { retryMs, retryMaxMs } = this.options;
@@ -425,7 +433,7 @@ export class Keeper {
           await this.deps.bringBlob(account, blob, signal, from, size);
         } catch (error) {
           signal.throwIfAborted();
-          this.deps.logger.debug({ blob, err: error }, 'an input could not be fetched yet');
+          this.deps.logger.debug({ blob, err: error }, 'failed to fetch a job input, will retry');
           for (const job of this.waiters.of('blob', blob)) {
             const item = this.table.get(job);
             if (item && !item.isHindered) this.move(item, item.phase, `${item.reason}; ${NO_COPY}`, true);

@@ -1,7 +1,7 @@
 /**
- * Ends jobs that nobody waits for any more: all that they were to make was deleted, or their owner was. What is purged,
- * and accounts, it sees in the log, whichever way that came. What can be undeleted it is told of: a script that only sets
- * `deleted` may take it back, and finds the job as it was, as in Galaxy.
+ * Cancels jobs whose outputs or owner have all been deleted. Purges and account deletions are detected in the account
+ * log. Reversible deletions must be reported by the caller: as in Galaxy, a script that only sets `deleted` can undo
+ * that and find the job unaffected.
  */
 
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
@@ -21,7 +21,7 @@ export interface UnwantedJobsDeps {
   logger: Logger;
 }
 
-const ENDING = 'ending jobs whose outputs were deleted';
+const TASK_NAME = 'cancelling jobs whose outputs were deleted';
 
 export class UnwantedJobs implements Part {
   private readonly background: Background;
@@ -33,7 +33,7 @@ export class UnwantedJobs implements Part {
 
   async start(): Promise<void> {
     this.unsubscribe = this.deps.log.onApplied(({ account, entries }) =>
-      this.deleted(account, entries.flatMap(goneBy)),
+      this.deleted(account, entries.flatMap(deletedItemsIn)),
     );
   }
 
@@ -43,16 +43,16 @@ export class UnwantedJobs implements Part {
     await this.background.stop();
   }
 
-  /** Somebody deleted these, and does not want what is being made. */
+  /** Cancels the jobs that produce these deleted items, unless they have other outputs that are still wanted. */
   deleted(account: string, items: readonly Gone[]): void {
-    // Only its home decides about a job.
+    // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
-    this.background.run(ENDING, async () => {
+    this.background.run(TASK_NAME, async () => {
       const view = await this.deps.log.view(account);
-      const slices = new Slices(ENDING);
+      const slices = new Slices(TASK_NAME);
       const jobs = new Set<string>();
       await slices.each(items, (item) => {
-        for (const job of jobsBehind(view, item)) jobs.add(job);
+        for (const job of affectedJobs(view, item)) jobs.add(job);
       });
       for (const id of jobs) {
         if (slices.isDue()) await slices.pause();
@@ -64,15 +64,15 @@ export class UnwantedJobs implements Part {
   }
 }
 
-function goneBy({ type, payload }: Applied['entries'][number]): Gone[] {
+function deletedItemsIn({ type, payload }: Applied['entries'][number]): Gone[] {
   const id = String(payload.id);
   if (type === 'dataset.purged') return [{ kind: 'dataset', id }];
   if (type === 'history.purged') return [{ kind: 'history', id }];
   return type === 'account.updated' && payload.deleted === true ? [{ kind: 'account', id }] : [];
 }
 
-/** Jobs that were to make it. */
-function jobsBehind(view: AccountView, { kind, id }: Gone): string[] {
+/** Returns the jobs affected by the deletion of an item. */
+function affectedJobs(view: AccountView, { kind, id }: Gone): string[] {
   switch (kind) {
     case 'dataset': {
       const job = view.get('dataset', id)?.job;
@@ -89,7 +89,7 @@ function jobsBehind(view: AccountView, { kind, id }: Gone): string[] {
   }
 }
 
-/** Why nobody waits for the job; undefined when it has ended, or somebody does. */
+/** Returns the reason to cancel the job, or undefined if it has finished or an output is still wanted. */
 export function whyUnwanted(view: AccountView, job: JobRecord): string | undefined {
   if (job.outcome || job.cancelled) return undefined;
   if (view.get('account', view.account)?.deleted) return 'The account was deleted.';
@@ -98,7 +98,7 @@ export function whyUnwanted(view: AccountView, job: JobRecord): string | undefin
   const collections = Object.values(job.outputCollections ?? {}).map((id) => view.get('collection', id));
   if (collections.some(isWanted)) return undefined;
   if (Object.values(job.outputs).some((id) => isWanted(view.get('dataset', id)))) return undefined;
-  // A copy of what is not there yet waits for the same job.
+  // A copy of an unfinished output depends on the same job.
   if (view.madeBy(job.id).some((id) => isWanted(view.get('dataset', id)))) return undefined;
-  return 'All its outputs were deleted.';
+  return "All of the job's outputs were deleted.";
 }

@@ -1,6 +1,6 @@
 /**
- * A run while a handler has it. Short processes are started for it one after the other (programs that index what it left);
- * each is followed here, so that a cancel ends what runs at the moment and what would come next.
+ * A run in progress in a handler. Tracks the run's helper processes, such as indexers, so that cancelling the run stops
+ * both the current process and any later ones.
  */
 import type { LocalRun } from '../runners/local.js';
 
@@ -16,7 +16,7 @@ export class ActiveRun {
     return this.controller.signal;
   }
 
-  /** Its handler ends: a tool goes on, for the next one. */
+  /** Whether the handler is exiting. The tool then keeps running, for the next handler to reattach to. */
   get isLeft(): boolean {
     return this.isKilled;
   }
@@ -29,16 +29,16 @@ export class ActiveRun {
     else if (this.signal.aborted) run.stop();
   }
 
-  /** Its processes are asked to end, and killed after their grace. */
+  /** Asks the run's processes to exit, and kills them after the grace period. */
   stop(): void {
-    this.controller.abort(new Error('It was cancelled.'));
+    this.controller.abort(new Error('The run was cancelled.'));
     for (const run of this.processes) run.stop();
   }
 
-  /** At once: for a handler that is itself ending. */
+  /** Kills the run's helper processes immediately. Used when the handler is exiting. */
   kill(): void {
     this.isKilled = true;
-    this.controller.abort(new Error('It was cancelled.'));
+    this.controller.abort(new Error('The run was cancelled.'));
     for (const run of this.processes) run.kill();
   }
 }

@@ -1,4 +1,4 @@
-/** Waits for the end of a run, whichever runner has it and whichever process started it. */
+/** Waits for a run to finish, regardless of its runner and of the process that started it. */
 import { constants } from 'node:os';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { RunSpec } from '../run-spec.js';
@@ -8,13 +8,14 @@ import { FillingWatch } from './full-disk.js';
 import { type Marks, markStopped, readMarks, type StopReason } from './run-state.js';
 import type { EndFacts } from './tool-end.js';
 
-/** So long a batch system is waited for to say why it ended a tool, and a shared disk to show the last marks. */
-const LAST_WORD_MS = 30_000;
-const MARKS_LATE_MS = 2000;
+/** How long to wait for a batch system to report why it killed a tool. */
+const FINAL_STATE_WAIT_MS = 30_000;
+/** How long to wait for marker files to become visible on a shared disk. */
+const MARKER_DELAY_MS = 2000;
 
 /**
- * Resolves when no process of it is left, with the runner's word if that was needed. When the handler ends it resolves at once,
- * and the run goes on.
+ * Waits until all of the run's processes have exited, and returns the runner's final state if it was queried. Resolves
+ * immediately, leaving the run alive, if the handler exits.
  */
 export async function followRun(
   deps: { runner: Runner; clock: Clock; freeBytes: (folder: string) => Promise<number> },
@@ -33,35 +34,35 @@ export async function followRun(
   if (active.signal.aborted) onAbort();
   else active.signal.addEventListener('abort', onAbort, { once: true });
   const filling = new FillingWatch(deps.freeBytes, spec);
-  let told: string | undefined;
+  let reported: string | undefined;
   let doneAt: number | undefined;
   let gone: EndFacts['gone'];
   for (let isFirst = true; !active.isLeft; isFirst = false) {
-    const marks = marksOf(folder);
+    const marks = tryReadMarkers(folder);
     if (marks === undefined) {
       if (active.signal.aborted) break;
-      await sleep(clock, MARKS_LATE_MS);
+      await sleep(clock, MARKER_DELAY_MS);
       continue;
     }
-    if (told !== 'started' && (batch === undefined || marks.group !== undefined)) {
-      told = 'started';
+    if (reported !== 'started' && (batch === undefined || marks.group !== undefined)) {
+      reported = 'started';
       events.started();
     }
     if (marks.isDone) doneAt ??= clock.monotonic();
     const mayKnowMore = batch !== undefined && !active.signal.aborted && isEndedFromOutside(marks);
-    if (doneAt !== undefined && (!mayKnowMore || clock.monotonic() - doneAt > LAST_WORD_MS)) break;
+    if (doneAt !== undefined && (!mayKnowMore || clock.monotonic() - doneAt > FINAL_STATE_WAIT_MS)) break;
     const state = await runner.state(spec, id);
     if (state.is === 'gone') {
-      if (batch !== undefined && !marks.isDone) await sleep(clock, MARKS_LATE_MS);
+      if (batch !== undefined && !marks.isDone) await sleep(clock, MARKER_DELAY_MS);
       gone = state;
       break;
     }
-    if (told !== 'started') {
-      // Should it begin after all, its supervisor sees the mark first.
+    if (reported !== 'started') {
+      // If the cancelled run starts anyway, its supervisor will see the stop marker first.
       if (active.signal.aborted) break;
-      if (state.is === 'queued' && state.why !== told) {
-        told = state.why;
-        events.queued(told);
+      if (state.is === 'queued' && state.why !== reported) {
+        reported = state.why;
+        events.queued(reported);
       }
     } else if (!isFirst && marks.stopped === undefined && (await filling.isFilling())) stop('filled');
     await runner.changed(spec, id);
@@ -71,8 +72,8 @@ export async function followRun(
   return gone;
 }
 
-/** Undefined while they cannot be read: a shared disk that stumbles must not end a run of days. Its owner can still cancel it. */
-function marksOf(folder: string): Marks | undefined {
+/** Reads the run's marker files, or returns undefined on an error: a shared disk glitch must not fail a long run. */
+function tryReadMarkers(folder: string): Marks | undefined {
   try {
     return readMarks(folder);
   } catch {

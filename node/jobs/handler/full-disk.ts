@@ -1,17 +1,17 @@
 /**
- * Whose fault a full disk is. A tool that has filled it would do so at each try and take the others with it, so it ends; one that
- * found it full waits for room (room.ts).
+ * Determines which run filled the disk. That run fails, because each retry would fill the disk again and affect other
+ * jobs. A run that merely found the disk full waits for space (disk-space.ts).
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { RunSpec } from '../run-spec.js';
 import { keptRunsIn } from './run-state.js';
 
-/** With less than this free, a program that found no room is believed: others may have made some meanwhile. */
+/** Free space below which a tool's "disk full" error is trusted. Not zero, as space may have been freed since. */
 const FULL_DISK_BYTES = 64 * 2 ** 20;
-/** A run that has written less has found the disk full. */
+/** Minimum size of a run's folder for the run to count as the cause of a full disk. */
 const FILLING_BYTES = 16 * 2 ** 20;
-/** A run with more files than this is judged by those that were counted. */
+/** Maximum number of files counted when measuring a run's folder. */
 const FILES_COUNTED_MAX = 100_000;
 
 export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
@@ -20,7 +20,7 @@ export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
 
 export type Filler = 'itself' | 'another' | 'nobody';
 
-/** The run with the most bytes in its folder is taken to have filled the disk. */
+/** Returns which run filled the disk, assuming that it is the one with the largest folder. */
 export async function fillerOf({ folder }: RunSpec): Promise<Filler> {
   const own = await bytesIn(folder);
   for (const { spec } of keptRunsIn(dirname(folder))) {
@@ -29,7 +29,7 @@ export async function fillerOf({ folder }: RunSpec): Promise<Filler> {
   return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
 
-/** Stops the tool that fills the disk before the last byte is gone, so that the node and other jobs can still write. */
+/** Detects a tool that is filling the disk, so that it can be stopped while the node and other jobs can still write. */
 export class FillingWatch {
   private last: { free: number; own: number } | undefined;
 
@@ -38,7 +38,10 @@ export class FillingWatch {
     private readonly spec: RunSpec,
   ) {}
 
-  /** The node's own writing stops at `minFreeBytes`. Below half of that, it is the run that took most of what went. */
+  /**
+   * Whether free space is below half of `minFreeBytes` (where the node stops writing) and this run caused most of the
+   * drop.
+   */
   async isFilling(): Promise<boolean> {
     const { folder, limits } = this.spec;
     const free = await this.freeBytes(folder).catch(() => Number.POSITIVE_INFINITY);
@@ -53,7 +56,7 @@ export class FillingWatch {
   }
 }
 
-/** Links are not followed, and what goes meanwhile counts for nothing. */
+/** Returns a folder's disk usage. Does not follow links, and ignores files that disappear meanwhile. */
 async function bytesIn(root: string): Promise<number> {
   let bytes = 0;
   let counted = 0;

@@ -1,4 +1,4 @@
-/** Entry of a job handler process; forked by handler-pool.ts. Ends by itself when its channel has closed. */
+/** Entry point of a job handler process, forked by handler-pool.ts. Exits when its IPC channel closes. */
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { createLogger, type LogLevel } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
@@ -18,7 +18,7 @@ new Handler(
   { channel, clock: systemClock, datatypes: createDatatypes(), log },
   { heartbeatMs, path: jobPath(), slurmConf: process.env.SLURM_CONF },
 ).start();
-// Whatever it still reads or moves, the next start of the node collects the same run.
+// Exit immediately. Any interrupted output collection is repeated after the node's next start.
 channel.onClose(() => {
   log.flush?.();
   process.kill(process.pid, 'SIGKILL');

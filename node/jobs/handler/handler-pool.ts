@@ -1,10 +1,10 @@
 /**
- * The handler processes of a node. The only importer of child_process in the node's own process.
+ * Manages the node's job handler processes.
  *
- * A handler: starting → serving ⇄ late → dead, and a new one takes its place after a delay that grows while they keep
- * dying. `late` (no heartbeat within the lease) is given nothing; late for a whole lease more, it is killed. A dead
- * handler's tools run on, and the next handler follows them. Its uploads are reported lost, after every process of theirs
- * was killed: nothing of an attempt runs on while the next one starts.
+ * A handler moves through starting → serving ⇄ late → dead, and is then replaced with exponential backoff. A `late`
+ * handler (no heartbeat within the lease) gets no runs, and is killed after a second lease period. A dead handler's
+ * tools keep running, and another handler reattaches to them. Its uploads are killed and then reported as lost, so that
+ * two attempts never overlap.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -33,19 +33,19 @@ export interface HandlerPoolOptions {
   handlers: number;
   slots: number;
   heartbeatMs: number;
-  /** Silence after which a handler is given nothing; after twice that it is ended. */
+  /** Time without a heartbeat after which a handler gets no new runs. It is killed after twice this time. */
   leaseMs: number;
-  /** How long a handler may take until its first word. */
+  /** Time allowed for a new handler to send its first message. */
   startMs: number;
   /** First delay before a dead handler is replaced; doubles up to `restartMaxMs`. */
   restartMs: number;
   restartMaxMs: number;
-  /** How long a handler may take to end when its channel has closed. */
+  /** Time allowed for a handler to exit after its channel is closed. */
   stopMs: number;
   logLevel: LogLevel;
   /** The forked script; by default handler-main.js beside this file. */
   entry?: string;
-  /** The best way of holding runs to their limits that is tried; none when absent. */
+  /** The strongest mechanism to try for enforcing resource limits. Defaults to none. */
   bounds?: Bounds['by'];
   /** Whether `start` finds out if runs can be isolated. */
   probesIsolation?: boolean;
@@ -72,10 +72,10 @@ interface HandlerProcess {
   state: 'starting' | 'serving' | 'late' | 'dead';
   heardAt: number;
   startedAt: number;
-  /** As it was told last. */
+  /** The log level last sent to the handler. */
   logLevel: LogLevel;
   runs: Map<string, ActiveRun>;
-  /** Runs that it prepares and has not got yet. Some never come, so each heartbeat forgets them. */
+  /** Number of runs sent for preparation but not started. Reset on each heartbeat, because some never start. */
   expected: number;
   cancelLease: Cancel;
   ended: Promise<void>;
@@ -85,15 +85,15 @@ export class HandlerPool implements Executor, Part {
   private handlers: HandlerProcess[] = [];
   private readonly listeners = new Listeners();
   private readonly restarts = new Map<number, Cancel>();
-  /** How often each place lost its handler without a stable stretch in between. */
+  /** Pool index → number of consecutive handlers that died soon after starting. */
   private readonly failures = new Map<number, number>();
-  /** Runs that wait for a handler to follow them. */
-  private readonly unfollowed = new Map<string, ActiveRun>();
-  /** Who was told to make the folder of a run. */
+  /** Runs that are waiting for a handler to reattach to them. */
+  private readonly detachedRuns = new Map<string, ActiveRun>();
+  /** The handler that was asked to prepare each run's folder. */
   private readonly preparedBy = new WeakMap<RunSpec['work'], HandlerProcess>();
   private slotsTaken = 0;
   private replaced = 0;
-  private found: Bounds = { by: 'none' };
+  private limitBackend: Bounds = { by: 'none' };
   private support: IsolationSupport | undefined;
   private stopped = true;
 
@@ -105,7 +105,7 @@ export class HandlerPool implements Executor, Part {
   async start(): Promise<void> {
     if (!this.stopped) return;
     this.stopped = false;
-    this.found = findBounds(thisSystem(jobPath()), this.options.bounds ?? 'none');
+    this.limitBackend = findBounds(thisSystem(jobPath()), this.options.bounds ?? 'none');
     for (let place = 0; place < this.options.handlers; place++) this.spawn(place);
     if (this.options.probesIsolation) this.support = await probeBubblewrap(jobPath());
   }
@@ -118,25 +118,25 @@ export class HandlerPool implements Executor, Part {
     const ending = [...this.handlers];
     for (const handler of ending) {
       handler.cancelLease();
-      // One that is still starting has no runs, and would first load all its code only to end.
+      // Kill a handler that is still starting: it has no runs, and would load all its code before exiting.
       if (handler.state === 'starting') handler.child.kill('SIGKILL');
       else if (handler.child.connected) handler.child.disconnect();
     }
-    const patience = new AbortController();
-    const force = sleep(this.deps.clock, this.options.stopMs, patience.signal).then(
+    const timeout = new AbortController();
+    const force = sleep(this.deps.clock, this.options.stopMs, timeout.signal).then(
       () => {
         for (const handler of ending) handler.child.kill('SIGKILL');
       },
       () => {},
     );
     await Promise.all(ending.map((handler) => handler.ended));
-    patience.abort();
+    timeout.abort();
     await force;
-    this.unfollowed.clear();
+    this.detachedRuns.clear();
     this.slotsTaken = 0;
   }
 
-  /** Process ids, for `status` and tests. */
+  /** Returns the process ids of the live handlers, for `status` and tests. */
   pids(): number[] {
     return this.handlers.flatMap(({ child, state }) =>
       child.pid === undefined || state === 'dead' ? [] : [child.pid],
@@ -162,7 +162,7 @@ export class HandlerPool implements Executor, Part {
   }
 
   bounds(): Bounds['by'] {
-    return this.found.by;
+    return this.limitBackend.by;
   }
 
   isolationSupport(): IsolationSupport | undefined {
@@ -183,24 +183,24 @@ export class HandlerPool implements Executor, Part {
     const handler = isPrepared ? preparer : this.leastBusy();
     if (preparer !== undefined && preparer.expected > 0) preparer.expected -= 1;
     if (this.stopped || handler === undefined || this.free() < slotsOf(given)) return false;
-    const spec = given.batch === undefined ? { ...given, bounds: this.found } : given;
+    const spec = given.batch === undefined ? { ...given, bounds: this.limitBackend } : given;
     this.slotsTaken += slotsOf(spec);
     handler.runs.set(runKey(spec), { spec, events, isCancelled: false });
-    this.tellLogLevel(handler);
+    this.syncLogLevel(handler);
     this.send(handler, { type: 'run', spec, isPrepared });
     return true;
   }
 
   follow(spec: RunSpec, events: RunEvents): void {
     this.slotsTaken += slotsOf(spec);
-    this.unfollowed.set(runKey(spec), { spec, events, isCancelled: false });
-    this.handOut();
+    this.detachedRuns.set(runKey(spec), { spec, events, isCancelled: false });
+    this.assignDetachedRuns();
   }
 
   cancel(job: string, attempt: number): void {
     const key = runKey({ job, attempt });
     const handler = this.handlers.find(({ runs }) => runs.has(key));
-    const run = (handler?.runs ?? this.unfollowed).get(key);
+    const run = (handler?.runs ?? this.detachedRuns).get(key);
     if (run !== undefined) run.isCancelled = true;
     if (handler) this.send(handler, { type: 'cancel', job, attempt });
   }
@@ -218,12 +218,12 @@ export class HandlerPool implements Executor, Part {
       );
   }
 
-  private handOut(): void {
-    for (const [key, run] of this.unfollowed) {
+  private assignDetachedRuns(): void {
+    for (const [key, run] of this.detachedRuns) {
       const handler = this.leastBusy();
       if (this.stopped || handler === undefined) return;
       const { spec } = run;
-      this.unfollowed.delete(key);
+      this.detachedRuns.delete(key);
       handler.runs.set(key, run);
       this.send(handler, { type: 'follow', spec });
       if (run.isCancelled) this.send(handler, { type: 'cancel', job: spec.job, attempt: spec.attempt });
@@ -245,7 +245,7 @@ export class HandlerPool implements Executor, Part {
     const child = fork(entry, [], {
       execArgv: [],
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      // Not the node's environment: a handler starts tools, and the node's may hold secrets.
+      // Do not pass on the node's environment, which may contain secrets that tools must not see.
       env: {
         ...(process.env.PATH === undefined ? {} : { PATH: process.env.PATH }),
         ...(process.env.TZ === undefined ? {} : { TZ: process.env.TZ }),
@@ -272,29 +272,32 @@ export class HandlerPool implements Executor, Part {
     this.handlers.push(handler);
     child.on('message', (message) => {
       const parsed = fromHandler.safeParse(message);
-      if (parsed.success) this.heard(handler, parsed.data);
+      if (parsed.success) this.onMessage(handler, parsed.data);
       else
-        log.error({ handler: child.pid, problem: parsed.error.issues[0] }, 'a handler said something not understood');
+        log.error(
+          { handler: child.pid, problem: parsed.error.issues[0] },
+          'received an invalid message from a job handler',
+        );
     });
     child.once('error', (error) => {
-      log.error({ err: error }, 'a job handler process could not be started or reached');
-      this.gone(handler, `its handler failed: ${error.message}`);
+      log.error({ err: error }, 'failed to start or reach a job handler process');
+      this.onExit(handler, `the job handler failed: ${error.message}`);
       ended();
     });
     child.once('exit', (code, signal) => {
-      this.gone(handler, `its handler process ended (${signal ?? `exit code ${code}`})`);
+      this.onExit(handler, `the job handler process exited (${signal ?? `exit code ${code}`})`);
       ended();
     });
     this.watch(handler);
   }
 
-  private heard(handler: HandlerProcess, message: FromHandler): void {
+  private onMessage(handler: HandlerProcess, message: FromHandler): void {
     if (handler.state === 'dead') return;
     handler.heardAt = this.deps.clock.monotonic();
     const wasServing = handler.state === 'serving';
     handler.state = 'serving';
     this.watch(handler);
-    this.tellLogLevel(handler);
+    this.syncLogLevel(handler);
     if (message.type === 'beat') handler.expected = 0;
     if (message.type !== 'ready' && message.type !== 'beat') {
       const run = handler.runs.get(runKey(message));
@@ -307,27 +310,30 @@ export class HandlerPool implements Executor, Part {
         this.slotsTaken -= slotsOf(run.spec);
         if (message.type === 'finished') run.events.finished(message.result);
         else run.events.lost(message.text);
-        this.announce();
+        this.notifyFree();
       }
     }
-    if (!wasServing) this.announce();
+    if (!wasServing) this.notifyFree();
   }
 
-  /** Re-armed by each heartbeat. Two steps, so that a node that itself stood still hears what waits before it judges. */
+  /**
+   * Restarts the handler's heartbeat timer. Uses two stages, so that a stalled node reads pending messages before
+   * killing.
+   */
   private watch(handler: HandlerProcess): void {
     const { clock, log } = this.deps;
     handler.cancelLease();
-    const patienceMs = handler.state === 'starting' ? this.options.startMs : this.options.leaseMs;
-    handler.cancelLease = clock.after(patienceMs, () => {
+    const timeoutMs = handler.state === 'starting' ? this.options.startMs : this.options.leaseMs;
+    handler.cancelLease = clock.after(timeoutMs, () => {
       if (handler.state !== 'starting') handler.state = 'late';
       handler.cancelLease = clock.after(this.options.leaseMs, () => {
-        log.warn({ handler: handler.child.pid }, 'a job handler was not heard in time and is ended');
+        log.warn({ handler: handler.child.pid }, 'job handler missed its heartbeats, killing it');
         handler.child.kill('SIGKILL');
       });
     });
   }
 
-  private gone(handler: HandlerProcess, reason: string): void {
+  private onExit(handler: HandlerProcess, reason: string): void {
     if (handler.state === 'dead') return;
     const { clock, log } = this.deps;
     handler.state = 'dead';
@@ -336,13 +342,13 @@ export class HandlerPool implements Executor, Part {
     const runs = [...handler.runs.values()];
     handler.runs.clear();
     const lost = runs.filter(({ spec }) => spec.work.kind === 'fetch');
-    for (const run of runs) if (run.spec.work.kind === 'command') this.unfollowed.set(runKey(run.spec), run);
+    for (const run of runs) if (run.spec.work.kind === 'command') this.detachedRuns.set(runKey(run.spec), run);
     for (const { spec } of lost) {
       sweep(spec.folder);
       this.slotsTaken -= slotsOf(spec);
     }
     if (!this.stopped) {
-      log.warn({ handler: handler.child.pid, runs: runs.length, reason }, 'a job handler ended; it is replaced');
+      log.warn({ handler: handler.child.pid, runs: runs.length, reason }, 'job handler exited, replacing it');
       this.replaced += 1;
       const wasStable = clock.monotonic() - handler.startedAt > this.options.restartMaxMs;
       const failures = wasStable ? 0 : (this.failures.get(handler.place) ?? 0);
@@ -355,22 +361,22 @@ export class HandlerPool implements Executor, Part {
       );
     }
     for (const { events } of lost) events.lost(reason);
-    this.announce();
+    this.notifyFree();
   }
 
-  private tellLogLevel(handler: HandlerProcess): void {
+  private syncLogLevel(handler: HandlerProcess): void {
     if (handler.logLevel === this.options.logLevel) return;
     handler.logLevel = this.options.logLevel;
     this.send(handler, { type: 'log-level', level: handler.logLevel });
   }
 
   private send(handler: HandlerProcess, message: ToHandler): void {
-    // A failure here means that the process is going; its exit tells the rest.
+    // A send error means that the process is exiting, which the `exit` listener handles.
     if (handler.child.connected) handler.child.send(message, () => {});
   }
 
-  private announce(): void {
-    this.handOut();
+  private notifyFree(): void {
+    this.assignDetachedRuns();
     this.listeners.tell();
   }
 }

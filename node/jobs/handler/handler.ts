@@ -1,10 +1,10 @@
 /**
- * What a handler process does: takes runs from its node over a channel, gives tools to a runner, waits for their end, has what
- * they left collected, and says how they ended. Uploads it carries out itself.
+ * This folder implements the handler processes that supervise runs, and the run state that they keep on disk.
  *
- * It lives as long as its channel. When that closes (the node stopped or died) its uploads end and nothing is reported; its tools
- * run on, and another handler follows them. The heartbeat is the lease: a handler that is not heard in time is given nothing,
- * and is ended.
+ * A `Handler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects their
+ * outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop without a
+ * report, while its tools keep running for another handler to reattach to. Heartbeats renew the handler's lease: a
+ * handler that misses them gets no runs and is killed.
  */
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -52,11 +52,11 @@ export interface HandlerDeps {
   clock: Clock;
   datatypes: Datatypes;
   log: Logger;
-  /** All addresses of a name, for what uploads fetch. */
+  /** Resolves a host name to all its IP addresses, for URL uploads. */
   resolve?: (host: string) => Promise<string[]>;
-  /** The room on the disk that a folder is on; a test may fill it. */
+  /** Returns the free space on the folder's disk. Tests override it to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  /** In place of the real ones. */
+  /** Replacements for the default runners. */
   runners?: Partial<Runners>;
 }
 
@@ -64,16 +64,16 @@ type Runners = Record<Destination['runner'], Runner>;
 type FetchWork = Extract<RunWork, { kind: 'fetch' }>;
 type Ending = RunResult | { lost: string };
 
-/** Between two looks whether there is room for what a tool left. */
-const ROOM_LOOK_MS = 1000;
+/** Interval between checks for enough disk space to store a tool's outputs. */
+const SPACE_POLL_MS = 1000;
 const TEXT_CHARS_MAX = 1000;
-/** Nobody says when a start has come to nothing, so the oldest makes room. */
+/** Maximum number of prepared runs. The oldest is evicted, because the node does not report aborted starts. */
 const PREPARED_MAX = 256;
 
 export class Handler {
   private readonly hostPauses = new HostPauses();
   private readonly running = new Map<string, { spec: RunSpec; active: ActiveRun }>();
-  /** Runs whose folder was made while their start was synced. */
+  /** Runs whose folder was created while their start was being fsynced. */
   private readonly prepared = new Map<string, Start>();
   private readonly runners: Runners;
   private readonly collector: Collector;
@@ -102,7 +102,7 @@ export class Handler {
       else if (message.type === 'prepare') this.prepare(message.spec);
       else {
         if (!message.isPrepared) this.prepared.delete(runKey(message.spec));
-        void this.take(message.spec, message.type === 'follow');
+        void this.execute(message.spec, message.type === 'follow');
       }
     });
     channel.onClose(() => this.close());
@@ -123,19 +123,19 @@ export class Handler {
     this.running.clear();
   }
 
-  private async take(spec: RunSpec, isBegun: boolean): Promise<void> {
+  private async execute(spec: RunSpec, isReattach: boolean): Promise<void> {
     const { clock, log } = this.deps;
     const { work, job, attempt, request } = spec;
-    log.debug({ request, job, attempt }, isBegun ? 'a run is followed' : 'a run begins');
+    log.debug({ request, job, attempt }, isReattach ? 'reattaching to run' : 'starting run');
     const startedAt = clock.now();
     const active = new ActiveRun(spec.folder);
     this.running.set(runKey(spec), { spec, active });
     let ending: Ending;
     try {
       if (work.kind === 'fetch') ending = await this.runFetch(spec, work, active);
-      else ending = await (isBegun ? this.followTool(spec, work, active) : this.runTool(spec, work, active));
+      else ending = await (isReattach ? this.followTool(spec, work, active) : this.runTool(spec, work, active));
     } catch (error) {
-      if (!active.signal.aborted) log.warn({ request, job, err: error }, 'a run could not be carried out');
+      if (!active.signal.aborted) log.warn({ request, job, err: error }, 'failed to execute run');
       const message = `The job could not be run: ${explain(error)}`;
       const outputs = work.kind === 'command' && !isNoRoom(error) ? work.outputs : [];
       ending = {
@@ -150,7 +150,7 @@ export class Handler {
     this.running.delete(runKey(spec));
     if (active.signal.aborted)
       ending = cancelled('lost' in ending ? emptyResult(startedAt, clock.now(), '') : ending, work);
-    log.debug({ request, job, attempt, state: 'lost' in ending ? 'lost' : ending.state }, 'a run has ended');
+    log.debug({ request, job, attempt, state: 'lost' in ending ? 'lost' : ending.state }, 'run finished');
     if ('lost' in ending) this.send({ type: 'lost', job, attempt, text: ending.lost.slice(0, TEXT_CHARS_MAX) });
     else this.send({ type: 'finished', job, attempt, result: ending });
   }
@@ -160,16 +160,16 @@ export class Handler {
     const [oldest = ''] = this.prepared.keys();
     if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
     try {
-      // This handler may be so late that another one has the run.
+      // Skip an existing folder: this message may be so late that another handler already has the run.
       if (spec.work.kind === 'command' && isUnmade(spec))
-        this.prepared.set(runKey(spec), this.laidOut(spec, spec.work));
+        this.prepared.set(runKey(spec), this.setUpRun(spec, spec.work));
     } catch {
-      // The run tries again, and says what is wrong.
+      // Ignore the error. Starting the run repeats the preparation and reports any failure.
     }
   }
 
-  /** Makes the run's folder with all that is in it. */
-  private laidOut(spec: RunSpec, work: CommandWork): Start {
+  /** Creates the run's folder and files, and returns the command that starts the tool. */
+  private setUpRun(spec: RunSpec, work: CommandWork): Start {
     const { script, working } = runPaths(spec.folder);
     makeToolFolder(spec, work);
     const environment = environmentOf(spec, this.options.path, work.command.environment);
@@ -177,26 +177,26 @@ export class Handler {
   }
 
   private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
-    const start = this.prepared.get(runKey(spec)) ?? this.laidOut(spec, work);
+    const start = this.prepared.get(runKey(spec)) ?? this.setUpRun(spec, work);
     this.prepared.delete(runKey(spec));
     if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
     const run: KeptRun = { spec, machineBoot: machineBoot(), givenAt: this.deps.clock.now() };
     keepRun(run);
-    const id = await this.runnerOf(spec).start(spec, start, this.starting(spec, active));
+    const id = await this.runnerOf(spec).start(spec, start, this.startContext(spec, active));
     return this.untilCollected(run, work, id, active);
   }
 
   private async followTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
     const run = readKeptRun(spec.folder);
-    const id = run && (await this.runnerOf(spec).find(run.spec, this.starting(spec, active)));
+    const id = run && (await this.runnerOf(spec).find(run.spec, this.startContext(spec, active)));
     if (run === undefined || id === undefined)
-      return { lost: damageOfRun(spec.folder) ?? 'its handler ended before it had begun' };
-    // After a power cut a file may be there and its bytes not.
+      return { lost: damageOfRun(spec.folder) ?? 'the job handler exited before the tool started' };
+    // After a power failure, a file may exist without its content.
     const { isSynced, collectedIn } = readMarks(spec.folder);
-    const isWhole = run.machineBoot === machineBoot() || isSynced || spec.batch !== undefined;
-    if (!isWhole || collectedIn.some((boot) => boot !== machineBoot())) {
+    const isIntact = run.machineBoot === machineBoot() || isSynced || spec.batch !== undefined;
+    if (!isIntact || collectedIn.some((boot) => boot !== machineBoot())) {
       await this.runnerOf(spec).release(run.spec, id);
-      return { lost: 'the machine was started anew' };
+      return { lost: 'the machine was rebooted' };
     }
     return this.untilCollected(run, work, id, active);
   }
@@ -210,13 +210,13 @@ export class Handler {
       { spec, id, active },
       {
         started: () => this.send({ type: 'started', job, attempt, pid: null, at: run.givenAt }),
-        queued: this.starting(spec, active).tell,
+        queued: this.startContext(spec, active).tell,
       },
     );
     const { signal } = active;
     signal.throwIfAborted();
-    const around = { inRoom: this.inRoom(spec, active), indexer: this.indexer(spec, active), signal };
-    const ending = await this.collector.collect(run, work, gone, around);
+    const context = { inRoom: this.diskSpaceGuard(spec, active), indexer: this.indexer(spec, active), signal };
+    const ending = await this.collector.collect(run, work, gone, context);
     return spec.batch === undefined || 'lost' in ending ? ending : { ...ending, externalId: id };
   }
 
@@ -224,12 +224,14 @@ export class Handler {
     return this.runners[batch?.system ?? 'local'];
   }
 
-  private starting({ job, attempt }: RunSpec, { signal }: ActiveRun): Starting {
+  private startContext({ job, attempt }: RunSpec, { signal }: ActiveRun): Starting {
     return { signal, tell: (why) => this.send({ type: 'queued', job, attempt, text: why.slice(0, TEXT_CHARS_MAX) }) };
   }
 
-  /** The tool has done its work: what it left is kept, and waits until there is room to take it. */
-  private inRoom(spec: RunSpec, { signal }: ActiveRun): InRoom {
+  /**
+   * Returns a wrapper that retries a write until there is disk space, so that a finished tool's outputs are not lost.
+   */
+  private diskSpaceGuard(spec: RunSpec, { signal }: ActiveRun): InRoom {
     const { clock, freeBytes = freeBytesAt } = this.deps;
     return async (write, bytes = 0) => {
       for (;;) {
@@ -239,7 +241,7 @@ export class Handler {
           if (!isNoRoom(error)) throw error;
         }
         this.send({ type: 'waiting', job: spec.job, attempt: spec.attempt });
-        await sleep(clock, ROOM_LOOK_MS, signal);
+        await sleep(clock, SPACE_POLL_MS, signal);
       }
     };
   }
@@ -274,9 +276,9 @@ export class Handler {
       tell: (text: string) => this.send({ type: 'progress', job, attempt, text }),
     };
     const { message = '', ...fetched } = await runFetch(deps, spec, work, active.signal);
-    const words = [message, ...indexer.notes].filter(Boolean).join('\n');
+    const notes = [message, ...indexer.notes].filter(Boolean).join('\n');
     const exitCode = fetched.state === 'ok' ? 0 : 1;
-    return { ...emptyResult(startedAt, clock.now(), words), exitCode, ...fetched };
+    return { ...emptyResult(startedAt, clock.now(), notes), exitCode, ...fetched };
   }
 
   private send(message: FromHandler): void {
@@ -288,7 +290,7 @@ function runKey(run: { job: string; attempt: number }): string {
   return `${run.job}-${run.attempt}`;
 }
 
-/** Whatever it came to: nobody wants it any more. */
+/** Converts any run result to a cancelled one without outputs. */
 function cancelled({ found: _, elements: __, ...result }: RunResult, work: RunWork): RunResult {
   const message = `The ${work.kind === 'fetch' ? 'upload' : 'job'} was cancelled.`;
   return { ...result, state: 'stopped', message, outputs: [] };

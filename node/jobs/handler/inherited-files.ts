@@ -5,7 +5,7 @@
 import { closeSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 
 const DESCRIPTORS = '/proc/self/fdinfo';
-/** The handler's channel to the node follows the three standard streams. */
+/** File descriptor of the handler's IPC channel, the first after the three standard streams. */
 const CHANNEL = 3;
 const O_CLOEXEC = 0o2000000;
 
@@ -22,7 +22,7 @@ function isInheritable(descriptor: number): boolean {
     const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`${DESCRIPTORS}/${descriptor}`, 'utf8'))?.[1];
     return flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
   } catch (error) {
-    // The descriptor of the listing itself is closed by now.
+    // The descriptor that was used to list the folder is already closed.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
     throw error;
   }

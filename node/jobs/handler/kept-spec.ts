@@ -1,6 +1,6 @@
 /**
- * The spec of a tool's run, as it is read back from the disk (run-state.ts). A run whose spec is refused is lost, so this asks
- * for the types of run-spec.ts and no more: no ranges, and fields that it does not know are kept.
+ * Schema of a tool's run specification as saved on disk (run-state.ts). A run whose specification is rejected is lost,
+ * so the schema checks only the types of run-spec.ts: it has no ranges and preserves unknown fields.
  */
 
 import { z } from 'zod';
@@ -12,27 +12,27 @@ import type { Bounds, Isolation, RunLimits, RunLink, RunOutput, RunPlace, RunSpe
 
 const texts = z.array(z.string());
 const textsByName = z.record(z.string(), z.string());
-/** JSON writes null for a number that is not finite. Null counts as 0 wherever it is compared or added, so it is read as that. */
-const figure = z
+/** A number, where null (JSON's form of a non-finite number) is read as 0, as it would be in arithmetic. */
+const numberOrZero = z
   .number()
   .nullable()
   .transform((value) => value ?? 0);
-/** A bound that was not finite is none. */
-const bound = z
+/** An optional limit, where null (JSON's form of infinity) means no limit. */
+const optionalLimit = z
   .number()
   .nullable()
   .transform((value) => value ?? undefined)
   .optional();
 
-const verdict = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
+const severity = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
 
 const failureRule: z.ZodType<FailureRule> = z.discriminatedUnion('when', [
-  z.looseObject({ when: z.literal('exit-code'), from: figure, to: figure, ...verdict }),
+  z.looseObject({ when: z.literal('exit-code'), from: numberOrZero, to: numberOrZero, ...severity }),
   z.looseObject({
     when: z.literal('output'),
     source: z.enum(['stdout', 'stderr', 'both']),
     pattern: z.string(),
-    ...verdict,
+    ...severity,
   }),
 ]);
 
@@ -120,17 +120,17 @@ const isolation: z.ZodType<Isolation> = z.looseObject({
   copied: texts.optional(),
 });
 
-/** File sources are never written: they may hold passwords. */
+/** Saved run limits. File sources are never saved, because they may contain passwords. */
 const limits: z.ZodType<RunLimits> = z.looseObject({
-  memoryMbMax: bound,
-  coresMax: bound,
-  processesMax: bound,
-  outputBytesMax: bound,
+  memoryMbMax: optionalLimit,
+  coresMax: optionalLimit,
+  processesMax: optionalLimit,
+  outputBytesMax: optionalLimit,
   walltimeMs: z.number().nullable(),
-  logBytesMax: figure,
-  killGraceMs: figure,
-  fetchBytesMax: figure,
-  minFreeBytes: bound,
+  logBytesMax: numberOrZero,
+  killGraceMs: numberOrZero,
+  fetchBytesMax: numberOrZero,
+  minFreeBytes: optionalLimit,
   privateHosts: texts.optional(),
 });
 
@@ -141,7 +141,7 @@ const bounds: z.ZodType<Bounds> = z.discriminatedUnion('by', [
   z.looseObject({ by: z.literal('none') }),
 ]);
 
-/** Uploads are not kept: they start again. */
+/** Schema of a saved tool run. Uploads are not saved, because they restart from the beginning. */
 export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
   job: z.string(),
   attempt: z.number().int().positive(),
@@ -161,10 +161,10 @@ export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
     isolation: isolation.optional(),
   }),
   limits,
-  cores: figure,
-  memoryMb: figure,
+  cores: numberOrZero,
+  memoryMb: numberOrZero,
   slots: z.number().optional(),
-  batch: z.looseObject({ system: z.literal('slurm'), gpus: figure, arguments: texts }).optional(),
+  batch: z.looseObject({ system: z.literal('slurm'), gpus: numberOrZero, arguments: texts }).optional(),
   bounds: bounds.optional(),
   facts: z
     .looseObject({

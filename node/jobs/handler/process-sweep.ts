@@ -1,11 +1,11 @@
 /**
- * Finds and ends processes of a run by a mark in their environment: what a run that nobody wants has left behind,
- * and what left its process group. Linux only (/proc); elsewhere nothing is found and the process group must do.
+ * Finds and kills a run's processes by a marker variable in their environment. This catches leftovers of discarded runs
+ * and processes that left their process group. Needs Linux's /proc; other systems rely on the process group.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { RUN_MARKER } from '../run-spec.js';
 
-/** The id that the newest process has got; undefined where the system does not say. */
+/** Returns the most recently assigned process id, or undefined if the system does not expose it. */
 export function lastProcessId(): number | undefined {
   try {
     return Number(readFileSync('/proc/sys/kernel/ns_last_pid', 'utf8')) || undefined;
@@ -15,8 +15,8 @@ export function lastProcessId(): number | undefined {
 }
 
 /**
- * Processes whose run folder is `folder` or lies below it, without this one and those of the `spared` run folders. With `after`,
- * a `lastProcessId` of a moment ago, only those are looked at that were made since.
+ * Returns the processes of runs in or below `folder`, except the current process and runs in the `spared` folders. If
+ * `after` is an earlier result of `lastProcessId`, only newer processes are inspected.
  */
 export function processesOf(folder: string, spared: readonly string[] = [], after?: number): number[] {
   const exact = `${RUN_MARKER}=${folder}`;
@@ -26,7 +26,7 @@ export function processesOf(folder: string, spared: readonly string[] = [], afte
   return processIds(after).filter((pid) => pid !== process.pid && environmentOf(pid).some(isOwn));
 }
 
-/** SIGKILL to all of them, again until none is left: one may have forked meanwhile. Returns how many were ended. */
+/** Kills the processes of runs in or below `folder`, repeating in case one has forked. Returns the number killed. */
 export function sweep(folder: string, spared: readonly string[] = [], after?: number): number {
   const ended = new Set<number>();
   for (let round = 0; round < 5; round++) {
@@ -37,7 +37,7 @@ export function sweep(folder: string, spared: readonly string[] = [], after?: nu
       try {
         process.kill(pid, 'SIGKILL');
       } catch {
-        // Ended by itself meanwhile.
+        // The process has already exited.
       }
     }
   }
@@ -47,7 +47,7 @@ export function sweep(folder: string, spared: readonly string[] = [], after?: nu
 function processIds(after: number | undefined): number[] {
   const last = after === undefined ? undefined : lastProcessId();
   if (last !== undefined && last === after) return [];
-  // Ids begin anew at the system's bound.
+  // Process ids wrap around at the system's limit.
   const least = after === undefined || last === undefined || last < after ? 0 : after;
   try {
     return readdirSync('/proc')
@@ -62,7 +62,7 @@ function environmentOf(pid: number): string[] {
   try {
     return readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
   } catch {
-    // Gone, or another user's.
+    // The process has exited or belongs to another user.
     return [];
   }
 }

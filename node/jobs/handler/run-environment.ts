@@ -1,4 +1,4 @@
-/** What the processes of a run find around them: their variables, and their folder. */
+/** Creates the environment variables and the folder of a run. */
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { filesFolder } from '../outputs/collect.js';
@@ -6,7 +6,7 @@ import { isConfined, RUN_MARKER, type RunSpec, runPaths } from '../run-spec.js';
 import type { CommandWork } from '../runners/start.js';
 import { stateFolder } from './run-state.js';
 
-/** Nothing of the node's own environment goes to a tool but PATH: it may hold secrets. */
+/** Builds a tool's environment. Only PATH is taken from the node's environment, which may contain secrets. */
 export function environmentOf(spec: RunSpec, path: string, own: Record<string, string> = {}): Record<string, string> {
   const { folder, work } = spec;
   const { home, temporary } = runPaths(folder);
@@ -28,30 +28,30 @@ export function environmentOf(spec: RunSpec, path: string, own: Record<string, s
   };
 }
 
-/** None for what is confined: jobs of others use it. */
+/** Returns the shared HOME folder if the tool uses it. Confined tools never do, because other users' jobs share it. */
 function sharedHomeOf({ work }: RunSpec): string | undefined {
   if (work.kind !== 'command' || work.command.home !== 'shared') return undefined;
   return isConfined(work.place) ? undefined : work.sharedHome;
 }
 
-/** Synchronous on purpose: a few small calls on the way between submit and start, where each await would cost a turn. */
+/** Creates a run's folder. Synchronous on purpose: awaiting each small call would delay the start of the job. */
 export function makeRunFolder({ folder }: RunSpec): void {
   const paths = runPaths(folder);
-  makeEmpty(folder);
+  createEmptyFolder(folder);
   for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
 }
 
-/** Whether nobody has begun to make it. */
+/** Whether the run's folder does not exist yet. */
 export function isUnmade({ folder }: RunSpec): boolean {
   return !existsSync(folder);
 }
 
-/** With all that the tool reads there, and a folder for the run's state. */
+/** Creates a tool run's folder with its script, config files and input links, and the run's state folder. */
 export function makeToolFolder(spec: RunSpec, { command, outputs, links = [] }: CommandWork): void {
   const { folder } = spec;
   const paths = runPaths(folder);
   makeRunFolder(spec);
-  makeEmpty(stateFolder(folder));
+  createEmptyFolder(stateFolder(folder));
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
   for (const { file, precreateFolder } of outputs) if (precreateFolder) mkdirSync(filesFolder(file), { mode: 0o700 });
   writeFileSync(paths.script, command.script, { mode: 0o600 });
@@ -60,8 +60,8 @@ export function makeToolFolder(spec: RunSpec, { command, outputs, links = [] }: 
   }
 }
 
-/** It is nearly always new, and removing what is not there costs more than making it. */
-function makeEmpty(folder: string): void {
+/** Creates an empty folder. Tries `mkdir` first, which is cheaper because the folder rarely exists. */
+function createEmptyFolder(folder: string): void {
   try {
     mkdirSync(folder, { mode: 0o700 });
   } catch {
@@ -71,7 +71,8 @@ function makeEmpty(folder: string): void {
 }
 
 function insideFolder(folder: string, file: string): string {
-  if (!file.startsWith(folder + sep)) throw new Error(`the wrapper's configuration file ${file} is outside its folder`);
+  if (!file.startsWith(folder + sep))
+    throw new Error(`the wrapper's configuration file ${file} is outside the job's folder`);
   mkdirSync(join(file, '..'), { recursive: true });
   return file;
 }

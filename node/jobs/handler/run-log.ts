@@ -1,10 +1,10 @@
-/** What a tool wrote to standard output or standard error: a file of the run, of which the beginning travels as text. */
+/** Reads the files that hold a tool's stdout and stderr. */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import type { TextRange } from '../job.js';
 import { type RunLog, runPaths } from '../run-spec.js';
 
-/** What of a log travels with the outcome; the rest is a blob. */
+/** Number of leading log bytes included in the job's outcome. A longer log is also stored as a blob. */
 export const LOG_HEAD_BYTES = 8 * 1024;
 const LOG_END_BYTES = 8 * 1024;
 
@@ -21,7 +21,7 @@ export async function readLog(file: string, bytes: number): Promise<RunLog> {
   }
 }
 
-/** As much of a run's logs as can be read. */
+/** Reads a run's stdout and stderr. An unreadable log is returned as empty. */
 export async function logsIn(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
   const read = async (file: string): Promise<RunLog> => {
     try {
@@ -39,7 +39,7 @@ export async function wholeLog({ head, file }: RunLog): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
 }
 
-/** A character of which only the first bytes are written yet is left for the next look. */
+/** Decodes a range of text from a UTF-8 stream. An incomplete final character is left for the next read. */
 export async function partOfText(bytes: AsyncIterable<Uint8Array>, { position, length }: TextRange): Promise<string> {
   const decoder = new TextDecoder();
   let part = '';
@@ -53,7 +53,7 @@ export async function partOfText(bytes: AsyncIterable<Uint8Array>, { position, l
   return part.slice(0, length);
 }
 
-/** Empty while there is none. The tool may have put a link or a pipe in its place. */
+/** Reads a range of a log file. Returns '' if the file is missing or the tool replaced it with a link or pipe. */
 export async function partOfLog(file: string, range: TextRange): Promise<string> {
   const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => {});
   try {
@@ -64,7 +64,7 @@ export async function partOfLog(file: string, range: TextRange): Promise<string>
   }
 }
 
-/** Its last lines: what a program says before it gives up comes at the end. */
+/** Returns the tail of a log, where a failing program usually prints its error. */
 export function endOfLog({ head, file }: RunLog): string {
   if (file === undefined) return head;
   const opened = openSync(file, 'r');

@@ -1,22 +1,26 @@
 /**
- * What is on the disk of a run, so that any process can take it up: a folder beside the run's own, which a confined tool does
- * not see.
+ * A run's state on disk, which lets any process reattach to it. The state folder is next to the run's folder and is
+ * hidden from confined tools.
  *
- * | file                    | written by     | says                                                    |
- * |-------------------------|----------------|---------------------------------------------------------|
- * | run.json, run.sh, id    | the handler    | what runs, its supervisor, the runner's name for it     |
- * | inputs                  | the handler    | a link to the staged inputs of an isolated run          |
- * | started.PID             | the supervisor | the tool runs, as this process group                    |
- * | stopped, stopped.REASON | either         | it is to end before its time                            |
- * | exit.CODE, memory, done | the supervisor | how the tool ended; all its logs are written            |
- * | synced                  | the supervisor | what it made outlasts a power cut                       |
- * | collect.N.BOOT, moves   | the handler    | collecting has begun, in this start of the machine      |
- * | left.N                  | the handler    | it was broken off in order                              |
- * | result.json             | the handler    | what was collected                                      |
- * | taken                   | the node       | the blobs that outputs have become                      |
+ * Written by the handler:
+ * - `run.json`, `run.sh`, `id`: the specification, the supervisor script and the runner's id for the run.
+ * - `inputs`: a link to the staged inputs of an isolated run.
+ * - `collect.N.BOOT`, `moves`: output collection started during that boot of the machine.
+ * - `left.N`: output collection was interrupted by a clean shutdown.
+ * - `result.json`: the collected result.
  *
- * The supervisor's words are names of empty files: those can be made on a full disk, are never half written, and one listing
- * reads them all, which on NFS is also what shows them soonest. Nothing here is synced: a power cut ends the run anyway.
+ * Written by the supervisor:
+ * - `started.PID`: the tool is running in that process group.
+ * - `stopped`, `stopped.REASON` (also by the handler): the run must stop early.
+ * - `exit.CODE`, `memory`, `done`: how the tool exited, and that its logs are complete.
+ * - `synced`: the outputs will survive a power failure.
+ *
+ * Written by the node:
+ * - `taken`: the blobs in which outputs have been stored.
+ *
+ * The supervisor uses empty marker files. They can be created on a full disk, are never partly written, and are all
+ * read by one listing, which is also the fastest way to see them on NFS. Nothing is fsynced, because a power failure
+ * kills the run anyway.
  */
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
@@ -41,7 +45,10 @@ export function stateFile(folder: string, name: string): string {
   return `${folder}${SUFFIX}/${name}`;
 }
 
-/** `signal`: something else told the supervisor to end. `room`: a log found none. `filled`: the tool was filling the disk. */
+/**
+ * Reasons to stop a run. `signal`: an external signal. `room`: no disk space for a log. `filled`: the tool filled the
+ * disk.
+ */
 const STOP_REASONS = ['cancel', 'walltime', 'stdout', 'stderr', 'output', 'filled', 'room', 'signal'] as const;
 export type StopReason = (typeof STOP_REASONS)[number];
 
@@ -50,13 +57,13 @@ export interface Marks {
   group: number | undefined;
   stopped: StopReason | undefined;
   exitCode: number | undefined;
-  /** The system killed a process of it for its memory. */
+  /** Whether the system killed one of the run's processes for using too much memory. */
   isOutOfMemory: boolean;
   isDone: boolean;
   isSynced: boolean;
-  /** The start of the machine for each time that collecting has begun. */
+  /** The machine's boot id for each attempt to collect the outputs. */
   collectedIn: string[];
-  /** How many of those times ended with an orderly stop. */
+  /** Number of collection attempts that were interrupted by a clean shutdown. */
   left: number;
 }
 
@@ -65,7 +72,7 @@ export function readMarks(folder: string): Marks {
   const numbered = (prefix: string) =>
     names.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
   return {
-    // A signal to group 0 or 1 would reach this process, or all.
+    // Reject groups 0 and 1: signalling them would hit this process or all processes.
     group: numbered('started.').find((pid) => Number.isInteger(pid) && pid > 1),
     stopped: STOP_REASONS.find((reason) => names.includes(`stopped.${reason}`)),
     exitCode: numbered('exit.').find(Number.isInteger),
@@ -81,13 +88,13 @@ export function mark(folder: string, name: string): void {
   writeFileSync(stateFile(folder, name), '', { mode: 0o600 });
 }
 
-/** When a mark was made, ms since 1970. */
+/** Returns when a marker file was created, in Unix milliseconds. */
 export function markedAt(folder: string, name: string): number | undefined {
   const at = statSync(stateFile(folder, name), { throwIfNoEntry: false })?.mtimeMs;
   return at === undefined ? undefined : Math.round(at);
 }
 
-/** The supervisor sees it within a second, wherever it runs. False: the mark could not be made. */
+/** Writes the stop markers, which the supervisor notices within a second on any machine. Returns false on failure. */
 export function markStopped(folder: string, reason: StopReason): boolean {
   try {
     mark(folder, `stopped.${reason}`);
@@ -98,11 +105,11 @@ export function markStopped(folder: string, reason: StopReason): boolean {
   }
 }
 
-/** Undefined when the file is not there. */
+/** Reads a file from the run's state folder, or returns undefined if it does not exist. */
 export function readState(folder: string, name: string): string | undefined {
   const file = stateFile(folder, name);
   try {
-    // An error costs more than a look, and most are absent.
+    // Call `stat` first: most of these files are missing, and an exception is more expensive.
     return statSync(file, { throwIfNoEntry: false }) && readFileSync(file, 'utf8');
   } catch (error) {
     if (isAbsent(error)) return undefined;
@@ -110,7 +117,9 @@ export function readState(folder: string, name: string): string | undefined {
   }
 }
 
-/** Each line begins with its line end, so that one that a full disk cut short spoils no other. */
+/**
+ * Appends a JSON line to a state file. The newline comes first, so a line truncated by a full disk corrupts no other.
+ */
 export function appendLine(folder: string, name: string, line: unknown): void {
   appendFileSync(stateFile(folder, name), `\n${JSON.stringify(line)}`, { mode: 0o600 });
 }
@@ -130,16 +139,16 @@ export function parsed<T>(text: string | undefined, schema: z.ZodType<T>): T | u
 
 export interface KeptRun {
   spec: RunSpec;
-  /** The start of the machine in which it began. */
+  /** The machine's boot id when the run started. */
   machineBoot: string;
-  /** When it was given to its runner, ms since 1970. */
+  /** When the run was passed to its runner, in Unix milliseconds. */
   givenAt: number;
 }
 
-/** A later version reads this one's: runs outlive an upgrade. */
+/** Format version of run.json. Later releases must be able to read it, because runs survive upgrades. */
 const VERSION = 1;
 
-const keptRun = z.object({
+const savedRunSchema = z.object({
   version: z.literal(VERSION),
   machineBoot: z.string(),
   givenAt: z.number().int(),
@@ -147,29 +156,29 @@ const keptRun = z.object({
 });
 
 export function keepRun({ spec, ...rest }: KeptRun): void {
-  // They may hold passwords, and only uploads need them.
+  // Omit the file sources: they may contain passwords, and only uploads need them.
   const { fileSources: _, ...limits } = spec.limits;
   const text = JSON.stringify({ version: VERSION, ...rest, spec: { ...spec, limits } });
   writeFileSync(stateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
-/** Undefined when its file is absent or damaged, and also in a copy of the data folder: the run belongs to the original. */
+/** Reads run.json. Returns undefined if it is missing or corrupt, or if this data folder is a copy of the run's own. */
 export function readKeptRun(folder: string): KeptRun | undefined {
-  const kept = parsed(readState(folder, 'run.json'), keptRun);
-  return kept?.spec.folder === folder ? kept : undefined;
+  const saved = parsed(readState(folder, 'run.json'), savedRunSchema);
+  return saved?.spec.folder === folder ? saved : undefined;
 }
 
-/** Why a run's file is there and cannot be used; undefined when it is absent or sound. */
+/** Describes why run.json is unusable, or returns undefined if it is valid or missing. */
 export function damageOfRun(folder: string): string | undefined {
   const text = readState(folder, 'run.json');
   if (text === undefined) return undefined;
   const json = parsed(text, z.unknown());
-  if (json === undefined) return 'its run.json is no JSON';
-  const [issue] = keptRun.safeParse(json).error?.issues ?? [];
-  return issue && `its run.json is damaged at ${issue.path.join('.')}: ${issue.message}`;
+  if (json === undefined) return "the job's run.json is not valid JSON";
+  const [issue] = savedRunSchema.safeParse(json).error?.issues ?? [];
+  return issue && `the job's run.json is invalid at ${issue.path.join('.')}: ${issue.message}`;
 }
 
-/** The folders of all runs that have a state. */
+/** Returns the folders of all runs that have a state folder. */
 export function runFoldersIn(jobsFolder: string): string[] {
   return namesIn(jobsFolder)
     .filter((name) => name.endsWith(SUFFIX))
@@ -180,7 +189,9 @@ export function keptRunsIn(jobsFolder: string): KeptRun[] {
   return runFoldersIn(jobsFolder).flatMap((folder) => readKeptRun(folder) ?? []);
 }
 
-/** The state goes first: a supervisor that is still there ends its tool then, and nobody finds half a run. */
+/**
+ * Removes a run. Its state goes first, so that a surviving supervisor stops its tool and no partial run is recovered.
+ */
 export async function removeRun(folder: string): Promise<void> {
   await removeStagedInputs(folder);
   for (const path of [stateFolder(folder), folder]) {
@@ -196,9 +207,9 @@ export async function removeStagedInputs(folder: string): Promise<void> {
   if (basename(staged) === stagedInputsName(folder)) await removeAll(staged);
 }
 
-/** As a short job leaves it: files and empty folders. It takes half the calls of `rm`, which asks what each name is. */
+/** Removes a folder that mostly holds files and empty folders, with half the system calls of a recursive `rm`. */
 async function removeShallow(folder: string): Promise<void> {
-  // A listing would follow a link.
+  // Check for a symbolic link first, because `readdir` would follow it.
   if (!(await lstat(folder)).isDirectory()) return unlink(folder);
   const removals = (await readdir(folder, { withFileTypes: true })).map((entry) => {
     const path = join(folder, entry.name);

@@ -1,4 +1,4 @@
-/** What a run's marks, and its runner's last word, say of how its tool ended. Pure. */
+/** Determines how a tool exited, from the run's marker files and the runner's final state. */
 import { constants } from 'node:os';
 import type { Failure } from '../destination.js';
 import type { RunSpec } from '../run-spec.js';
@@ -7,52 +7,53 @@ import type { RunState } from '../runners/runner.js';
 import type { Marks } from './run-state.js';
 
 export interface ToolEnd {
-  /** null: it was ended by a signal, or did not say. */
+  /** The tool's exit code, or null if it was killed by a signal or the code is unknown. */
   exitCode: number | null;
   signal: string | null;
-  /** It did not end by itself. `room`: for want of room on the disk. */
+  /** Set if the tool was stopped, either by a resource limit or by a full disk (`room`). */
   stopped?: { by: 'limit' | 'room'; message: string; failure: Failure };
 }
 
 export interface EndFacts {
   marks: Marks;
-  /** Asked for when the marks do not say enough. */
+  /** The runner's final state. Only queried if the marker files are inconclusive. */
   gone: Extract<RunState, { is: 'gone' }> | undefined;
-  /** The shell saw it die of a signal; an exit code alone can be the tool's own. */
+  /** Whether the shell reported that a signal killed the tool. An exit code above 128 alone does not prove that. */
   isSignalled: boolean;
   logBytes: { stdout: number; stderr: number };
-  /** The size of its largest output. */
+  /** Size of the run's largest output. */
   outputBytes: number;
 }
 
-export const FILLED = 'The job filled the disk that it works on and was stopped. What it had written is removed.';
+export const FILLED = 'The job was stopped because it filled the disk. The files that it wrote have been removed.';
 
-/** `lost`: nothing of the job's own ended it, so another attempt may end well. */
-export function toolEnd(spec: RunSpec, facts: EndFacts): ToolEnd | { lost: string } {
-  const { marks, gone, isSignalled } = facts;
+/** Determines how the tool exited. Returns `lost` if the cause was external, so that a retry may succeed. */
+export function toolEnd(spec: RunSpec, evidence: EndFacts): ToolEnd | { lost: string } {
+  const { marks, gone, isSignalled } = evidence;
   const code = marks.exitCode;
   const isKilled = code !== undefined && code > 128 && (isSignalled || code === 128 + constants.signals.SIGKILL);
   const end = { exitCode: isKilled ? null : (code ?? null), signal: isKilled ? signalName(code - 128) : null };
-  const stopped = stoppedBy(spec, facts, end);
+  const stopped = stoppedBy(spec, evidence, end);
   if (stopped !== undefined) return { ...end, stopped };
-  if (marks.stopped === 'signal' || marks.stopped === 'cancel') return { lost: gone?.why ?? 'it was told to end' };
-  return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'it left no word' } : end;
+  if (marks.stopped === 'signal' || marks.stopped === 'cancel')
+    return { lost: gone?.why ?? 'the run was stopped by an external signal' };
+  return code === undefined || !marks.isDone ? { lost: gone?.why ?? 'the run ended without reporting a result' } : end;
 }
 
-function stoppedBy({ limits, work }: RunSpec, facts: EndFacts, end: ToolEnd): ToolEnd['stopped'] {
-  const { marks, gone, logBytes, outputBytes } = facts;
+function stoppedBy({ limits, work }: RunSpec, evidence: EndFacts, end: ToolEnd): ToolEnd['stopped'] {
+  const { marks, gone, logBytes, outputBytes } = evidence;
   const limit = (message: string, failure: Failure = 'unknown_error') => ({ by: 'limit' as const, message, failure });
-  // One process of a pipe may be killed while the last one ends well, with half of the data.
+  // Check for memory kills regardless of the exit code: a pipeline can succeed with partial data after one process is
+  // killed.
   const place = work.kind === 'command' ? work.place : undefined;
   const isEngineKill = place?.kind === 'container' && place.limits && end.signal === 'SIGKILL' && !marks.stopped;
   if (marks.isOutOfMemory || gone?.failure === 'memory_limit_reached' || isEngineKill) {
-    const allowed =
-      limits.memoryMbMax === undefined ? 'than it may have' : `than the ${limits.memoryMbMax} MB it may have`;
-    return limit(`The job ran out of memory: it used more ${allowed}, and was killed.`, 'memory_limit_reached');
+    const allowed = limits.memoryMbMax === undefined ? 'than its limit' : `than its limit of ${limits.memoryMbMax} MB`;
+    return limit(`The job ran out of memory and was killed: it used more ${allowed}.`, 'memory_limit_reached');
   }
   if (marks.stopped === 'walltime' || gone?.failure === 'walltime_reached') {
-    const allowed = limits.walltimeMs === null ? '' : `the ${describeMs(limits.walltimeMs)} `;
-    return limit(`The job ran longer than ${allowed}it may take.`, 'walltime_reached');
+    const allowed = limits.walltimeMs === null ? '' : ` of ${describeMs(limits.walltimeMs)}`;
+    return limit(`The job was stopped because it exceeded its time limit${allowed}.`, 'walltime_reached');
   }
   for (const [log, name] of [
     ['stdout', 'output'],
@@ -63,12 +64,12 @@ function stoppedBy({ limits, work }: RunSpec, facts: EndFacts, end: ToolEnd): To
     }
   }
   if (marks.stopped === 'output' || outputBytes > (limits.outputBytesMax ?? Number.POSITIVE_INFINITY)) {
-    return limit(`An output grew beyond the ${limits.outputBytesMax} bytes that it may have, and the job was stopped.`);
+    return limit(`The job was stopped because an output exceeded the size limit of ${limits.outputBytesMax} bytes.`);
   }
   if (marks.stopped === 'filled' || marks.stopped === 'room') {
     return { by: 'room', message: FILLED, failure: 'unknown_error' };
   }
-  return gone?.failure === undefined ? undefined : limit(`The job was ended: ${gone.why}.`, gone.failure);
+  return gone?.failure === undefined ? undefined : limit(`The job was stopped: ${gone.why}.`, gone.failure);
 }
 
 function signalName(number: number): string {

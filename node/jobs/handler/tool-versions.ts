@@ -1,6 +1,5 @@
 /**
- * What a tool says its version is: its wrapper's `<version_command>`, run after a job of it and remembered for a while,
- * because for small jobs it would take longer than they do.
+ * Runs a wrapper's `<version_command>` after a job. Caches the output, as the command can take longer than a small job.
  */
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -8,45 +7,45 @@ import { replaceFile } from '../outputs/work-files.js';
 import { runLocal } from '../runners/local.js';
 import type { Start } from '../runners/start.js';
 
-const REMEMBERED_MS = 10 * 60 * 1000;
-const REMEMBERED_MAX = 500;
+const CACHE_TTL_MS = 10 * 60 * 1000;
+const CACHE_ENTRIES_MAX = 500;
 const COMMAND_MS_MAX = 30_000;
 const BYTES_MAX = 64 * 1024;
-/** What an entry has room for. */
+/** Maximum length of the version text in an account log entry. */
 const CHARS_MAX = 1024;
 
 export interface VersionRun {
   folder: string;
   /** A folder for the command's output in which the tool cannot make links. The default is `folder`. */
   logFolder?: string;
-  /** Programs of one name may be others elsewhere. */
+  /** Identifies the execution environment in the cache key, since a command may find different programs in each. */
   where: string;
-  /** The script is started where the tool ran. */
+  /** Returns the command that runs the script in the same environment as the tool. */
   start(script: string): Start;
 }
 
 export class ToolVersions {
-  private readonly known = new Map<string, { text: string; at: number }>();
+  private readonly cache = new Map<string, { text: string; at: number }>();
 
   constructor(private readonly deps: { clock: Clock }) {}
 
-  /** Undefined when the command cannot be run or says nothing. Never rejects: no job fails for it. */
+  /** Returns the version command's output, or undefined if it fails or prints nothing. Never rejects. */
   async of(script: string, run: VersionRun): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
     const key = JSON.stringify([run.where, script]);
-    const held = this.known.get(key);
-    if (held && now - held.at < REMEMBERED_MS) return held.text || undefined;
-    const text = await this.ask(script, run).catch(() => '');
-    this.known.delete(key);
-    this.known.set(key, { text, at: now });
-    for (const oldest of this.known.keys()) {
-      if (this.known.size <= REMEMBERED_MAX) break;
-      this.known.delete(oldest);
+    const cached = this.cache.get(key);
+    if (cached && now - cached.at < CACHE_TTL_MS) return cached.text || undefined;
+    const text = await this.runCommand(script, run).catch(() => '');
+    this.cache.delete(key);
+    this.cache.set(key, { text, at: now });
+    for (const oldest of this.cache.keys()) {
+      if (this.cache.size <= CACHE_ENTRIES_MAX) break;
+      this.cache.delete(oldest);
     }
     return text || undefined;
   }
 
-  private async ask(script: string, { folder, logFolder = folder, start }: VersionRun): Promise<string> {
+  private async runCommand(script: string, { folder, logFolder = folder, start }: VersionRun): Promise<string> {
     const file = `${folder}/version.sh`;
     const output = `${logFolder}/version.txt`;
     replaceFile(file, script);
@@ -60,9 +59,9 @@ export class ToolVersions {
       killGraceMs: 1000,
     });
     const { stdoutBytes, stderrBytes } = await run.ended;
-    // Many programs say it on the other side.
-    const said = stdoutBytes > 0 ? output : stderrBytes > 0 ? `${logFolder}/version.err` : undefined;
-    const text = said === undefined ? '' : await readFile(said, 'utf8');
+    // Many programs print their version to stderr.
+    const outputFile = stdoutBytes > 0 ? output : stderrBytes > 0 ? `${logFolder}/version.err` : undefined;
+    const text = outputFile === undefined ? '' : await readFile(outputFile, 'utf8');
     return [...text.trim()].slice(0, CHARS_MAX).join('').slice(0, CHARS_MAX);
   }
 }

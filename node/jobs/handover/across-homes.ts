@@ -1,7 +1,9 @@
 /**
- * Jobs whose account changes its home, as seen from either side: taken up and forgotten with the account, and what the
- * nodes concerned say to each other about a run. The executor reports an outcome (outbox.ts), or that there will be none
- * (give-ups.ts); the home asks about what it has not heard of (remote-runs.ts).
+ * This folder keeps jobs running when their account moves to another home node.
+ *
+ * This file adopts and releases an account's jobs, and handles the messages that nodes exchange about a run. The
+ * executing node reports an outcome (outbox.ts) or that it abandoned the job (give-ups.ts). The home node polls for
+ * jobs that have not been reported (remote-runs.ts).
  */
 
 import { entrySchemas, type JobOutcome } from '../../../protocol/account/entries.js';
@@ -33,7 +35,7 @@ export interface AcrossHomesDeps {
   keeper: Keeper;
   outbox: Outbox;
   conflicts?: Pick<ResultConflicts, 'check'>;
-  /** Tells the account's home that a job of it will not be reported. */
+  /** Notifies the account's home node that this node has abandoned a job. */
   tellGaveUp: (account: string, job: string, reason: string) => void;
   logger: Logger;
 }
@@ -42,9 +44,9 @@ export class AcrossHomes {
   constructor(private readonly deps: AcrossHomesDeps) {}
 
   /**
-   * This node became the account's home: every job without outcome is taken up, except those that still run at another
-   * node, which reports them or is asked. Call it again when more of the log has arrived. A stand-in takes up nothing: it
-   * goes on with what was submitted to it.
+   * Adopts an account's unfinished jobs after this node became its home. Jobs still running on another node are only
+   * monitored. Call again when more of the account log arrives. A temporary home adopts nothing, and only resumes the
+   * jobs that were submitted to it.
    */
   async adopt(account: string, running?: RunsElsewhere): Promise<void> {
     const { log, leases, outbox, queue, keeper, store } = this.deps;
@@ -56,7 +58,7 @@ export class AcrossHomes {
     this.deps.conflicts?.check(account);
     const { epoch } = lease;
     const notes: JobNote[] = [];
-    // A second note for a job that is being accepted would replace the one that names its uploaded files.
+    // Skip jobs that are being accepted: a second queue record would overwrite the one that lists their uploaded files.
     const accepting = new Set([...keeper.accepting].flat().map(({ job }) => job));
     const open = view.openJobs().flatMap(({ id }) => (keeper.get(id) === undefined && !accepting.has(id) ? [id] : []));
     const ended = outbox.brings(account, open);
@@ -78,14 +80,13 @@ export class AcrossHomes {
     for (const item of keeper.of(account)) keeper.consider(item, after);
   }
 
-  /** Jobs of accounts at home here that another node runs, or whose uploaded bytes it has. */
+  /** Returns the local accounts' jobs whose run or uploaded files are on another node. */
   elsewhere(): ElsewhereJob[] {
     return this.deps.keeper.jobsElsewhere();
   }
 
   /**
-   * Jobs that another node will not report, because of `cause`: they start again here. An upload cannot, because its
-   * bytes were there alone: it ends, and says so.
+   * Restarts jobs that another node will not report because of `cause`. Uploads fail, as only that node had the files.
    */
   async reclaim(account: string, jobs: Iterable<string>, cause: string): Promise<void> {
     const { log, store, queue, keeper } = this.deps;
@@ -94,18 +95,18 @@ export class AcrossHomes {
     const lost = Array.from(jobs, (job) => keeper.get(job)).filter(
       (item) => item !== undefined && item.account === account && item.phase === 'elsewhere',
     ) as TrackedJob[];
-    const back = lost.filter(({ note }) => note.elsewhere !== undefined);
-    await store.commit(back.map(({ note }) => queue.record(withoutElsewhere(note))));
-    for (const item of back) item.note = withoutElsewhere(item.note);
-    for (const item of back) keeper.consider(item, view, cause);
+    const restartable = lost.filter(({ note }) => note.elsewhere !== undefined);
+    await store.commit(restartable.map(({ note }) => queue.record(withoutElsewhere(note))));
+    for (const item of restartable) item.note = withoutElsewhere(item.note);
+    for (const item of restartable) keeper.consider(item, view, cause);
     for (const item of lost) {
-      if (back.includes(item) || item.phase !== 'elsewhere') continue;
-      const message = `The uploaded bytes cannot be had any more: ${cause}. Upload them again.`;
+      if (restartable.includes(item) || item.phase !== 'elsewhere') continue;
+      const message = `The uploaded bytes are no longer available: ${cause}. Upload the files again.`;
       await keeper.dispatcher.endWithout(item, 'unable', message);
     }
   }
 
-  /** This node is no longer the account's home: what waits here is forgotten, what runs goes on and reports. */
+  /** Drops an account's waiting jobs after it moved to another home node. Running jobs continue and report there. */
   async release(account: string): Promise<void> {
     const { keeper, queue, store } = this.deps;
     const leaving = keeper
@@ -116,17 +117,17 @@ export class AcrossHomes {
       keeper.forget(item);
     }
     await store.commit(leaving.map(({ job }) => queue.forget(job)));
-    // The log says that they were started here; only this node knows that they do not run.
+    // Notify the new home node of jobs that the account log shows as started but that are no longer running.
     for (const { job, attempt, note } of leaving) {
       if (attempt > 0 && note.elsewhere === undefined) {
-        this.deps.tellGaveUp(account, job, 'it waited to be started again when its account left the node that ran it');
+        this.deps.tellGaveUp(account, job, 'the job was waiting for a retry when the account moved to another node');
       }
     }
   }
 
   /**
-   * An outcome that another node (`peer`) reports for an account at home here. Fsynced when it resolves, its blobs
-   * included. Errors: `jobs/bad-outcome`, `jobs/foreign-outcome`, `jobs/later-epoch`, `jobs/not-found`, and the log's.
+   * Records an outcome that `peer` reports for a local account. Resolves once the outcome and its blobs are fsynced.
+   * @throws `jobs/bad-outcome`, `jobs/foreign-outcome`, `jobs/later-epoch`, `jobs/not-found`, or an account log error
    */
   async acceptOutcome(account: string, reported: unknown, peer: string, signal: AbortSignal): Promise<void> {
     const { log, leases, blobs } = this.deps;
@@ -135,41 +136,42 @@ export class AcrossHomes {
     const outcome: JobOutcome = data;
     const { id: job, executor, epoch } = outcome;
     if (executor !== peer) throw jobErrors('foreign-outcome', { job, executor, peer });
-    // Without a lease the log refuses it below; above the lease's it would win over everything this home can still say.
+    // Reject an epoch above the lease's, which would outrank every outcome of this node. Without a lease, the append
+    // fails.
     const current = leases.current(account)?.epoch;
     if (current !== undefined && epoch > current) throw jobErrors('later-epoch', { job, epoch, current });
     const view = await log.view(account);
     if (view.get('job', job) === undefined) throw jobErrors('not-found', { job });
     if (await this.retryLentFailure(view, outcome)) return;
-    // A repeated outcome must not bring back bytes that were purged since.
+    // A repeated outcome must not restore content that has since been purged.
     if (isTooLate(outcome, view.get('job', job))) return appendOutcome(log, account, outcome, undefined, []);
     const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files);
     const logs = [outcome.stdoutBlob, outcome.stderrBlob].flatMap((blob) => (blob === undefined ? [] : [{ blob }]));
     const from = lentAttempt(view.get('job', job)) && peer;
-    const bring = (wanted: readonly { blob: string; size?: number }[]) =>
+    const fetchBlobs = (wanted: readonly { blob: string; size?: number }[]) =>
       fetchMany(wanted, signal, async ({ blob, size }, stop) => {
         if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, stop, from, size);
       });
-    await bring([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);
+    await fetchBlobs([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);
     const found = await readFound(blobs, outcome);
-    await bring(filesOfFound(found));
+    await fetchBlobs(filesOfFound(found));
     await appendOutcome(log, account, outcome, found, []);
   }
 
   /**
-   * Another node (`peer`) says that it will not report a job of an account at home here. A word about a job that this
-   * node does not wait for from that peer changes nothing. Errors: `jobs/not-home`.
+   * Reclaims a job that `peer` has abandoned. Ignored unless this node expects the outcome from that peer.
+   * @throws `jobs/not-home`
    */
   async acceptGaveUp(account: string, job: string, peer: string, reason: string): Promise<void> {
     const { keeper, logger } = this.deps;
     if (!keeper.isHome(account)) throw jobErrors('not-home', { job });
     const isAwaited = keeper.jobsElsewhere().some((item) => item.job === job && item.peer === peer);
     if (!isAwaited) return;
-    logger.info({ account, job, peer, reason }, 'a job was given up by the node that ran it');
-    await this.reclaim(account, [job], `the node that had it gave it up (${reason})`);
+    logger.info({ account, job, peer, reason }, 'peer abandoned a job');
+    await this.reclaim(account, [job], `another node abandoned the job (${reason})`);
   }
 
-  /** Takes back a job that failed in a lent slot. Returns false if the outcome stands. */
+  /** Reclaims a job that failed in a lent slot, to retry it. Returns false if the outcome is final. */
   private async retryLentFailure(view: AccountView, outcome: JobOutcome): Promise<boolean> {
     const { keeper, logger } = this.deps;
     const { id, executor: peer, exitCode } = outcome;
@@ -178,45 +180,51 @@ export class AcrossHomes {
       return false;
     const item = keeper.get(id);
     if (item?.note.elsewhere !== peer) return true;
-    logger.info({ job: id, peer, exitCode }, 'a job failed in a lent slot and runs again');
+    logger.info({ job: id, peer, exitCode }, 'job failed in a lent slot, retrying');
     keeper.restedLenders.failed(job, peer);
     item.note = { ...item.note, hasFailedAtLender: true };
-    await this.reclaim(view.account, [id], `it failed at ${item.lender} and runs once more`);
+    await this.reclaim(view.account, [id], `the job failed at ${item.lender} and is being retried`);
     return true;
   }
 
-  /** The accounts to whose homes this node reports an outcome with that blob. */
+  /** Yields the accounts that have an outcome in the outbox which refers to the blob. */
   producersOf(blob: string): AsyncIterable<string> {
     return this.deps.outbox.producersOf(blob);
   }
 
-  /** This node has registered: homes that could not reach it may have ended jobs whose outcomes it has. */
+  /**
+   * Resends delivered outcomes after this node reconnects, since home nodes may have given up on those jobs meanwhile.
+   */
   backInNetwork(): void {
     this.deps.outbox.repeatDelivered();
   }
 
-  /** What this node has to say of jobs that another one believes to be here. */
+  /** Returns the status of jobs that another node believes to be running on this node. */
   async wordsOn(account: string, jobs: readonly string[]): Promise<Map<string, JobWord>> {
     const { keeper, outbox, log } = this.deps;
     const view = await log.view(account);
     const ended = outbox.brings(account, jobs);
-    const words = new Map<string, JobWord>();
+    const statuses = new Map<string, JobWord>();
     for (const job of jobs) {
-      const word = this.wordOn(account, view.get('job', job), keeper.get(job));
-      words.set(job, word ?? (ended.has(job) ? 'finished' : 'unknown'));
+      const status = this.getJobStatus(account, view.get('job', job), keeper.get(job));
+      statuses.set(job, status ?? (ended.has(job) ? 'finished' : 'unknown'));
     }
-    // Somebody waits for them.
-    if ([...words.values()].includes('finished')) outbox.kick();
-    return words;
+    // Retry delivery now, because the home node is waiting for these outcomes.
+    if ([...statuses.values()].includes('finished')) outbox.kick();
+    return statuses;
   }
 
-  private wordOn(account: string, record: JobRecord | undefined, item: TrackedJob | undefined): JobWord | undefined {
+  private getJobStatus(
+    account: string,
+    record: JobRecord | undefined,
+    item: TrackedJob | undefined,
+  ): JobWord | undefined {
     const { keeper } = this.deps;
-    // It is in a segment of this node, and comes with the log.
+    // The outcome is in one of this node's segments and will arrive through log replication.
     if (record?.outcome !== undefined) return 'finished';
     if (item === undefined || item.account !== account) return undefined;
     const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.loans.has(item);
-    // Two nodes that both hold themselves for the home: it is this one's until it hears better.
+    // If two nodes both believe that they are the home, this node claims the job until it learns otherwise.
     return isMine || (keeper.isHome(account) && item.phase !== 'elsewhere') ? 'running' : undefined;
   }
 }
@@ -225,14 +233,14 @@ export function withoutElsewhere({ elsewhere: _, elsewhereBoot: __, elsewhereRun
   return note;
 }
 
-/** A note of an earlier version says only that it runs elsewhere: the log knows who started it last. */
+/** Upgrades an old queue record whose `elsewhere` is just `true`, using the job's last executor in the account log. */
 export function withElsewhereNamed(note: JobNote, job: JobRecord | undefined): JobNote {
   if (note.elsewhere !== true) return note;
   const peer = lastExecutor(job?.attempts ?? {});
   return peer === undefined ? withoutElsewhere(note) : { ...note, elsewhere: peer };
 }
 
-/** Who started a job last, by the log. */
+/** Returns the PeerId of the node that started the job's latest attempt. */
 export function lastExecutor(attempts: JobRecord['attempts']): string | undefined {
   return lastAttempt(attempts)?.executor;
 }

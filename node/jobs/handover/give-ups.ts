@@ -1,8 +1,6 @@
 /**
- * Tells an account's home that a job which this node was running will not be reported, so that nobody waits for it.
- *
- * Kept in memory and tried a bounded number of times: the home asks about jobs it does not hear of (remote-runs.ts), so
- * this word only makes it sooner. Rejected: a second durable outbox for it, which would promise nothing more.
+ * Notifies an account's home node that this node has abandoned a job. Delivery is best-effort (in memory, with limited
+ * retries): the home node also polls (remote-runs.ts), so a durable outbox would add no guarantee.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
@@ -21,13 +19,13 @@ export interface GiveUpsOptions {
   retryMaxMs: number;
 }
 
-const TRIES_MAX = 8;
-const WORDS_MAX = 1000;
+const ATTEMPTS_MAX = 8;
+const PENDING_MAX = 1000;
 export const REASON_CHARS_MAX = 300;
 
 export class GiveUps implements Part {
   private readonly background: Background;
-  private telling = 0;
+  private pending = 0;
 
   constructor(
     private readonly deps: GiveUpsDeps,
@@ -41,13 +39,13 @@ export class GiveUps implements Part {
   }
 
   tell(account: string, job: string, reason: string): void {
-    if (this.telling >= WORDS_MAX) return;
-    this.telling += 1;
-    this.background.run('telling that a job was given up', async (signal) => {
+    if (this.pending >= PENDING_MAX) return;
+    this.pending += 1;
+    this.background.run('reporting an abandoned job', async (signal) => {
       try {
         await this.deliver(account, job, reason.slice(0, REASON_CHARS_MAX), signal);
       } finally {
-        this.telling -= 1;
+        this.pending -= 1;
       }
     });
   }
@@ -60,9 +58,9 @@ export class GiveUps implements Part {
         return;
       } catch (error) {
         signal.throwIfAborted();
-        this.deps.logger.debug({ job, err: error }, 'the home was not told yet that a job was given up');
+        this.deps.logger.debug({ job, err: error }, 'failed to report an abandoned job to its home node');
       }
-      if (failures + 1 >= TRIES_MAX) return;
+      if (failures + 1 >= ATTEMPTS_MAX) return;
       await sleep(this.deps.clock, pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
     }
   }

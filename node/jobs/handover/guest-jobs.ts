@@ -1,9 +1,9 @@
-/** What differs for jobs that are submitted to a stand-in, under a guest lease (node/network/failover). */
+/** Special handling of jobs that are submitted to a temporary home (node/network/failover). */
 
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { WriteLease } from '../../../protocol/log/account-log.js';
 
-/** Each new job names the stand-in, so that the home waits for it even before it has started. */
+/** Records the temporary home in each new job, so that the home node leaves the job to it even before it starts. */
 export function withStandIn(lease: WriteLease | undefined, drafts: Draft[]): Draft[] {
   const standIn = lease?.standIn;
   if (standIn === undefined) return drafts;
@@ -13,7 +13,7 @@ export function withStandIn(lease: WriteLease | undefined, drafts: Draft[]): Dra
   }));
 }
 
-/** The epoch by which outcomes rank. A stand-in ranks below the home, as a former home does: the home has the last word. */
+/** Returns the epoch by which outcomes are ranked. A temporary home ranks below the home node, like a former home. */
 export function outcomeEpoch(lease: WriteLease | undefined): number | undefined {
   return lease?.standIn === undefined ? lease?.epoch : lease.epoch - 1;
 }

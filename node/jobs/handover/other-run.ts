@@ -1,8 +1,9 @@
 /**
- * The entries that keep the result of a job's other run, and that point later jobs at the result that they read. Pure.
+ * Builds the log entries that preserve the second result of a job that ran on two nodes, and that point later jobs at
+ * the result which they read.
  *
- * The other run becomes a job of its own, with its log and outputs. All ids derive from the originals and the result's digest,
- * so two homes that resolve one conflict write the same records.
+ * The second run becomes a separate job with its own logs and outputs. All ids are derived from the original ids and
+ * the result's digest, so two home nodes that resolve the same conflict write the same records.
  */
 import { draftOf, type EntryPayload, type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -33,7 +34,7 @@ const NOTE = 'This job ran on two nodes while they could not reach each other. T
 const twinOf = (id: string, result: string | undefined) => derivedId(id, `other run/${result}`);
 const twinName = (name: string) => `${clip(name, 1000)} (other run)`;
 
-/** Empty if the run's outputs have the bytes that the job shows, or if the user has purged them. */
+/** Builds the entries that save a second run as a separate job. Empty if its outputs are identical or were purged. */
 export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, found: FoundList | undefined): Draft[] {
   const twin = (id: string) => twinOf(id, run.result);
   const outputs = outputsOf(view, job, run, found).filter(({ id }) => !view.get('dataset', id)?.purged);
@@ -132,7 +133,9 @@ function idsIn(level: Level): string[] {
   return level.flatMap((one) => ('inner' in one ? idsIn(one.inner) : [one.id]));
 }
 
-/** The entries that make a finished job name the inputs that it read. Empty if it does so already. */
+/**
+ * Builds the entries that point a finished job at the inputs that it actually read. Empty if they are already correct.
+ */
 export function inputDrafts(view: AccountView, shown: JobRecord): Draft[] {
   const { outcome } = shown;
   if (outcome === undefined) return [];
@@ -166,7 +169,7 @@ function asSubmitted(job: JobRecord): JobRecord {
   return submittedInputs ? renamedJob(job, (_, id) => submittedInputs[id] ?? id) : job;
 }
 
-/** The dataset that holds the bytes which the run `reader` got for the input `id`. */
+/** Returns the dataset whose content the run `reader` actually read for the input `id`. */
 function datasetRead(view: AccountView, id: string, reader: Outcome): string {
   const blob = reader.inputBlobs?.[id];
   const content = contentById(view, id);
@@ -179,14 +182,17 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
     const read = likeliest(versions, reader);
     if (read !== undefined && read !== source.id)
       return bytesOf(contentById(view, read)) === bytesOf(content) ? id : read;
-    // A copy with bytes of its own keeps them, unless both nodes made it.
+    // Stop at a copy that has its own matching content. It can only differ if both nodes created the copy.
     if (source.content !== undefined && hasBlob(source.id)) break;
     source = view.get('dataset', source.copiedFrom ?? '');
   }
   return (blob !== undefined && blob !== mainFile(content)?.id && twinWithBlob(view, id, blob)) || id;
 }
 
-/** An operation's copy does not name the operation, and two homes may have copied different datasets to its place. */
+/**
+ * Searches all conflicting jobs for a version of the dataset with this blob. Needed for copies made by collection
+ * operations, which do not refer to their job and may have had different sources on two home nodes.
+ */
 function twinWithBlob(view: AccountView, id: string, blob: string): string | undefined {
   for (const job of view.jobsWithRivals?.() ?? []) {
     const twin = versionsOf(view, 'dataset', { id, job }).find(
@@ -197,7 +203,7 @@ function twinWithBlob(view: AccountView, id: string, blob: string): string | und
   return undefined;
 }
 
-/** Two runs of one job may also have discovered different elements. */
+/** Returns the version of a collection that the run `reader` read. Two runs may have discovered different elements. */
 function collectionRead(view: AccountView, collection: CollectionRecord, reader: Outcome): string {
   const blobs = new Set(Object.values(reader.inputBlobs ?? {}));
   const versions = versionsOf(view, 'collection', collection);
@@ -211,7 +217,7 @@ function collectionRead(view: AccountView, collection: CollectionRecord, reader:
 
 interface Version {
   id: string;
-  /** The epoch of the run that made it. */
+  /** The epoch of the run that created this version. */
   epoch: number;
 }
 
@@ -228,8 +234,8 @@ function versionsOf(
 }
 
 /**
- * An outcome names no bytes for a converted input, in an operation on collections, or for hundreds of inputs. The epoch then
- * decides, since a run cannot have read a result that was made under a later lease.
+ * Picks the version that a run most likely read, by epoch: a run cannot read a result from a later lease. Needed as
+ * outcomes record no blobs for converted inputs, collection operations or jobs with hundreds of inputs.
  */
 function likeliest(versions: readonly Version[], reader: Outcome): string | undefined {
   return (versions.find(({ epoch }) => epoch > 0 && epoch <= reader.epoch) ?? versions[0])?.id;

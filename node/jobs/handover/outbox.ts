@@ -1,14 +1,12 @@
 /**
- * Brings each outcome to its account's home, once, whatever fails meanwhile.
+ * Delivers each job outcome to the account's home node exactly once, despite failures.
  *
- * Here at home: appended to the log, in one batch with the removal of the job's note. Elsewhere: kept in the store
- * first, then delivered until it is acknowledged; what is kept survives a restart. Delivered twice is harmless: the
- * same outcome is not appended again (ranked-outcome.ts).
+ * On the home node, the outcome is appended to the account log in the batch that removes the job's queue record.
+ * Otherwise it is stored durably and sent until it is acknowledged. Duplicates are ignored (ranked-outcome.ts).
  *
- * A home may be lost before any other node has its entry. So a delivered outcome stays for a day, and goes out again when
- * the next home asks about the job. That home stops asking when this node is out of reach for long, so all of them are
- * also repeated when this node is back in the network.
- * Rejected: to ask the home when its entry is safe, which is one more thing to wait for.
+ * A home node may be lost before it replicates the entry. A delivered outcome is therefore retained for a day, and
+ * resent if the next home node queries the job. That node stops querying if this one is unreachable for long, so all
+ * retained outcomes are also resent on reconnecting. This avoids having to wait until the entry is safe.
  */
 
 import { blobsNamedBy, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
@@ -33,23 +31,24 @@ import { withNewAccess } from '../submit/new-access.js';
 import { isOutranked, rankedOutcome } from './ranked-outcome.js';
 import { GRACE_MAX_MS } from './remote-runs.js';
 
-/** The way to the node that is an account's home; the root injects the door. */
+/** Sends job reports to an account's home node. The composition root injects the network adapter. */
 export interface HomeLine {
-  /** Resolves when the home has the outcome fsynced. */
+  /** Sends a job outcome. Resolves once the home node has fsynced it. */
   deliver(account: string, outcome: JobOutcome, signal: AbortSignal): Promise<void>;
-  /** Resolves when the home has heard that there will be none from this node. */
+  /** Reports that this node has abandoned the job. Resolves once the home node has received the report. */
   gaveUp(account: string, job: string, reason: string, signal: AbortSignal): Promise<void>;
 }
 
-/** Refusals that no later try would change: the outcome cannot be written as it is. */
-const FOR_EVER = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entry', 'wire/too-large'];
+/** Error codes that mean the outcome can never be written, so retrying is pointless. */
+const PERMANENT_ERRORS = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entry', 'wire/too-large'];
 
-/** How long delivered outcomes stay, and how many at most: the oldest make room. */
+/** How long delivered outcomes are retained for resending. */
 export const DELIVERED_KEPT_MS = DAY_MS;
+/** Maximum number of delivered outcomes to retain. The oldest are evicted first. */
 export const DELIVERED_MAX = 1000;
 const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
-/** A node that knows no other: an outcome of a foreign account stays until it is home again. */
+/** The client used by a standalone node. Every call fails, so outcomes stay in the outbox until the account returns. */
 export const noOtherHome: HomeLine = {
   deliver: (_account, outcome) => Promise.reject(jobErrors('no-home', { job: outcome.id })),
   gaveUp: (_account, job) => Promise.reject(jobErrors('no-home', { job })),
@@ -63,7 +62,7 @@ export interface OutboxDeps {
   clock: Clock;
   logger: Logger;
   home: Pick<HomeLine, 'deliver'>;
-  /** An outcome of a run in a lent slot is no longer here. */
+  /** Called when the outcome of a run in a lent slot has left the outbox. */
   onLoanEnded?: (account: string) => void;
 }
 
@@ -72,25 +71,25 @@ export interface OutboxOptions {
   retryMaxMs: number;
 }
 
-interface Kept {
+interface PendingOutcome {
   account: string;
   outcome: JobOutcome;
-  /** The job ran in a lent slot. Its home can run it again, so it is not kept at any price. */
+  /** Whether the job ran in a lent slot. The outcome may then be dropped, since the home node can rerun the job. */
   isLoan?: true;
 }
 
-/** `deliveredAt`: ms since 1970. */
-type Delivered = Kept & { deliveredAt: number };
+/** An acknowledged outcome. `deliveredAt` is in Unix milliseconds. */
+type DeliveredOutcome = PendingOutcome & { deliveredAt: number };
 
 export class Outbox implements Part {
   private readonly background: Background;
-  private readonly kept = new Map<string, Kept>();
-  private readonly delivered = new Map<string, Delivered>();
-  /** A home asks for an outcome's files one by one, so reading their list each time would take quadratic time. */
+  private readonly pending = new Map<string, PendingOutcome>();
+  private readonly delivered = new Map<string, DeliveredOutcome>();
+  /** Cache of each outcome's blobs. A home node requests them one by one, so rereading the list would be quadratic. */
   private readonly files = new WeakMap<JobOutcome, Promise<ReadonlySet<string>>>();
-  /** Keys of delivered outcomes that are to be repeated, and until when that is tried (monotonic). */
+  /** Keys of the delivered outcomes to resend, and the monotonic deadline for doing so. */
   private repeating: { keys: Set<string>; until: number } | undefined;
-  /** Ends the pause before the next try. */
+  /** Aborted to cut the current retry delay short. */
   private wake = new AbortController();
 
   constructor(
@@ -102,9 +101,9 @@ export class Outbox implements Part {
 
   async start(): Promise<void> {
     for await (const [key, bytes] of this.deps.store.iterate(JOB_NAMESPACES.outbox)) {
-      const kept = readJson<Kept | Delivered>(bytes);
-      if (kept && 'deliveredAt' in kept) this.delivered.set(key, kept);
-      else if (kept) this.keep(key, kept);
+      const entry = readJson<PendingOutcome | DeliveredOutcome>(bytes);
+      if (entry && 'deliveredAt' in entry) this.delivered.set(key, entry);
+      else if (entry) this.enqueue(key, entry);
     }
   }
 
@@ -112,42 +111,42 @@ export class Outbox implements Part {
     return this.background.stop();
   }
 
-  /** Outcomes that no home has acknowledged. */
+  /** Number of outcomes that have not been acknowledged. */
   get size(): number {
-    return this.kept.size;
+    return this.pending.size;
   }
 
-  /** Those of `size` that are of runs in lent slots. */
+  /** Returns the unacknowledged outcomes of runs in lent slots. */
   ofLoans(): { account: string; job: string; attempt: number }[] {
-    const loans = [...this.kept.values()].filter(({ isLoan }) => isLoan);
+    const loans = [...this.pending.values()].filter(({ isLoan }) => isLoan);
     return loans.map(({ account, outcome }) => ({ account, job: outcome.id, attempt: outcome.attempt }));
   }
 
-  /** Gives up such an outcome, if there is one. Asked about the job, this node then knows nothing of it. */
+  /** Discards the outcome of a run in a lent slot, if any. This node then reports the job as unknown. */
   async dropLoan(job: string): Promise<void> {
-    for (const [key, { account, outcome, isLoan }] of this.kept) {
+    for (const [key, { account, outcome, isLoan }] of this.pending) {
       if (!isLoan || outcome.id !== job) continue;
       await this.deps.store.commit([removal(key)]);
-      this.kept.delete(key);
+      this.pending.delete(key);
       this.deps.onLoanEnded?.(account);
     }
   }
 
   /** Drops the outcomes of an erased account, after `onOutputs` has saved the ids of their files. */
   async erase(account: string, onOutputs: (blobs: Iterable<string>) => Promise<void>): Promise<void> {
-    for (const [key, { account: owner, outcome }] of [...this.kept, ...this.delivered]) {
+    for (const [key, { account: owner, outcome }] of [...this.pending, ...this.delivered]) {
       if (owner !== account) continue;
       const found = await readFound(this.deps.blobs, outcome).catch(() => undefined);
       await onOutputs(blobIdsIn(JSON.stringify([outcome, found])));
       await this.deps.store.commit([removal(key)]);
-      this.kept.delete(key);
+      this.pending.delete(key);
       this.delivered.delete(key);
     }
   }
 
-  /** The accounts that have an outcome here with that blob among its files. */
+  /** Yields the accounts that have an outcome in the outbox which refers to the blob. */
   async *producersOf(blob: string): AsyncIterable<string> {
-    for (const { account, outcome } of [...this.kept.values(), ...this.delivered.values()]) {
+    for (const { account, outcome } of [...this.pending.values(), ...this.delivered.values()]) {
       const files = this.files.get(outcome) ?? this.readFiles(outcome);
       this.files.set(outcome, files);
       if ((await files).has(blob)) yield account;
@@ -161,29 +160,31 @@ export class Outbox implements Part {
     return new Set([...named, ...blobsOfFound(found)]);
   }
 
-  /** When their runs began, ms since 1970: what these made is in no log yet, or may be in none any more. */
+  /**
+   * Yields the start times (Unix milliseconds) of the runs in the outbox, whose outputs may not be in any account log.
+   */
   *startsOfRuns(): Iterable<number> {
-    const delivered = [...this.delivered.values()].filter((one) => !this.isOver(one));
-    for (const { outcome } of [...this.kept.values(), ...delivered]) yield outcome.startedAt ?? outcome.endedAt;
+    const delivered = [...this.delivered.values()].filter((one) => !this.isExpired(one));
+    for (const { outcome } of [...this.pending.values(), ...delivered]) yield outcome.startedAt ?? outcome.endedAt;
   }
 
   /**
-   * Those of an account's jobs whose outcome is here, and on its way to a home that lacks it. One that was delivered goes out
-   * again: the home that had it was lost.
+   * Returns which of the jobs have an outcome in the outbox. Resends delivered ones, as their recipient must have been
+   * lost.
    */
   brings(account: string, jobs: Iterable<string>): ReadonlySet<string> {
     const lacking = new Set(jobs);
-    const isLacking = (one: Kept) => one.account === account && lacking.has(one.outcome.id);
+    const isLacking = (one: PendingOutcome) => one.account === account && lacking.has(one.outcome.id);
     for (const [key, one] of this.delivered) {
-      if (isLacking(one) && !this.isOver(one)) this.keep(key, { account, outcome: one.outcome });
+      if (isLacking(one) && !this.isExpired(one)) this.enqueue(key, { account, outcome: one.outcome });
     }
-    return new Set([...this.kept.values()].filter(isLacking).map(({ outcome }) => outcome.id));
+    return new Set([...this.pending.values()].filter(isLacking).map(({ outcome }) => outcome.id));
   }
 
   /**
-   * Resolves when the outcome and `also` are durable: in the log, or kept here for delivery; one that loses against the
-   * outcome in the log is dropped. One that the log can never take is replaced by one that says so. A store that cannot
-   * write (full disk) is tried again until it can; rejects only when the node stops.
+   * Durably records the outcome, in the account log or the outbox, together with `also`. Drops an outranked outcome,
+   * and replaces one that the log permanently rejects with an error outcome. Retries failed writes, for example on a
+   * full disk, and rejects only when the node stops.
    */
   async post(account: string, made: JobOutcome, also: readonly StoreOp[], isLoan = false): Promise<void> {
     let outcome = made;
@@ -196,50 +197,53 @@ export class Outbox implements Part {
           return;
         }
       } catch (error) {
-        if (!isElsewhere(error)) {
-          const instead = outcome === made ? await this.instead(account, outcome, error) : undefined;
-          if (instead !== undefined) {
-            outcome = instead;
+        if (!isNotHomeError(error)) {
+          const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
+          if (replacement !== undefined) {
+            outcome = replacement;
             continue;
           }
-          this.deps.logger.warn({ job: outcome.id, err: error }, 'an outcome could not be recorded yet');
+          this.deps.logger.warn({ job: outcome.id, err: error }, 'failed to record a job outcome, will retry');
           await this.pause(failures++);
           continue;
         }
       }
       const key = `${outcome.id}-${outcome.attempt}`;
-      const kept: Kept = { account, outcome, ...(isLoan ? { isLoan } : {}) };
+      const entry: PendingOutcome = { account, outcome, ...(isLoan ? { isLoan } : {}) };
       try {
         const known = (await this.deps.log.view(account)).get('job', outcome.id);
         if (rankedOutcome(outcome, known) === undefined) {
           await this.deps.store.commit([...also]);
           return;
         }
-        await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value: JSON.stringify(kept) }, ...also]);
-        this.keep(key, kept);
+        await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value: JSON.stringify(entry) }, ...also]);
+        this.enqueue(key, entry);
         return;
       } catch (error) {
-        this.deps.logger.warn({ job: outcome.id, err: error }, 'an outcome could not be kept for delivery yet');
+        this.deps.logger.warn(
+          { job: outcome.id, err: error },
+          'failed to store a job outcome for delivery, will retry',
+        );
         await this.pause(failures++);
       }
     }
   }
 
-  /** The way to a home may have changed: try again now. */
+  /** Retries pending deliveries now, for example because the route to a home node has changed. */
   kick(): void {
     this.wake.abort();
     this.wake = new AbortController();
   }
 
   /**
-   * This node is back in the network, and homes may have been lost meanwhile. Nothing waits for these outcomes (`size`):
-   * their homes almost always have them.
+   * Resends delivered outcomes after a reconnect, in case a home node was lost. They do not count towards `size`,
+   * because their home nodes almost always have them.
    */
   repeatDelivered(): void {
     if (this.delivered.size === 0) return;
     const round = { keys: new Set(this.delivered.keys()), until: this.deps.clock.monotonic() + DELIVERED_KEPT_MS };
     this.repeating = round;
-    this.background.run('repeating delivered outcomes', async (signal) => {
+    this.background.run('resending delivered job outcomes', async (signal) => {
       const { clock } = this.deps;
       for (let failures = 0; this.repeating === round && clock.monotonic() < round.until; failures++) {
         await this.repeat(round.keys, signal);
@@ -249,7 +253,7 @@ export class Outbox implements Part {
     });
   }
 
-  /** Leaves in `keys` what has to be tried again. A home that does not answer is asked once, however many it is owed. */
+  /** Resends outcomes and leaves the failed ones in `keys`. Skips an account's other outcomes after one failure. */
   private async repeat(keys: Set<string>, signal: AbortSignal): Promise<void> {
     const { leases, log, blobs, home, store, logger } = this.deps;
     const failed = new Set<string>();
@@ -263,84 +267,85 @@ export class Outbox implements Part {
       try {
         if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
         else await appendOutcome(log, account, outcome, await readFound(blobs, outcome), []);
-        if (this.isOver(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
+        if (this.isExpired(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
       } catch (error) {
-        if (isDomainError(error) && FOR_EVER.includes(error.code)) continue;
-        logger.debug({ job: outcome.id, err: error }, 'an outcome could not be repeated yet');
+        if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
+        logger.debug({ job: outcome.id, err: error }, 'failed to resend a job outcome, will retry');
         failed.add(account);
-        // It goes to the end, so that it keeps no other back.
+        // Move the key to the end, so that it does not block the others.
         keys.add(key);
       }
     }
   }
 
-  private keep(key: string, kept: Kept): void {
-    if (this.kept.has(key)) return;
+  private enqueue(key: string, entry: PendingOutcome): void {
+    if (this.pending.has(key)) return;
     this.delivered.delete(key);
-    this.kept.set(key, kept);
-    this.background.run('delivering an outcome', (signal) => this.deliver(key, kept, signal));
+    this.pending.set(key, entry);
+    this.background.run('delivering a job outcome', (signal) => this.deliver(key, entry, signal));
   }
 
-  private async deliver(key: string, { account, outcome: made, isLoan }: Kept, signal: AbortSignal): Promise<void> {
+  private async deliver(
+    key: string,
+    { account, outcome: made, isLoan }: PendingOutcome,
+    signal: AbortSignal,
+  ): Promise<void> {
     let outcome = made;
     let failures = 0;
     for (;;) {
       signal.throwIfAborted();
-      if (!this.kept.has(key)) return;
+      if (!this.pending.has(key)) return;
       try {
         if (this.deps.leases.current(account) !== undefined) {
           const found = await readFound(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
         } else {
           await this.deps.home.deliver(account, outcome, signal);
-          if (!isLoan && this.kept.has(key))
-            await this.setAside(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
+          if (!isLoan && this.pending.has(key))
+            await this.markDelivered(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
         }
         if (isLoan) await this.dropLoan(made.id);
-        this.kept.delete(key);
+        this.pending.delete(key);
         return;
       } catch (error) {
         signal.throwIfAborted();
-        const isHopeless = isDomainError(error) && FOR_EVER.includes(error.code);
-        if (isLoan && (isHopeless || this.deps.clock.now() - made.endedAt > GRACE_MAX_MS))
+        const isPermanent = isDomainError(error) && PERMANENT_ERRORS.includes(error.code);
+        if (isLoan && (isPermanent || this.deps.clock.now() - made.endedAt > GRACE_MAX_MS))
           return this.dropLoan(made.id);
-        // Not kept: after a restart the other one is refused again.
-        const instead = outcome === made ? await this.instead(account, outcome, error) : undefined;
-        if (instead !== undefined) {
-          outcome = instead;
+        // The replacement need not be stored: after a restart, the original outcome is rejected and replaced again.
+        const replacement = outcome === made ? await this.replacementFor(account, outcome, error) : undefined;
+        if (replacement !== undefined) {
+          outcome = replacement;
           continue;
         }
-        this.deps.logger.debug({ job: outcome.id, err: error }, 'an outcome was not delivered yet');
+        this.deps.logger.debug({ job: outcome.id, err: error }, 'failed to deliver a job outcome, will retry');
       }
       await this.pause(failures++);
     }
   }
 
-  /** Its home has it. Those that have been here for long, or are too many, go in the same write. */
-  private async setAside(key: string, one: Delivered): Promise<void> {
+  /** Marks an outcome as delivered, and evicts expired and excess outcomes in the same write. */
+  private async markDelivered(key: string, one: DeliveredOutcome): Promise<void> {
     const { delivered } = this;
     const excess = delivered.size + 1 - DELIVERED_MAX;
-    const over = [...delivered].filter(([, old], index) => index < excess || this.isOver(old)).map(([old]) => old);
+    const over = [...delivered].filter(([, old], index) => index < excess || this.isExpired(old)).map(([old]) => old);
     const value = JSON.stringify(one);
     await this.deps.store.commit([{ ns: JOB_NAMESPACES.outbox, key, value }, ...over.map(removal)]);
     for (const old of over) delivered.delete(old);
     delivered.set(key, one);
   }
 
-  private isOver({ deliveredAt }: Delivered): boolean {
+  private isExpired({ deliveredAt }: DeliveredOutcome): boolean {
     return this.deps.clock.now() - deliveredAt > DELIVERED_KEPT_MS;
   }
 
-  /** The end of a job whose outcome was refused for ever; undefined while it may still be taken. */
-  private async instead(account: string, outcome: JobOutcome, error: unknown): Promise<JobOutcome | undefined> {
-    if (!isDomainError(error) || !FOR_EVER.includes(error.code)) return undefined;
+  /** Returns an error outcome to replace a permanently rejected one, or undefined if the error is temporary. */
+  private async replacementFor(account: string, outcome: JobOutcome, error: unknown): Promise<JobOutcome | undefined> {
+    if (!isDomainError(error) || !PERMANENT_ERRORS.includes(error.code)) return undefined;
     const view = await this.deps.log.view(account);
     const job = view.get('job', outcome.id);
     if (job === undefined) return undefined;
-    this.deps.logger.warn(
-      { job: outcome.id, err: error },
-      'an outcome can never be recorded: its job ends with an error',
-    );
+    this.deps.logger.warn({ job: outcome.id, err: error }, 'job outcome was permanently rejected, failing the job');
     return withoutRun(view, job, outcome, 'error', `The outputs could not be saved: ${error.message}`);
   }
 
@@ -354,7 +359,7 @@ export class Outbox implements Part {
 
   /** @deprecated Kept for programs written against 0.1.0. Whether the job's outcome awaits delivery. */
   holds(job: string): boolean {
-    return [...this.kept.values()].some(({ outcome }) => outcome.id === job);
+    return [...this.pending.values()].some(({ outcome }) => outcome.id === job);
   }
 }
 
@@ -362,10 +367,7 @@ function removal(key: string): StoreOp {
   return { ns: JOB_NAMESPACES.outbox, key, delete: true };
 }
 
-/**
- * Appends an outcome, with the things that its run found, unless it adds nothing to the job; `also` is committed in
- * any case.
- */
+/** Appends an outcome and its discovered datasets, unless the outcome is redundant. Always commits `also`. */
 export async function appendOutcome(
   log: AccountLog,
   account: string,
@@ -383,17 +385,17 @@ export function outcomeDrafts(view: AccountView, reported: JobOutcome, found: Fo
   const job = view.get('job', reported.id);
   const outcome = rankedOutcome(reported, job);
   if (outcome === undefined) return [];
-  // A second good result gets its datasets from result-conflicts.ts.
+  // The datasets of a second successful result are created by result-conflicts.ts.
   const made = isOutranked(outcome, job?.outcome) ? [] : withNewAccess(view, foundDrafts(view, outcome, found));
   // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its datasets.
   return [...made, draftOf('job.outcome', outcome)];
 }
 
-/** Whether an outcome changes nothing any more. */
+/** Whether the outcome would have no effect, because it is a duplicate, outranked or fenced off. */
 export function isTooLate(outcome: JobOutcome, job: JobRecord | undefined): boolean {
   return rankedOutcome(outcome, job) === undefined || isFenced(job, outcome);
 }
 
-function isElsewhere(error: unknown): boolean {
+function isNotHomeError(error: unknown): boolean {
   return isDomainError(error, 'log/not-home') || isDomainError(error, 'log/sealed');
 }

@@ -1,6 +1,6 @@
 /**
- * Decides how an outcome is written into the log. Every release shows the outcome with the highest (epoch, attempt), so the
- * writer chooses that pair to make a good result win over a failure. See decision 073. Pure.
+ * Decides how an outcome is written to the account log. Every release shows the outcome with the highest (epoch,
+ * attempt), so the writer chooses that pair to make a success outrank a failure. See decision 073.
  */
 import { createHash } from 'node:crypto';
 import type { Content, JobOutcome } from '../../../protocol/account/entries.js';
@@ -9,26 +9,28 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
 
-/** Whether the run gave no result. A cancelled one counts, since the job may have ended well at another node before. */
+/**
+ * Whether the run produced no result. Includes cancellation, since the job may already have succeeded on another node.
+ */
 export function isFailure({ state }: Outcome): boolean {
   return state === 'error' || state === 'failed' || state === 'deleted';
 }
 
-/** Whether the outcome that is shown stays when this one comes. */
+/** Whether the `known` outcome ranks at least as high as the new one, and so stays visible. */
 export function isOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
   if (known === undefined) return false;
   const [[epoch, attempt], [knownEpoch, knownAttempt]] = [outcomeRank(outcome), outcomeRank(known)];
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
 }
 
-/** The outcome as it is to be written, or undefined if it adds nothing to the job. */
+/** Returns the outcome with the rank under which to write it, or undefined if it is redundant. */
 export function rankedOutcome(outcome: JobOutcome, job: JobRecord | undefined): JobOutcome | undefined {
   const known = job?.outcome;
   // A run that ends after its job was cancelled changes nothing, unless another home has recorded and shown its result.
   if (known?.state === 'deleted' && !job?.outcomeRivals?.some((one) => isSameRun(one, outcome))) return undefined;
   if (outcome.state !== 'ok') {
     if (isFailure(outcome) && known?.state === 'ok') return undefined;
-    // A good result may exist at a node that is cut off. No lease in a network has epoch 0, so that result will win.
+    // Give failures epoch 0, below every lease in a network, so that a success on a disconnected node wins later.
     const ranked = isFailure(outcome) ? { ...outcome, epoch: 0 } : outcome;
     return isOutranked(ranked, known) ? undefined : ranked;
   }
@@ -37,14 +39,14 @@ export function rankedOutcome(outcome: JobOutcome, job: JobRecord | undefined): 
     const isKnown = [known, ...(job?.outcomeRivals ?? [])].some(
       (one) => isSameRun(one, good) || resultDigest(one) === good.result,
     );
-    // The user has seen the known result, so the new one goes beside it.
+    // The user has already seen the known result, so store the new one with a lower rank.
     return isKnown ? undefined : { ...good, epoch: 0 };
   }
   if (known === undefined || !isOutranked(good, known)) return good;
   return isFailure(known) ? { ...good, epoch: known.epoch, attempt: known.attempt + 1 } : undefined;
 }
 
-/** A text that is equal for contents with equal bytes. Indexes do not count, since they follow from the other files. */
+/** Returns a key for comparing dataset contents. Index files are ignored, because they derive from the other files. */
 export function bytesOf(content: Pick<Content, 'files'> | undefined): string {
   const files = (content?.files ?? []).filter(({ role }) => role !== 'metadata');
   return JSON.stringify(files.map(({ path, blob }) => `${blob} ${path}`).sort());

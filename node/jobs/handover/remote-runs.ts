@@ -1,12 +1,11 @@
 /**
- * Jobs that another node runs, or whose uploaded bytes it has: watched until it reports them, and taken back when it
- * will not.
+ * Monitors jobs whose run or uploaded files are on another node, and reclaims them if that node will not report.
  *
- * It says so itself when it gives one up (across-homes.ts), but that word may be lost with it. So it is asked, first soon,
- * then less and less often; "unknown" takes the job back. Whom nobody can ask is gone or not by the coordinator's word, and
- * while it is away by that of the members; while this node hears neither, nobody is taken for gone. Runs outlive their node's
- * process, so one that has started anew is asked as well. Taken back too early a job runs twice and still ends once; too late,
- * somebody waits for nothing.
+ * A node reports the jobs that it abandons (job-handover.ts), but the report may be lost. The node is therefore polled
+ * with backoff, and the response "unknown" reclaims the job. Whether an unreachable node is gone is decided by the
+ * coordinator or, in its absence, the members; without either, no node is considered gone. A restarted node is still
+ * polled, because runs survive restarts. Reclaiming too early runs a job twice, still with one visible outcome;
+ * reclaiming too late makes the user wait.
  */
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';
@@ -21,39 +20,39 @@ import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 export interface ElsewhereJob {
   account: string;
   job: string;
-  /** PeerId of the node that runs it, or has its bytes. */
+  /** PeerId of the node that runs the job or has its uploaded files. */
   peer: string;
-  /** The boot of that node when the job was taken up here, if known. It decides nothing, because runs outlive a boot. */
+  /** The remote node's boot number when this node adopted the job. Informational only, since runs survive restarts. */
   boot: number | undefined;
-  /** It runs nowhere yet: its bytes are there, which only that node can take in. */
+  /** Whether the job is an upload that has not started, and whose files exist only on the remote node. */
   isUpload: boolean;
-  /** When its run began there, ms since 1970. */
+  /** When the remote run started, in Unix milliseconds. */
   startedAt?: number | undefined;
-  /** That node was out of reach already when this one became the home. */
+  /** Whether the remote node was already unreachable when this node became the home. */
   wasSilent?: boolean | undefined;
-  /** It runs in a lent slot, under a lease that only that node's answers renew. */
+  /** Whether the job runs in a lent slot, under a lease that only the lender's responses renew. */
   isLent?: boolean;
 }
 
-/** Where jobs run: job → the node, and its boot when known. */
+/** Job id → the node that runs the job, and its boot number if known. */
 export type RunsElsewhere = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
 
 export type PeerWord = Pick<PeerStatus, 'state' | 'routable' | 'boot' | 'awayUntil'>;
 
-/** What an executor says of a job. `finished`: its outcome is there and on its way. */
+/** A job's status as reported by the node that runs it. `finished` means that the outcome is being delivered. */
 export type JobWord = 'running' | 'finished' | 'unknown';
 
-/** May this peer still run what it ran? `there`: it can be asked. `silent`: nobody reaches it. Its boot says nothing. Pure. */
-export function peerGone(word: PeerWord | undefined, _boot?: number): 'there' | 'silent' | 'gone' {
-  if (word === undefined) return 'silent';
-  if (word.state === 'drained' || word.state === 'revoked') return 'gone';
-  return word.routable ? 'there' : 'silent';
+/** Classifies a peer as reachable (`there`), unreachable (`silent`), or drained or revoked (`gone`). */
+export function peerGone(status: PeerWord | undefined, _boot?: number): 'there' | 'silent' | 'gone' {
+  if (status === undefined) return 'silent';
+  if (status.state === 'drained' || status.state === 'revoked') return 'gone';
+  return status.routable ? 'there' : 'silent';
 }
 
 /**
- * How long a run is left at a node that has been silent since `silentAt` (ms since 1970): as long as it had run by then. Waiting
- * then never costs more than running it again would. A node that has just died with its users gets no more than that, because
- * most of what it had is young and somebody is looking at it. Pure.
+ * Returns how long to wait before reclaiming a run from a node unreachable since `silentAt` (Unix milliseconds). The
+ * wait equals the run's age at that time, so it costs no more than a rerun. The minimum `leastMs` does not apply to a
+ * home node that failed unexpectedly, because most of its jobs are recent and their users are waiting.
  */
 export function graceOf(job: ElsewhereJob, silentAt: number, leastMs: number, isExpected: boolean): number {
   if (job.isUpload) return leastMs * UPLOAD_GRACES;
@@ -64,42 +63,42 @@ export function graceOf(job: ElsewhereJob, silentAt: number, leastMs: number, is
 export interface ElsewhereDeps {
   jobs: {
     elsewhere(): ElsewhereJob[];
-    /** Taken back because of `cause`, a plain clause. */
+    /** Reclaims jobs from another node. `cause` is a clause that gives the reason. */
     reclaim(account: string, jobs: Iterable<string>, cause: string): Promise<void>;
   };
-  /** Rejects when the peer does not answer. At most `ASK_JOBS_MAX` jobs at once. */
+  /** Queries a peer for the status of up to `ASK_JOBS_MAX` jobs. Rejects if the peer does not respond. */
   ask(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<ReadonlyMap<string, JobWord>>;
   peers: { status(peer: string): PeerWord | undefined; onChange(listener: () => void): () => void };
-  /** Whether the coordinator is heard, or members are who say in its place who is there. */
+  /** Whether this node receives peer liveness information, from the coordinator or else from other members. */
   coordinator: { readonly registered: boolean; onChange(listener: () => void): () => void };
   clock: Clock;
   logger: Logger;
 }
 
-/** An unreachable node keeps its runs this long: a restart of a switch or of the coordinator is no reason to run twice. */
+/** Minimum wait before reclaiming an unreachable node's runs, so that a brief outage does not run jobs twice. */
 export const ELSEWHERE_GRACE_MS = 60_000;
 /**
- * Uploaded bytes are nowhere else, so they are waited for longer; then their owner is told, and not left waiting for ever.
- * Such an end gives way when the node returns and takes them in after all (outcome-rank.ts).
+ * Multiplier of the grace period for uploads, whose files exist nowhere else. The upload then fails, but that outcome
+ * is superseded if the node returns and completes it (outcome-rank.ts).
  */
 export const UPLOAD_GRACES = 10;
-/** A machine that is not back after a weekend has hardly kept its runs. */
+/** Maximum wait for an unreachable node's runs. After three days they are unlikely to have survived. */
 export const GRACE_MAX_MS = 72 * 3_600_000;
 export const ASK_FIRST_MS = 5000;
 export const ASK_LAST_MS = 600_000;
 export const ASK_JOBS_MAX = 500;
-const ANSWER_MS = 10_000;
+const QUERY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 5000;
 
-const LEFT = 'the node that had it has left, or is not reached any more';
+const LEFT = 'the node that had the job has left or is unreachable';
 const OUT_OF_REACH =
-  'the node that has them has not been reached for a long time (should it return, they come by themselves)';
-const UNKNOWN = 'the node that had it knows nothing of it any more';
+  'the node that has them has been unreachable for a long time (if it returns, the upload completes automatically)';
+const UNKNOWN = 'the node that had the job no longer has a record of it';
 
-/** When a peer is asked next, and about how many jobs it was asked last. */
-interface Asking {
+/** Polling state for one peer: the time of the next query, and the number of jobs in the last one. */
+interface PollState {
   at: number;
-  /** How often it was asked. */
+  /** Number of queries sent so far. */
   times: number;
   jobs: number;
   boot: number | undefined;
@@ -109,8 +108,8 @@ export class Elsewhere implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly silences = new Map<string, { since: number; unexpectedSince: number }>();
-  private readonly asking = new Map<string, Asking>();
-  /** Since when a lender has not answered, monotonic. Others may reach it while this node does not. */
+  private readonly polls = new Map<string, PollState>();
+  /** Lender → monotonic time since which it has not responded to this node, even if other nodes can reach it. */
   private readonly unanswered = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
 
@@ -125,7 +124,7 @@ export class Elsewhere implements Part {
   async start(): Promise<void> {
     const look = () => this.look();
     this.releases.push(this.deps.peers.onChange(look), this.deps.coordinator.onChange(look));
-    this.background.run('watching jobs at other nodes', (signal) => this.watch(signal));
+    this.background.run('monitoring jobs on other nodes', (signal) => this.watch(signal));
   }
 
   async stop(): Promise<void> {
@@ -133,7 +132,7 @@ export class Elsewhere implements Part {
     await this.background.stop();
   }
 
-  /** Something may have changed: a job more runs elsewhere. */
+  /** Re-checks the remote jobs now, for example because one was added. */
   look(): void {
     this.wakeup.wake();
   }
@@ -142,41 +141,41 @@ export class Elsewhere implements Part {
     while (!signal.aborted) {
       let next: number | undefined;
       try {
-        next = await this.once(signal);
+        next = await this.checkOnce(signal);
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.logger.warn({ reason: describeError(error) }, 'jobs of another node could not be taken back yet');
+        this.deps.logger.warn({ reason: describeError(error) }, 'failed to reclaim jobs from another node, will retry');
         next = RETRY_MS;
       }
       await this.wakeup.wait(signal, next);
     }
   }
 
-  /** Takes back what is lost; how long until somebody's grace ends or somebody is asked again. */
-  private async once(signal: AbortSignal): Promise<number | undefined> {
+  /** Reclaims lost jobs and polls the peers that are due. Returns the delay until the next check. */
+  private async checkOnce(signal: AbortSignal): Promise<number | undefined> {
     const now = this.deps.clock.monotonic();
-    const { lost, outOfReach, there, next } = this.sort(now);
-    await this.takeBack(lost, LEFT);
-    await this.takeBack(outOfReach, OUT_OF_REACH);
-    for (const peer of this.asking.keys()) if (!there.has(peer)) this.asking.delete(peer);
+    const { lost, outOfReach, there, next } = this.classifyJobs(now);
+    await this.reclaim(lost, LEFT);
+    await this.reclaim(outOfReach, OUT_OF_REACH);
+    for (const peer of this.polls.keys()) if (!there.has(peer)) this.polls.delete(peer);
     for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
-    // An upload whose run was taken back now waits for its bytes, with a grace period of its own.
+    // An upload whose run was reclaimed now waits for its files, with a separate grace period.
     const waits = [next, lost.length > 0 ? RETRY_MS : undefined];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {
-      const asking = this.asked(peer, jobs.length, now);
-      if (asking.at <= now) {
-        asking.at = now + pauseAfter(asking.times++, { firstMs: ASK_FIRST_MS, mostMs: ASK_LAST_MS });
-        due.push(this.askAll(peer, jobs, signal));
+      const poll = this.schedulePoll(peer, jobs.length, now);
+      if (poll.at <= now) {
+        poll.at = now + pauseAfter(poll.times++, { firstMs: ASK_FIRST_MS, mostMs: ASK_LAST_MS });
+        due.push(this.queryPeer(peer, jobs, signal));
       }
-      waits.push(asking.at - now);
+      waits.push(poll.at - now);
     }
     await Promise.all(due);
     return waits.reduce((least, wait) => (wait === undefined ? least : Math.min(least ?? wait, wait)), undefined);
   }
 
-  /** Whose node is gone, whose can be asked, and when the first grace ends. */
-  private sort(now: number) {
+  /** Groups remote jobs by whether their node is gone or reachable, and finds the next end of a grace period. */
+  private classifyJobs(now: number) {
     const { jobs, peers, coordinator } = this.deps;
     const lost: ElsewhereJob[] = [];
     const outOfReach: ElsewhereJob[] = [];
@@ -185,23 +184,23 @@ export class Elsewhere implements Part {
     let next: number | undefined;
     for (const item of jobs.elsewhere()) {
       const { peer, isUpload } = item;
-      const verdict = coordinator.registered ? peerGone(peers.status(peer)) : 'there';
+      const liveness = coordinator.registered ? peerGone(peers.status(peer)) : 'there';
       const unansweredMs = now - ((item.isLent ? this.unanswered.get(peer) : undefined) ?? now);
       const { graceMs } = this.options;
       if (unansweredMs > 0 && unansweredMs >= graceOf(item, this.deps.clock.now() - unansweredMs, graceMs, true)) {
         lost.push(item);
-      } else if (verdict === 'there') {
-        const its = there.get(peer) ?? [];
-        its.push(item);
-        there.set(peer, its);
-      } else if (verdict === 'gone') lost.push(item);
+      } else if (liveness === 'there') {
+        const peerJobs = there.get(peer) ?? [];
+        peerJobs.push(item);
+        there.set(peer, peerJobs);
+      } else if (liveness === 'gone') lost.push(item);
       else {
         silent.add(peer);
         const isExpected = peers.status(peer)?.awayUntil !== undefined;
         const silence = this.silences.get(peer) ?? { since: now, unexpectedSince: now };
         if (isExpected) silence.unexpectedSince = now;
         this.silences.set(peer, silence);
-        // What was uploaded there comes back with it, so the time that it announced does not count.
+        // An announced absence does not count for uploads, because their files return with the node.
         const since = isUpload ? silence.unexpectedSince : silence.since;
         const silentAt = this.deps.clock.now() - (now - since);
         const left = since + graceOf(item, silentAt, this.options.graceMs, isExpected) - now;
@@ -213,52 +212,52 @@ export class Elsewhere implements Part {
     return { lost, outOfReach, there, next };
   }
 
-  /** A job more, and it is asked about soon; a new start of that node, and at once. */
-  private asked(peer: string, jobs: number, now: number): Asking {
-    const known = this.asking.get(peer);
+  /** Updates a peer's polling schedule: soon if it has an additional job, immediately if it has restarted. */
+  private schedulePoll(peer: string, jobs: number, now: number): PollState {
+    const known = this.polls.get(peer);
     const boot = this.deps.peers.status(peer)?.boot;
-    const isAnew = known !== undefined && known.boot !== boot;
-    if (known !== undefined && known.jobs >= jobs && !isAnew) {
+    const hasRestarted = known !== undefined && known.boot !== boot;
+    if (known !== undefined && known.jobs >= jobs && !hasRestarted) {
       known.jobs = jobs;
       return known;
     }
-    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + (isAnew ? 0 : ASK_FIRST_MS));
-    const asking = { at, times: 0, jobs, boot };
-    this.asking.set(peer, asking);
-    return asking;
+    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + (hasRestarted ? 0 : ASK_FIRST_MS));
+    const poll = { at, times: 0, jobs, boot };
+    this.polls.set(peer, poll);
+    return poll;
   }
 
-  private async askAll(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<void> {
+  private async queryPeer(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<void> {
     try {
-      await within(this.deps.clock, ANSWER_MS, signal, async (limit) => {
+      await within(this.deps.clock, QUERY_TIMEOUT_MS, signal, async (limit) => {
         for (let first = 0; first < jobs.length; first += ASK_JOBS_MAX) {
           const some = jobs.slice(first, first + ASK_JOBS_MAX);
-          const words = await this.deps.ask(peer, some, limit);
+          const statuses = await this.deps.ask(peer, some, limit);
           this.unanswered.delete(peer);
-          await this.takeBack(
-            some.filter(({ job }) => words.get(job) === 'unknown'),
+          await this.reclaim(
+            some.filter(({ job }) => statuses.get(job) === 'unknown'),
             UNKNOWN,
           );
         }
       });
     } catch (error) {
       signal.throwIfAborted();
-      this.deps.logger.debug({ peer, err: error }, 'a node could not be asked about the jobs it runs');
-      const asking = this.asking.get(peer);
-      if (asking === undefined || !jobs.some(({ isLent }) => isLent)) return;
+      this.deps.logger.debug({ peer, err: error }, 'failed to query a peer about its jobs');
+      const poll = this.polls.get(peer);
+      if (poll === undefined || !jobs.some(({ isLent }) => isLent)) return;
       const now = this.deps.clock.monotonic();
       this.unanswered.set(peer, this.unanswered.get(peer) ?? now);
-      asking.at = now + ASK_FIRST_MS;
+      poll.at = now + ASK_FIRST_MS;
       this.look();
     }
   }
 
-  private async takeBack(lost: readonly ElsewhereJob[], cause: string): Promise<void> {
+  private async reclaim(lost: readonly ElsewhereJob[], cause: string): Promise<void> {
     const accounts = new Map<string, string[]>();
     for (const { account, job } of lost) accounts.set(account, [...(accounts.get(account) ?? []), job]);
     for (const [account, jobs] of accounts) {
       await this.deps.jobs.reclaim(account, jobs, cause);
-      this.deps.logger.info({ account, jobs: jobs.length, cause }, 'jobs that another node will not report came back');
+      this.deps.logger.info({ account, jobs: jobs.length, cause }, 'reclaimed jobs from another node');
     }
   }
 }

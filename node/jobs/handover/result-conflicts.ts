@@ -1,6 +1,7 @@
 /**
- * Resolves jobs that ended on two nodes, for the accounts at home here: both results stay, the owner is notified, and later
- * jobs name the result that they read. The log shows what is unresolved, so the work continues after a crash or a move.
+ * Resolves jobs of local accounts that finished on two nodes: both results are preserved, the owner is notified, and
+ * later jobs point at the result that they read. Unresolved conflicts are visible in the account log, so the work
+ * resumes after a crash or a move.
  */
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -31,18 +32,18 @@ export interface ResultConflictsDeps {
 }
 
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
-/** A run over a long list can give thousands of conflicts. A history gets one notification in this time. */
-const NOTIFIED_ONCE_MS = 3_600_000;
+/** Minimum interval between notifications per history. Mapping over a long list can cause thousands of conflicts. */
+const NOTIFY_INTERVAL_MS = 3_600_000;
 
 export class ResultConflicts {
-  /** By account, while its work runs: the jobs that have ended since the last pass. */
+  /** For each account being processed, the jobs that have finished since the last pass. */
   private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
   /** By account with conflicts: the epoch under which the inputs of all its jobs were checked. */
   private readonly scanned = new Map<string, number>();
 
   constructor(private readonly deps: ResultConflictsDeps) {}
 
-  /** Follows the log until the result is called. */
+  /** Subscribes to new job outcomes. Returns a function that unsubscribes. */
   listen(): () => void {
     return this.deps.log.onApplied(({ account, entries }) => {
       const ended = entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => String(payload.id));
@@ -67,7 +68,10 @@ export class ResultConflicts {
           await this.resolve(account, jobs, signal);
         } catch (error) {
           signal.throwIfAborted();
-          this.deps.logger.info({ account, reason: describeError(error) }, 'conflicting results are not resolved yet');
+          this.deps.logger.info(
+            { account, reason: describeError(error) },
+            'failed to resolve conflicting job results, will retry',
+          );
           for (const job of jobs) work.ended.add(job);
           work.isDue = true;
           await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
@@ -77,7 +81,7 @@ export class ResultConflicts {
     });
   }
 
-  /** Undefined unless this node is the account's home. A stand-in resolves nothing. */
+  /** Returns the lease's epoch, or undefined if this node is not the account's home or only a temporary home. */
   private epochOf(account: string): number | undefined {
     const lease = this.deps.leases.current(account);
     return lease?.standIn === undefined ? lease?.epoch : undefined;
@@ -89,12 +93,12 @@ export class ResultConflicts {
     const view = await this.deps.log.view(account);
     const contested = view.jobsWithRivals?.();
     if (!contested?.size) return;
-    const unkept = this.scanned.get(account) === epoch ? ended.filter((id) => contested.has(id)) : [...contested];
+    const unresolved = this.scanned.get(account) === epoch ? ended.filter((id) => contested.has(id)) : [...contested];
     // A run whose list of files is at an absent node must not hold up the others.
     const errors = new Map<string, unknown>();
-    for (const id of unkept) {
+    for (const id of unresolved) {
       for (const run of unkeptResults(view.get('job', id) ?? {})) {
-        await this.keep(account, { ...run, id }, signal).catch((error: unknown) => errors.set(id, error));
+        await this.saveResult(account, { ...run, id }, signal).catch((error: unknown) => errors.set(id, error));
       }
     }
     const slices = new Slices('checking the inputs of jobs');
@@ -110,7 +114,7 @@ export class ResultConflicts {
     if (errors.size > 0) throw errors.values().next().value;
   }
 
-  private async keep(account: string, run: JobOutcome, signal: AbortSignal): Promise<void> {
+  private async saveResult(account: string, run: JobOutcome, signal: AbortSignal): Promise<void> {
     const { log, blobs, bringBlob, clock, logger } = this.deps;
     if (run.found && !blobs.has(run.found.blob)) await bringBlob(account, run.found.blob, signal);
     const found = await readFound(blobs, run);
@@ -118,13 +122,13 @@ export class ResultConflicts {
     await log.append(account, (view) => {
       const job = view.get('job', run.id);
       if (job?.outcome === undefined || !unkeptResults(job).some(({ result }) => result === run.result)) return [];
-      // Homes of earlier releases write a failure with its full rank.
+      // Home nodes on earlier releases write failures at full rank, so a failure may be hiding this successful run.
       if (isFailure(job.outcome)) return outcomeDrafts(view, run, found);
       const drafts = otherRunDrafts(view, job, run, found);
-      const told = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];
-      return [...drafts, ...told, draftOf('job.result_kept', { id: job.id, result: run.result as string })];
+      const notifications = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];
+      return [...drafts, ...notifications, draftOf('job.result_kept', { id: job.id, result: run.result as string })];
     });
-    logger.info({ account, job: run.id, executor: run.executor }, 'the result of another run of a job was kept');
+    logger.info({ account, job: run.id, executor: run.executor }, 'saved the second result of a job that ran twice');
   }
 
   private async correctInputs(account: string, id: string): Promise<void> {
@@ -132,13 +136,16 @@ export class ResultConflicts {
       await this.deps.log.append(account, (view) => inputDrafts(view, view.get('job', id) as JobRecord));
     } catch (error) {
       if (!isDomainError(error, 'log/too-large')) throw error;
-      this.deps.logger.warn({ account, job: id }, 'a job read the result of another run, and is too large to say so');
+      this.deps.logger.warn(
+        { account, job: id },
+        "failed to point a job at the duplicate run's result that it read: log entry too large",
+      );
     }
   }
 }
 
 function notificationDrafts(view: AccountView, job: JobRecord, now: number): Draft[] {
-  const id = derivedId(job.history, `other runs/${Math.floor(now / NOTIFIED_ONCE_MS)}`);
+  const id = derivedId(job.history, `other runs/${Math.floor(now / NOTIFY_INTERVAL_MS)}`);
   if (view.get('notification', id) !== undefined) return [];
   const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');
   // The message is rendered as Markdown, so it links to the history instead of quoting a name.

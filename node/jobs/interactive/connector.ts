@@ -1,10 +1,10 @@
 /**
- * Connections into a container that has no network. A small process enters its network namespace, connects to a port on the
- * loopback there, and hands the socket to the node over its channel; no byte passes through it. So no port of the machine is
- * opened, and nothing is stored: after a restart the engine says again which process the container is.
+ * Opens connections into a container that has no network. A helper process enters the container's network namespace,
+ * connects to a loopback port and passes the socket to the node over IPC, so no data flows through the helper. No host
+ * port is opened and no state is stored: the engine reports the container's PID after a restart.
  *
- * Rejected: publishing the port on 127.0.0.1, where every user and job of the machine would reach it; `exec` of the engine
- * for each connection, which takes a program that few images have.
+ * Publishing the port on 127.0.0.1 would expose it to every local user and job. Using the engine's `exec` for each
+ * connection would need a program that few images have.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readlink } from 'node:fs/promises';
@@ -17,12 +17,12 @@ import { containerName } from '../runners/container.js';
 import { asking } from '../runners/local.js';
 
 export interface Connector {
-  /** Rejects with a plain clause. */
+  /** Connects to a port inside the container. The message of a rejection is a clause for the user. */
   connect(port: number, signal: AbortSignal): Promise<Socket>;
   close(): void;
 }
 
-/** It ends with its channel. A server may listen on either loopback address. */
+/** Source of the helper process. It tries both loopback addresses, and exits when its IPC channel closes. */
 const PROGRAM = `
 const { connect } = require('node:net');
 const attempt = (id, port, [host, ...others]) => {
@@ -32,16 +32,16 @@ const attempt = (id, port, [host, ...others]) => {
 process.on('message', ({ id, port }) => attempt(id, port, ['127.0.0.1', '::1']));
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 `;
-const SAID_CHARS_MAX = 300;
-const answer = z.object({ id: z.number() });
+const STDERR_CHARS_MAX = 300;
+const responseSchema = z.object({ id: z.number() });
 
 export class ContainerConnector implements Connector {
   private helper: Promise<ChildProcess> | undefined;
-  private readonly asked = new Map<number, (socket: Socket | Error) => void>();
+  private readonly pending = new Map<number, (socket: Socket | Error) => void>();
   private lastId = 0;
   private isClosed = false;
 
-  /** `path`: of jobs. */
+  /** `path` is the PATH used for jobs. */
   constructor(private readonly run: { spec: RunSpec; place: ContainerPlace; path: string }) {}
 
   async connect(port: number, signal: AbortSignal): Promise<Socket> {
@@ -51,12 +51,12 @@ export class ContainerConnector implements Connector {
     });
     const helper = await orAborted(this.helper, signal);
     const id = ++this.lastId;
-    const answered = new Promise<Socket | Error>((resolve) => this.asked.set(id, resolve));
-    // A channel that is closed is told by the end of the process.
+    const answered = new Promise<Socket | Error>((resolve) => this.pending.set(id, resolve));
+    // Ignore send errors. A closed channel is reported when the helper exits.
     helper.send({ id, port }, () => {});
-    const got = await orAborted(answered, signal).finally(() => this.asked.delete(id));
-    if (got instanceof Error) throw got;
-    return got;
+    const result = await orAborted(answered, signal).finally(() => this.pending.delete(id));
+    if (result instanceof Error) throw result;
+    return result;
   }
 
   close(): void {
@@ -73,11 +73,11 @@ export class ContainerConnector implements Connector {
     const name = containerName({ spec, purpose: 'tool' });
     const { stdout } = await ask([place.engine, 'container', 'inspect', '--format={{.State.Pid}}', name]);
     const pid = Number(stdout.trim());
-    if (!Number.isInteger(pid) || pid <= 1) throw new Error('its container does not run');
-    // Without root a network namespace is entered by way of the user namespace that owns it.
+    if (!Number.isInteger(pid) || pid <= 1) throw new Error('its container is not running');
+    // Without root, entering a network namespace requires entering the user namespace that owns it.
     const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/user`), readlink('/proc/self/ns/user')]);
     const user = theirs === ours ? [] : ['--user', '--preserve-credentials'];
-    if (this.isClosed) throw new Error('it has ended');
+    if (this.isClosed) throw new Error('its job has finished');
     const helper = spawn(ENTER_PROGRAM, [`--target=${pid}`, ...user, '--net', '--', process.execPath, '-e', PROGRAM], {
       cwd: '/',
       env: { PATH: path },
@@ -88,25 +88,25 @@ export class ContainerConnector implements Connector {
   }
 
   private follow(helper: ChildProcess): void {
-    let said = '';
+    let errorText = '';
     helper.stderr?.on('data', (chunk: Buffer) => {
-      said = `${said}${chunk}`.slice(0, SAID_CHARS_MAX);
+      errorText = `${errorText}${chunk}`.slice(0, STDERR_CHARS_MAX);
     });
     helper.on('message', (message, handle) => {
       const socket = handle instanceof Socket ? handle.on('error', () => {}) : undefined;
-      const give = this.asked.get(answer.safeParse(message).data?.id ?? 0);
-      if (give === undefined) socket?.destroy();
-      else give(socket ?? new Error('nothing listens on its port'));
+      const settle = this.pending.get(responseSchema.safeParse(message).data?.id ?? 0);
+      if (settle === undefined) socket?.destroy();
+      else settle(socket ?? new Error('nothing is listening on its port'));
     });
     helper.on('error', (error) => {
-      said = error.message;
+      errorText = error.message;
     });
     helper.once('close', () => {
       this.helper = undefined;
       const error = new Error(
-        `its container could not be entered (${said.trim().split('\n')[0] || 'no reason given'})`,
+        `its container could not be entered (${errorText.trim().split('\n')[0] || 'no reason given'})`,
       );
-      for (const give of this.asked.values()) give(error);
+      for (const settle of this.pending.values()) settle(error);
     });
   }
 }

@@ -1,35 +1,35 @@
-/** What can go wrong between a user and her interactive tool. */
+/** Errors of interactive tools. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const interactiveErrors = defineErrors('interactive', {
   batch: {
     kind: 'bad-request',
-    say: 'The rules of this node send {tool} to {system}, and an interactive tool runs only on the machine of its node.',
+    say: "This node's routing rules send {tool} to {system}, but interactive tools can only run on the node's own machine.",
     mend: 'Ask the administrator to give the tool an environment whose runner is local (docs/ROUTING.md).',
   },
   unknown: {
     kind: 'not-found',
-    say: 'You have no interactive tool at this address, or it has ended.',
-    mend: 'Open one of those under Interactive Tools, or run the tool again.',
+    say: 'You have no running interactive tool at this address.',
+    mend: 'Open a tool listed under Interactive Tools, or run the tool again.',
   },
   'not-ready': {
     kind: 'unavailable',
-    say: 'The interactive tool does not answer: {reason}.',
-    mend: 'Try again in a moment; if it stays so, look at the output of its job.',
+    say: 'The interactive tool is not responding: {reason}.',
+    mend: "Try again in a moment. If the problem persists, check the output of the tool's job.",
   },
   elsewhere: {
     kind: 'conflict',
-    say: 'The interactive tool runs at the node that was your home when it began, and cannot be stopped from here with its outputs.',
-    mend: 'Choose that node as your home again, or delete the job if you do not need what it has made.',
+    say: 'The interactive tool is running on your former home node, so this node cannot stop it and save its outputs.',
+    mend: 'Choose that node as your home again, or delete the job if you do not need its outputs.',
   },
   'owner-only': {
     kind: 'forbidden',
     say: "An interactive tool opens only with its owner's own session or API key.",
-    mend: 'Ask its owner; an administrator may stop its job.',
+    mend: "Sign in as the user who started the tool. An administrator can only stop the tool's job.",
   },
   busy: {
     kind: 'too-many',
-    say: 'The interactive tool has {max} open connections, which is as many as are possible.',
-    mend: 'Close some of its pages.',
+    say: 'The interactive tool has reached its limit of {max} open connections.',
+    mend: 'Close some of the browser tabs in which the tool is open.',
   },
 });

@@ -1,12 +1,12 @@
 /**
- * What makes the run of an interactive tool another than that of any tool. Pure.
+ * Adapts a run specification for an interactive tool.
  *
- * Its user may have a shell in it, so it is confined as users' own tools are. It has no network: on a shared one every
- * other container would reach its port, which asks for no password.
+ * The user may have a shell in the tool, so it is confined like a user-defined tool. It has no network, because other
+ * containers on a shared network could reach its unauthenticated port.
  *
- * Its user ends it by a file in the run's folder, which a script around the tool looks for. That works whether or not the
- * container has started, outlasts the node, and to supervisor and collector it is a tool that ended well.
- * Rejected: cancelling the run, which keeps no outputs; a signal by the engine, which is lost on a container that starts.
+ * To stop the tool, the node creates a file in the run's folder, for which a wrapper script polls. This works before
+ * the container has started, survives a node restart, and looks like a successful exit. Cancelling the run would
+ * discard the outputs, and a signal is lost if the container is still starting.
  */
 
 import type { FailureRule } from '../../toolbox/tool.js';
@@ -21,7 +21,7 @@ export function finishFile(folder: string): string {
   return `${folder}/finish`;
 }
 
-/** The spec itself for any other tool. `walltimeMs`: of interactive tools; a shorter one of the job's stays. */
+/** Adapts the specification if the tool is interactive. `walltimeMs` applies unless the job has a shorter limit. */
 export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | undefined): RunSpec {
   const { work, job, folder, limits, batch } = spec;
   if (work.kind !== 'command' || work.command.entryPoints === undefined) return spec;
@@ -32,18 +32,18 @@ export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | 
     variables.map((name) => [name, targetOf({ job, index }, url).replace(/\/+$/, '')] as const),
   );
   const own = `${folder}/interactive_script.sh`;
-  const bounds = [limits.walltimeMs, walltimeMs].filter((ms) => typeof ms === 'number');
-  // A server writes its log to standard error, and says "error" there of every page that it does not have.
+  const walltimes = [limits.walltimeMs, walltimeMs].filter((ms) => typeof ms === 'number');
+  // Detect failure by exit code only: web servers log "error" to stderr for every missing page.
   const byExitCode = command.failureRules.filter(({ when }) => when === 'exit-code');
   return {
     ...spec,
-    limits: { ...limits, walltimeMs: bounds.length === 0 ? null : Math.min(...bounds) },
+    limits: { ...limits, walltimeMs: walltimes.length === 0 ? null : Math.min(...walltimes) },
     work: {
       ...work,
       place: { ...place, confined: true, network: false },
       command: {
         ...command,
-        script: untilFinished(own, finishFile(folder), limits.killGraceMs),
+        script: buildWrapperScript(own, finishFile(folder), limits.killGraceMs),
         configFiles: [...command.configFiles, { path: own, text: command.script }],
         environment: { ...command.environment, ...Object.fromEntries(paths) },
         failureRules: byExitCode.length > 0 ? byExitCode : [ANY_FAILURE],
@@ -53,10 +53,11 @@ export function asInteractive(spec: RunSpec, tool: string, walltimeMs: number | 
 }
 
 /**
- * At the end the shell of the command is spared, so that what follows the server in it (copying a notebook to its output)
- * still runs. Only below process 1 of a container are all other processes the tool's.
+ * Returns a script that runs the tool until the `finish` file appears. It then spares the command's shell, so that
+ * later commands, such as copying a notebook to its output, still run. It signals all other processes only if its
+ * parent is the container's PID 1, because only then do they all belong to the tool.
  */
-function untilFinished(script: string, finish: string, graceMs: number): string {
+function buildWrapperScript(script: string, finish: string, graceMs: number): string {
   return `#!/bin/sh
 finish=${quoted(finish)}
 [ ! -e "$finish" ] || exit 0

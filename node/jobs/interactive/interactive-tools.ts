@@ -1,6 +1,8 @@
 /**
- * The entry points of users' interactive tools: which there are, the way to each, and their end. Nothing is stored for them.
- * What a running one has stands in the spec of its run, which outlives the node's process and a change of the wrapper.
+ * This folder supports interactive tools, such as notebooks, which users open in the browser while the job runs.
+ *
+ * This file lists their entry points, connects to them and stops them. It stores nothing: a running tool's entry points
+ * are in its saved run specification, which survives node restarts and wrapper changes.
  */
 
 import { writeFile } from 'node:fs/promises';
@@ -21,7 +23,7 @@ import { finishFile } from './interactive-run.js';
 
 export const CONNECTIONS_MAX = 128;
 const CONNECT_MS = 10_000;
-/** Between two looks for runs that have ended. */
+/** Interval between checks for finished runs. */
 const SWEEP_MS = 5000;
 
 export interface InteractiveDeps {
@@ -40,16 +42,16 @@ export interface Entry extends Address {
   id: string;
   record: JobRecord;
   point: EntryPoint;
-  /** Its run had not begun, so name and address are still the wrapper's templates. */
+  /** Whether the name and URL are still the wrapper's templates, because the run had not started. */
   isTemplate?: boolean;
 }
 
-/** A run of this node. There are as many as it has slots, at most. */
-interface Running {
+/** An interactive tool running on this node. Their number is limited by the node's slots. */
+interface RunningTool {
   folder: string;
   points: readonly EntryPoint[];
   connector: Connector;
-  /** Ports that have taken a connection. */
+  /** Ports that have accepted a connection. */
   answered: Set<number>;
   sockets: Set<Socket>;
   connecting: number;
@@ -57,7 +59,7 @@ interface Running {
 }
 
 export class InteractiveTools implements Part {
-  private readonly running = new Map<string, Running>();
+  private readonly running = new Map<string, RunningTool>();
   private stopSweep: Cancel | undefined;
 
   constructor(private readonly deps: InteractiveDeps) {}
@@ -68,14 +70,14 @@ export class InteractiveTools implements Part {
     });
   }
 
-  /** The tools run on. */
+  /** Closes all connections. The tools keep running. */
   async stop(): Promise<void> {
     this.stopSweep?.();
     this.stopSweep = undefined;
-    for (const [job, run] of this.running) this.leave(job, run);
+    for (const [job, run] of this.running) this.disconnect(job, run);
   }
 
-  /** Lists the entry points of her jobs that have not ended and that she has not stopped. */
+  /** Lists the entry points of the user's jobs that have not finished or been stopped. */
   open(view: Pick<AccountView, 'openJobs'>): Entry[] {
     return view.openJobs().flatMap((record) => (this.hasEnded(record) ? [] : this.of(record)));
   }
@@ -83,7 +85,7 @@ export class InteractiveTools implements Part {
   of(record: JobRecord): Entry[] {
     const { id: job, tool, toolVersion } = record;
     const declared = this.deps.toolbox.tool(tool, toolVersion);
-    // The runs of other tools are not read.
+    // Avoid reading the run specification of a tool that is not interactive.
     if (declared !== undefined && declared.entryPoints === undefined && !this.running.has(job)) return [];
     const run = this.runOf(job);
     return (run?.points ?? declared?.entryPoints ?? []).map((point, index) => {
@@ -92,7 +94,10 @@ export class InteractiveTools implements Part {
     });
   }
 
-  /** Errors: `interactive/unknown`, also for another's: the view has only her own jobs. */
+  /**
+   * Returns the entry point at an address.
+   * @throws `interactive/unknown`, also for another user's job
+   */
   at(view: Pick<AccountView, 'get'>, { job, index }: Address): Entry {
     const record = view.get('job', job);
     const entry = record && !this.hasEnded(record) ? this.of(record)[index] : undefined;
@@ -104,18 +109,24 @@ export class InteractiveTools implements Part {
     return record.outcome !== undefined || record.cancelled || this.running.get(record.id)?.isFinishing === true;
   }
 
-  /** The page to open, once the tool has taken a connection. Errors: those of `connect`. */
+  /**
+   * Checks that the tool accepts connections, and returns the path of its start page.
+   * @throws The errors of `connect`
+   */
   async target(entry: Entry): Promise<string> {
     if (this.hasEnded(entry.record)) throw interactiveErrors('unknown');
     if (!this.runOf(entry.job)?.answered.has(entry.point.port)) (await this.connect(entry)).destroy();
     return targetOf(entry, entry.point.url);
   }
 
-  /** It is closed when the run ends. Errors: `interactive/not-ready`, `interactive/busy`. */
+  /**
+   * Opens a socket to the tool, which is closed when the run ends.
+   * @throws `interactive/not-ready`, `interactive/busy`
+   */
   async connect({ job, point: { port }, isTemplate }: Entry): Promise<Socket> {
-    // A handler may have begun the run since the entry was made.
+    // Treat an entry with unrendered templates as not ready, even if the run has started since.
     const run = isTemplate ? undefined : this.runOf(job);
-    if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job does not run on this node' });
+    if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job is not running on this node' });
     if (run.sockets.size + run.connecting >= CONNECTIONS_MAX) throw interactiveErrors('busy', { max: CONNECTIONS_MAX });
     run.connecting += 1;
     try {
@@ -124,7 +135,7 @@ export class InteractiveTools implements Part {
       );
       if (this.running.get(job) !== run) {
         socket.destroy();
-        throw new Error('it has ended');
+        throw new Error('its job has finished');
       }
       run.answered.add(port);
       run.sockets.add(socket);
@@ -136,37 +147,40 @@ export class InteractiveTools implements Part {
     }
   }
 
-  /** A job that runs ends well, with its outputs. One that has not begun has none, and is cancelled. Errors: `interactive/elsewhere`. */
+  /**
+   * Stops a running tool and saves its outputs, or cancels a job that has not started.
+   * @throws `interactive/elsewhere`
+   */
   async finish(account: string, { job, record }: Entry): Promise<void> {
     const run = this.runOf(job);
     if (run === undefined) {
-      // Cancelling would delete what she has made there.
+      // Do not cancel a tool that runs on another node, because that would delete the user's work.
       const isElsewhere = this.deps.jobs.local(job)?.state === 'waiting' && Object.keys(record.attempts).length > 0;
       if (isElsewhere) throw interactiveErrors('elsewhere');
       return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
     }
     await writeFile(finishFile(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
-      // It has ended by itself meanwhile.
+      // The run's folder is missing if the tool has already exited.
       if (!isAbsent(error)) throw error;
     });
     run.isFinishing = true;
   }
 
-  /** She reaches it at this node alone, so her account should stay. */
+  /** Whether the account has an interactive tool running on this node. If so, the account should not be moved. */
   runsFor(account: string): boolean {
     return this.deps.jobs.running().some((one) => one.account === account && this.runOf(one.job) !== undefined);
   }
 
-  private runOf(job: string): Running | undefined {
+  private runOf(job: string): RunningTool | undefined {
     const folder = this.deps.jobs.runFolder(job);
     const known = this.running.get(job);
     if (known !== undefined && known.folder === folder) return known;
-    if (known !== undefined) this.leave(job, known);
+    if (known !== undefined) this.disconnect(job, known);
     const spec = folder === undefined || this.stopSweep === undefined ? undefined : readKeptRun(folder)?.spec;
     if (spec?.work.kind !== 'command') return undefined;
     const { place, command } = spec.work;
     if (place?.kind !== 'container' || command.entryPoints === undefined) return undefined;
-    const run: Running = {
+    const run: RunningTool = {
       folder: spec.folder,
       points: command.entryPoints,
       connector: this.deps.connector({ spec, place }),
@@ -179,7 +193,7 @@ export class InteractiveTools implements Part {
     return run;
   }
 
-  private leave(job: string, run: Running): void {
+  private disconnect(job: string, run: RunningTool): void {
     this.running.delete(job);
     run.connector.close();
     for (const socket of run.sockets) socket.destroy();

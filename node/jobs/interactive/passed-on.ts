@@ -1,24 +1,24 @@
 /**
- * What of a request a tool gets, and what of its answer a browser. Pure. The tool learns nothing that signs its user in to
- * Galaxy, and says nothing that holds beyond its own path.
+ * Filters the requests and responses proxied between a browser and an interactive tool. The tool never receives Galaxy
+ * credentials, and cannot set anything that applies outside its own path.
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import type { EntryPoint } from '../../toolbox/tool.js';
 
 export interface Way {
-  /** The entry point's path, without a slash at its end. */
+  /** The entry point's URL path, without a trailing slash. */
   prefix: string;
   point: Pick<EntryPoint, 'keepsPath' | 'pathHeader'>;
-  /** As the browser names this Galaxy: `https://galaxy.example`. */
+  /** This Galaxy's origin as the browser sees it, such as `https://galaxy.example`. */
   origin: string;
 }
 
-const ONE_HOP = /^(connection|keep-alive|proxy-.*|te|trailer|transfer-encoding|upgrade|expect)$/;
+const HOP_BY_HOP = /^(connection|keep-alive|proxy-.*|te|trailer|transfer-encoding|upgrade|expect)$/;
 const NOT_FOR_TOOL = /^(cookie|x-api-key|run-as|forwarded|x-forwarded-.*|x-real-ip|x-galaxy-.*)$/;
-/** These would hold for the whole origin, or be taken for the node's word by the gateway or a web server in front. */
+/** Response headers to drop: they apply to the whole origin, or a gateway or reverse proxy would trust them. */
 const NOT_FROM_TOOL =
   /^(set-cookie2?|clear-site-data|service-worker-allowed|strict-transport-security|alt-svc|nel|report-to|access-control-.*|x-galaxy-.*|x-accel-.*|x-sendfile)$/;
-/** Every cookie of nodes and of the coordinator begins so. */
+/** Matches the names of all cookies that nodes and the coordinator set. */
 const OWN_COOKIE = /^(__host-|__secure-)?galaxy/i;
 const COOKIE = /^[\w!#$&'*+.^`|~-]+=/;
 
@@ -31,10 +31,10 @@ export function headersForTool(given: IncomingHttpHeaders, { prefix, point, orig
   const cookies = (given.cookie ?? '').split(';').map((one) => one.trim());
   const theirs = cookies.filter(isToolCookie);
   if (theirs.length > 0) headers.cookie = theirs.join('; ');
-  // A password of Galaxy's, or of a web server in front of it. Tokens of other schemes are the tool's own.
+  // Basic credentials belong to Galaxy or a reverse proxy. Other authorisation schemes belong to the tool.
   if (/^\s*basic\s/i.test(given.authorization ?? '')) delete headers.authorization;
   if (given.referer !== undefined) headers.referer = withoutKey(given.referer);
-  // What frames the body is ours to say, whatever `Connection` names.
+  // Always set the body framing headers, even if `Connection` lists them for removal.
   if (given['transfer-encoding'] !== undefined) headers['transfer-encoding'] = 'chunked';
   else if (given['content-length'] !== undefined) headers['content-length'] = given['content-length'];
   const { host, protocol } = new URL(origin);
@@ -47,12 +47,12 @@ export function headersForTool(given: IncomingHttpHeaders, { prefix, point, orig
   };
 }
 
-export function headersForBrowser(given: IncomingHttpHeaders, way: Way): OutgoingHttpHeaders {
+export function headersForBrowser(given: IncomingHttpHeaders, route: Way): OutgoingHttpHeaders {
   const headers = without(given, NOT_FROM_TOOL);
-  const cookies = (given['set-cookie'] ?? []).filter(isToolCookie).map((cookie) => confined(cookie, way));
+  const cookies = (given['set-cookie'] ?? []).filter(isToolCookie).map((cookie) => scopeCookie(cookie, route));
   if (cookies.length > 0) headers['set-cookie'] = cookies;
-  if (given.location !== undefined) headers.location = underPrefix(given.location, way);
-  // A cache that others share would answer without asking who calls.
+  if (given.location !== undefined) headers.location = underPrefix(given.location, route);
+  // Force private caching, because a shared cache would serve the response without authentication.
   const caching = (given['cache-control'] ?? '').split(',').map((one) => one.trim());
   const kept = caching.filter((one) => one !== '' && !/^(public|private|s-maxage)\b/i.test(one));
   return { ...headers, 'cache-control': ['private', ...kept].join(', ') };
@@ -60,23 +60,23 @@ export function headersForBrowser(given: IncomingHttpHeaders, way: Way): Outgoin
 
 function without(given: IncomingHttpHeaders, unwanted: RegExp): OutgoingHttpHeaders {
   const named = (given.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
-  const isPassed = (name: string) => !ONE_HOP.test(name) && !unwanted.test(name) && !named.includes(name);
+  const isPassed = (name: string) => !HOP_BY_HOP.test(name) && !unwanted.test(name) && !named.includes(name);
   return Object.fromEntries(Object.entries(given).filter(([name]) => isPassed(name)));
 }
 
-/** One without a name would come back as whatever its value spells. */
+/** Whether a cookie belongs to the tool. Nameless cookies are excluded, as their value could spoof any name. */
 function isToolCookie(cookie: string): boolean {
   return COOKIE.test(cookie) && !OWN_COOKIE.test(cookie);
 }
 
-function confined(cookie: string, { prefix, point }: Way): string {
+function scopeCookie(cookie: string, { prefix, point }: Way): string {
   const [pair = '', ...attributes] = cookie.split(';').map((part) => part.trim());
-  const asked = attributes.map((one) => /^path\s*=\s*(\/.*)$/i.exec(one)?.[1]).findLast(Boolean) ?? '/';
-  const path = isUnder(asked, prefix) ? asked : `${prefix}${point.keepsPath ? '/' : asked}`;
+  const requested = attributes.map((one) => /^path\s*=\s*(\/.*)$/i.exec(one)?.[1]).findLast(Boolean) ?? '/';
+  const path = isUnder(requested, prefix) ? requested : `${prefix}${point.keepsPath ? '/' : requested}`;
   return [pair, ...attributes.filter((one) => !/^(path|domain)\s*(=|$)/i.test(one)), `Path=${path}`].join('; ');
 }
 
-/** A tool that does not know its path means its own root by `/`. */
+/** Prefixes a root-relative redirect from a tool that does not know its own path prefix. */
 function underPrefix(location: string, { prefix, point, origin }: Way): string {
   const path = location.startsWith(`${origin}/`) ? location.slice(origin.length) : location;
   return point.keepsPath || !/^\/(?!\/)/.test(path) || isUnder(path, prefix) ? location : `${prefix}${path}`;
@@ -86,7 +86,7 @@ function isUnder(path: string, prefix: string): boolean {
   return path === prefix || path.startsWith(`${prefix}/`);
 }
 
-/** All other parameters stay as they are written. */
+/** Removes the `key` query parameter, leaving the other parameters unchanged. */
 function withoutKey(url: string): string {
   const at = url.indexOf('?');
   if (at < 0) return url;

@@ -1,4 +1,4 @@
-/** The command line that isolates a job, and the trial that shows whether this machine can run it. */
+/** Builds the bubblewrap command line that isolates a job, and probes whether it works on this machine. */
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
@@ -16,8 +16,9 @@ import { mountPlan } from './mount-plan.js';
 const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
 
 /**
- * The command becomes process 1, so the kernel has ended all of the job's processes when bubblewrap exits. The parent with which
- * it dies is the supervisor, which outlives the node. `--new-session` is not needed, because a supervisor has no terminal.
+ * Builds the bubblewrap command line. The command becomes PID 1, so the kernel kills all of the job's processes when it
+ * exits. `--die-with-parent` refers to the supervisor, which outlives the node. `--new-session` is not needed, because
+ * a supervisor has no terminal.
  */
 export function bubblewrapCommand(
   bubblewrap: Bubblewrap,
@@ -62,7 +63,7 @@ export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
     failure = said;
   }
   return {
-    cause: `bubblewrap does not work here (${failure})`,
+    cause: `bubblewrap does not work on this machine (${failure})`,
     remedy: 'Allow user namespaces for the node (see docs/ISOLATION.md), and restart it.',
   };
 }

@@ -13,7 +13,7 @@ import { mountPlan, type ResolvedRule } from './mount-plan.js';
 import { pathResolver } from './path-resolver.js';
 import { copyOfInput, stagingOf } from './staged-inputs.js';
 
-/** bubblewrap accepts 9,000 arguments, and its time grows with the square of the number of mounts. */
+/** Maximum number of read-only mounts. bubblewrap accepts 9,000 arguments, and its start-up time is quadratic. */
 const MOUNTS_MAX = 2000;
 
 export function isolatedStart(folder: string, isolation: Isolation, start: ToStart): Start {

@@ -1,4 +1,7 @@
-/** Decides whether local jobs are isolated, and which paths each of them may read and write (docs/ISOLATION.md). */
+/**
+ * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/ISOLATION.md). This file decides
+ * whether a job is isolated, and which paths it may read and write.
+ */
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { backupTargets } from '../../../protocol/ops/backup/record.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -18,7 +21,7 @@ export interface JobIsolationOptions {
   dataFolder: string;
   /** The reference data that data managers may write. */
   managedFolder: string;
-  /** These are hidden, unless a job needs the same folder for another purpose. */
+  /** Folders of file sources. They are hidden unless a job needs the same folder for another purpose. */
   fileSources: readonly string[];
   /** The folders from which programs on the PATH probably load their libraries and data. */
   libraryFolders: readonly string[];
@@ -52,16 +55,16 @@ export const ISOLATION_OFF: IsolationProblem = {
 };
 
 const SEARCH_INTERVAL_MS = 5000;
-/** A share that hangs beside the data folder must not hold up jobs. */
+/** Time limit for finding folders to hide, so that an unresponsive network share does not block jobs. */
 const SEARCH_WAIT_MS = 5000;
 
-/** The sentence of the start message, `doctor` and the node's page. */
+/** Formats the warning shown at startup, by `doctor` and on the node's page when jobs are not isolated. */
 export function notIsolatedText({ cause }: IsolationProblem): string {
   return `Jobs are not isolated from the node's data and keys, because ${cause}.`;
 }
 
 export class JobIsolation implements Part {
-  /** A folder stays hidden once it was found, so a coordinator's folder is hidden while that restarts. */
+  /** Folders to hide. Entries are never removed, so a coordinator's folder stays hidden while it restarts. */
   private readonly foundFolders = new Set<string>();
   private devices: string[] = [];
   private search: { at: number; coordinator: string | undefined; done: Promise<void> } | undefined;
@@ -76,7 +79,7 @@ export class JobIsolation implements Part {
     return this.options.mode !== 'off';
   }
 
-  /** Undefined when jobs are isolated, and for an executor that starts no processes on this machine. */
+  /** Why jobs are not isolated. Undefined if they are, or if the executor starts no local processes. */
   get problem(): IsolationProblem | undefined {
     if (!this.isWanted) return ISOLATION_OFF;
     const support = this.deps.executor.isolationSupport?.();
@@ -87,7 +90,9 @@ export class JobIsolation implements Part {
     if (this.problem) this.deps.log.warn({ ...this.problem }, 'jobs are not isolated');
   }
 
-  /** Returns undefined when the job runs without isolation, and throws when it must not. */
+  /**
+   * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
+   */
   async of(job: JobNeeds): Promise<Isolation | undefined> {
     const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();

@@ -8,7 +8,7 @@ import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Through the sockets among these, a job could start a program outside its sandbox. A read-only mount does not close a socket. */
+/** Paths under /run to hide. Their sockets would let a job escape its sandbox, even through a read-only mount. */
 const PRIVATE_IN_RUN = [
   'credentials',
   'secrets',
@@ -47,7 +47,7 @@ const ACCELERATOR = /^(nvidia.*|dri|kfd|dxg|accel.*|infiniband)$/;
 const STICKY_BIT = 0o1000;
 const SIBLINGS_MAX = 1000;
 
-/** Secrets, container sockets, and the usual folders of our services. Pure. */
+/** Returns the system paths to hide from jobs: secrets, container sockets and the default folders of our services. */
 export function privateSystemPaths(environment: Environment): string[] {
   const below = (folder: string | undefined, names: string[]) =>
     folder ? names.map((name) => join(folder, name)) : [];
@@ -116,7 +116,7 @@ export async function runningFoldersOf(peerId: string): Promise<string[]> {
   return found;
 }
 
-/** Other users control these files, and reading a pipe would block for ever. */
+/** Reads a file only if it is small and regular. Other users control these paths, and a pipe would block forever. */
 async function smallText(file: string): Promise<string> {
   const found = await stat(file).catch(() => undefined);
   return found?.isFile() && found.size < 65_536 ? readFile(file, 'utf8').catch(() => '') : '';

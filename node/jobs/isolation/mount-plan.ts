@@ -77,7 +77,7 @@ function accessTo(path: string, rules: Rules): PathRule['access'] {
   return rules.get(path)?.access ?? (path === '/' ? 'read' : accessTo(dirname(path), rules));
 }
 
-/** The root is left out. */
+/** Returns all ancestors of a path except the root. */
 function parentsOf(path: string): string[] {
   const parent = dirname(path);
   return parent === '/' ? [] : [parent, ...parentsOf(parent)];

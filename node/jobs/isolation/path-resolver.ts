@@ -3,10 +3,12 @@ import { lstatSync, readlinkSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import type { ResolvedPath } from './mount-plan.js';
 
-/** A job has the node's user, so it cannot reach these paths either. A share that is down must not fail every job. */
+/**
+ * Error codes treated as a missing path. Jobs cannot reach such paths either, and a broken share must not fail them.
+ */
 const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV'];
 
-/** The function takes absolute paths, and returns undefined for missing ones. It caches, so each job needs a new one. */
+/** Creates a caching resolver for absolute paths, which returns undefined for missing ones. Use one per job. */
 export function pathResolver(): (path: string) => ResolvedPath | undefined {
   const known = new Map<string, ResolvedPath | undefined>([['/', { real: '/', isFolder: true, links: [] }]]);
 
