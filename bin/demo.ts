@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * `npm run demo` plays the whole story for a person and stays up; `--story` checks it and exits 0 or 1. The same chapters,
- * told by another narrator.
+ * `npm run demo` runs the end-to-end scenario as a guided tour and leaves the network running. With `--story` it runs
+ * the same chapters as a test and exits with 0 or 1.
  */
 import '../protocol/runtime/polyfill.js';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -23,7 +23,7 @@ import { CHAPTERS, tell } from './demo/story.js';
 interface Flags {
   story?: boolean;
   fast?: boolean;
-  /** Milliseconds. */
+  /** Pause between chapters, in milliseconds. */
   pause?: number;
   port?: number;
   data?: string;
@@ -32,31 +32,38 @@ interface Flags {
   logLevel: string;
 }
 
-const PEOPLES_PORT = 8080;
-/** Between chapters, where nobody can press Enter. */
+const DEFAULT_TOUR_PORT = 8080;
+/** Default pause between chapters when standard input is not a terminal. */
 const PAUSE_SECONDS = 3;
 const STOP_MS = 20_000;
 const COLUMNS_MAX = 100;
-/** Who was taken in elsewhere goes home after seconds and not minutes, and game days are allowed. */
+/**
+ * Option overrides for the demo: failback happens after seconds instead of minutes, and game days (failure drills) are
+ * enabled.
+ */
 const TEST_NETWORK = {
   nodeArguments: ['--set', 'network.quietMinutes=0.1', '--set', 'network.gameDay=true'],
   coordinatorArguments: ['--set', 'liveness.wellMs=3000', '--set', 'dashboard.gameDay=true'],
 };
 const WELCOME =
-  'You will see a whole network of Galaxy nodes on this machine: how institutions join, how a user works, and what happens to her and to her workflow when a node restarts, when one leaves, when one dies, when the coordinator is away, and when somebody comes who does not belong. Every process, byte and signature is real. Ctrl+C stops everything at any time.';
+  "This demo runs a network of Galaxy nodes on this machine. It shows how institutions join, and what happens to a user's work when a node restarts, leaves or crashes, when the coordinator is down, and when an uninvited node tries to join. All processes, data and signatures are real. Press Ctrl+C at any time to stop everything.";
 
 const program = oneLineErrors(new Command('demo'))
   .description(
-    'Plays the whole story on this machine: a coordinator and three Galaxy nodes, a user, a drain, a crash. Then it stays up, for you to play with.',
+    'Run a demo network on this machine: a coordinator and three Galaxy nodes, with a user, a drain and a crash. The network keeps running afterwards so that you can explore it.',
   )
-  .option('--fast', 'do not wait between the chapters')
-  .option('--pause <seconds>', 'wait so long between the chapters (by default for Enter)', seconds)
-  .option('--port <port>', `where the network and each node listen (${PEOPLES_PORT}; 0: free ones)`, port)
-  .option('--data <folder>', 'where the data goes: a new folder (by default a temporary one)')
-  .option('--story', 'check the whole story and exit 0 or 1; the temporary folder is removed')
+  .option('--fast', 'do not pause between chapters')
+  .option('--pause <seconds>', 'pause between chapters (default: wait for Enter)', parseSeconds)
+  .option(
+    '--port <port>',
+    `HTTP port of the network and of each node (default: ${DEFAULT_TOUR_PORT}; 0 picks free ports)`,
+    port,
+  )
+  .option('--data <folder>', 'new folder for the demo data (default: a temporary folder)')
+  .option('--story', 'run the demo as a test, remove the temporary folder and exit with 0 or 1')
   .option('--keep', 'with --story: keep the temporary folder')
   .option('--json', 'with --story: print the result as one JSON object')
-  .option('--log-level <level>', 'how much the processes log, into the folder logs/ of the data', 'warn')
+  .option('--log-level <level>', 'log level of the processes; logs are written to logs/ in the data folder', 'warn')
   .addHelpText(
     'after',
     `
@@ -68,15 +75,15 @@ Examples:
   $ npm run demo -- --story --json
 `,
   )
-  .action((flags: Flags) => runCommand(() => (flags.story ? check(flags) : show(flags)), flags));
+  .action((flags: Flags) => runCommand(() => (flags.story ? runAsTest(flags) : runAsTour(flags)), flags));
 
-/** For scripts: the table, and 0 or 1. */
-async function check(flags: Flags): Promise<number> {
+/** Runs the demo as a test: prints a table of results and returns the exit code. */
+async function runAsTest(flags: Flags): Promise<number> {
   await checkMachine({ folder: flags.data, port: flags.port ?? 0 });
   const narrator = new Checker(process.stderr);
-  return perform(flags, { port: flags.port ?? 0, chapters: CHAPTERS, narrator }, async (scene, played) => {
+  return runDemo(flags, { port: flags.port ?? 0, chapters: CHAPTERS, narrator }, async (scene, outcome) => {
     const { report } = scene;
-    if (played === 'interrupted') report.notReached('interrupted');
+    if (outcome === 'interrupted') report.notReached('interrupted');
     const total = report.lines.length;
     const count = `${total - report.failed} passed, ${report.failed} failed`;
     if (flags.json) process.stdout.write(`${JSON.stringify({ failed: report.failed, lines: report.lines })}\n`);
@@ -86,87 +93,90 @@ async function check(flags: Flags): Promise<number> {
   });
 }
 
-/** For a person: chapter by chapter, and then it stays up until she stops it. */
-async function show(flags: Flags): Promise<number> {
-  await checkMachine({ folder: flags.data, port: flags.port ?? PEOPLES_PORT });
-  const say = (text: string) => process.stdout.write(`${text}\n`);
+/** Runs the demo as a guided tour, then keeps the network running until the user interrupts it. */
+async function runAsTour(flags: Flags): Promise<number> {
+  await checkMachine({ folder: flags.data, port: flags.port ?? DEFAULT_TOUR_PORT });
+  const print = (text: string) => process.stdout.write(`${text}\n`);
   const columns = Math.min(process.stdout.columns || COLUMNS_MAX, COLUMNS_MAX);
   const narrator = new Guide(process.stdout, {
     pauseMs: flags.fast ? 0 : (flags.pause ?? (process.stdin.isTTY ? null : PAUSE_SECONDS * 1000)),
     columns,
     isTerminal: process.stdout.isTTY && process.stderr.isTTY,
   });
-  say(wrap(WELCOME, columns).join('\n'));
+  print(wrap(WELCOME, columns).join('\n'));
   const chapters = [...CHAPTERS, comeBack];
-  return perform(flags, { port: flags.port ?? PEOPLES_PORT, chapters, narrator }, async (scene, played, stop) => {
-    if (played === 'interrupted') return 1;
+  return runDemo(flags, { port: flags.port ?? DEFAULT_TOUR_PORT, chapters, narrator }, async (scene, outcome, stop) => {
+    if (outcome === 'interrupted') return 1;
     const { report, network } = scene;
     if (report.failed > 0) {
-      say('\nThis did not go as it should, and the story ends here. What runs stays up, to be looked at.');
-      for (const { place, folder } of network.nodes.values()) say(`  ${place.name}: ${folder}`);
-    } else say(`\n${lastScreen(scene).join('\n')}`);
+      print('\nA check failed, so the demo stops here. The processes keep running so that you can inspect them.');
+      for (const { place, folder } of network.nodes.values()) print(`  ${place.name}: ${folder}`);
+    } else print(`\n${lastScreen(scene).join('\n')}`);
     await stop;
     return report.failed === 0 ? 0 : 1;
   });
 }
 
-interface Performance {
+interface DemoPlan {
   port: number;
   chapters: readonly Chapter[];
   narrator: Narrator;
 }
 
-/** Plays the chapters; whatever comes of them, everything that was started here is stopped. */
-async function perform(
+/** Runs the chapters, then stops every process that the demo started, whatever the outcome. */
+async function runDemo(
   flags: Flags,
-  { port, chapters, narrator }: Performance,
-  afterwards: (scene: Scene, played: 'told' | 'interrupted', stop: Promise<void>) => Promise<number>,
+  { port, chapters, narrator }: DemoPlan,
+  afterwards: (scene: Scene, outcome: 'told' | 'interrupted', stop: Promise<void>) => Promise<number>,
 ): Promise<number> {
   const folder = flags.data === undefined ? mkdtempSync(join(tmpdir(), 'galaxy-demo-')) : resolve(flags.data);
   const isToBeRemoved = flags.story === true && flags.data === undefined && !flags.keep;
   const network = new DemoNetwork({ folder, logLevel: flags.logLevel, port, ...TEST_NETWORK });
   const scene = new Scene(network, new Report(narrator), narrator, folder);
-  const stop = interrupted();
+  const stop = waitForSignal();
   try {
-    const played = await Promise.race([
+    const outcome = await Promise.race([
       tell(scene, chapters).then(() => 'told' as const),
       stop.then(() => 'interrupted' as const),
     ]);
-    if (played === 'interrupted') narrator.hush();
-    return await afterwards(scene, played, stop);
+    if (outcome === 'interrupted') narrator.hush();
+    return await afterwards(scene, outcome, stop);
   } finally {
     process.stderr.write('\nStopping the processes …\n');
     await network.stop(STOP_MS);
     await endAllPrograms();
     if (isToBeRemoved) rmSync(folder, { recursive: true, force: true });
-    else process.stderr.write(`All are stopped. The data is in ${folder}; remove it when you have seen enough.\n`);
+    else
+      process.stderr.write(
+        `All processes have stopped. The data is in ${folder}; delete it when you no longer need it.\n`,
+      );
   }
 }
 
-/** The first signal; a second one ends everything at once. */
-function interrupted(): Promise<void> {
+/** Resolves on the first termination signal. A second signal kills all processes immediately. */
+function waitForSignal(): Promise<void> {
   return new Promise((resolveOnce) => {
-    let asked = false;
+    let wasSignalled = false;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
       process.on(signal, () => {
-        if (asked) void endAllPrograms().then(() => process.kill(process.pid, 'SIGKILL'));
-        asked = true;
+        if (wasSignalled) void endAllPrograms().then(() => process.kill(process.pid, 'SIGKILL'));
+        wasSignalled = true;
         resolveOnce();
       });
     }
   });
 }
 
-function seconds(text: string): number {
+function parseSeconds(text: string): number {
   const value = Number(text);
-  if (!(value >= 0 && value <= 3600)) throw new InvalidArgumentError('It is a number of seconds, 0 to 3600.');
+  if (!(value >= 0 && value <= 3600)) throw new InvalidArgumentError('It must be a number of seconds from 0 to 3600.');
   return value * 1000;
 }
 
 function port(text: string): number {
   const value = Number(text);
   if (!Number.isInteger(value) || value < 0 || value > 65_535)
-    throw new InvalidArgumentError('It is a port, 0 to 65535.');
+    throw new InvalidArgumentError('It must be a port number from 0 to 65535.');
   return value;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The operator's command. Flags → options → coordinator/coordinator.ts; other commands go through its control socket.
- * The commands are listed in coordinator-commands/program.ts.
+ * Entry point of `galaxy-coordinator`. `start` turns flags into options for coordinator/coordinator.ts; other commands
+ * use the running coordinator's control socket. The commands are listed in coordinator-commands/program.ts.
  */
 import '../protocol/runtime/polyfill.js';
 import { createCoordinatorProgram } from './coordinator-commands/program.js';
@@ -10,5 +10,5 @@ import { answerVersionOnTerminal } from './shared-commands/version-command.js';
 
 const program = createCoordinatorProgram();
 
-// The bundle is CommonJS, which has no `await` at its top. A rejection ends the process all the same.
+// The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
 void answerVersionOnTerminal('coordinator', optionsOf).then(() => program.parseAsync());

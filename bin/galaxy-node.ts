@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
- * The institution's command. Flags → options → node/node.ts; commands beside a running node go through its control socket.
- * The commands are listed in node-commands/program.ts.
+ * This folder holds the command-line programs and the build scripts. This file is the entry point of `galaxy-node`.
+ * `start` turns flags into options for node/node.ts; other commands use the running node's control socket. The commands
+ * are listed in node-commands/program.ts.
  */
 import '../protocol/runtime/polyfill.js';
 import { createNodeProgram, optionsOf } from './node-commands/program.js';
@@ -9,5 +10,5 @@ import { answerVersionOnTerminal } from './shared-commands/version-command.js';
 
 const program = createNodeProgram();
 
-// The bundle is CommonJS, which has no `await` at its top. A rejection ends the process all the same.
+// The bundle is CommonJS, which has no top-level `await`. An unhandled rejection still exits the process.
 void answerVersionOnTerminal('node', optionsOf).then(() => program.parseAsync());

@@ -3,7 +3,7 @@
 import { type OptionSpecs, writeToConfig } from '../protocol/runtime/config/config.js';
 import { type OptionSource, optionValue } from './cli/options.js';
 
-/** Sets one option in the file, which is made when it is not there. Gives the value as it was understood. */
+/** Sets one option in the configuration file, creating the file if necessary. Returns the parsed value. */
 export function writeOption<T extends OptionSpecs>(
   source: OptionSource<T>,
   file: string,

@@ -28,7 +28,7 @@ export function primaryBlob(content: Pick<Content, 'files'> | undefined): string
   return mainFile(content && { files: content.files })?.id;
 }
 
-/** The histories that are known here, without a look at other homes. */
+/** Finds histories and their owners in the logs stored on this node, without querying other nodes. */
 export class HistoryOwners {
   private readonly owners: Owners;
 
@@ -44,7 +44,7 @@ export class HistoryOwners {
     return (await this.owners.all('history')).filter(({ record }) => wanted(record));
   }
 
-  /** The view in which a dataset stands in a history that is shared (or, with `any`, in any history). */
+  /** Returns the account view that contains the dataset, provided that its history is shared or `any` is set. */
   async holderOf(dataset: string, any: boolean): Promise<AccountView | undefined> {
     const view = await this.owners.viewWith(dataset);
     const history = view?.get('history', view.get('dataset', dataset)?.history ?? '');
@@ -57,14 +57,17 @@ export function freeSlug(view: AccountView, { id, name }: Pick<HistoryRecord, 'i
   return freeSlugFor(name, 'history', slugsBeside(view, 'history', id));
 }
 
-/** Errors: `histories/bad-slug`, `histories/slug-taken`. */
+/**
+ * Returns the slug if it is valid and no other history of the account uses it.
+ * @throws `histories/bad-slug`, `histories/slug-taken`
+ */
 export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>, slug: string): string {
   if (!isSlug(slug)) throw historyErrors('bad-slug', { slug });
   if (slugsBeside(view, 'history', id).has(slug)) throw historyErrors('slug-taken', { slug });
   return slug;
 }
 
-/** Collections whose elements are known when they are made. */
+/** Builds the log entry drafts for a nested collection whose elements are already known. */
 export function nestedDrafts(id: string, elements: readonly Member[], base: LevelBase): Draft[] {
   return levelDrafts(id, levelFrom(elements), base);
 }

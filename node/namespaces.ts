@@ -1,22 +1,25 @@
 /**
- * Every namespace of a node's store that is not declared beside the part that owns it. The others: protocol/log/
- * namespaces.ts, jobs/namespaces.ts, accounts/local-directory.ts, accounts/held-leases.ts, replication/ledger.ts,
- * network-record.ts.
+ * Names of the store namespaces that are not declared next to their owning service. Others are declared in
+ * protocol/log/namespaces.ts, jobs/namespaces.ts, local-directory.ts, held-leases.ts, ledger.ts and network-record.ts.
  */
 export const NODE_NAMESPACE = {
   ids: 'ids',
   members: 'members',
-  /** The coordinator's signed addresses and term, and the changes that this node keeps for its standby. */
+  /**
+   * The signed coordinator list with its term. `deposits` holds changes that this node stores for an absent standby.
+   */
   roster: 'roster',
   deposits: 'deposits',
   drain: 'drain',
-  /** Entries of other nodes that are stored and not merged yet. */
+  /** Log entries from other nodes that are stored but not yet merged. */
   unmerged: 'unmerged',
-  /** E-mail that waits to be sent. */
+  /** The queue of outgoing e-mail. */
   mail: 'mail',
-  /** How far the standalone log has been copied into the institution's. */
+  /** Progress of copying the standalone node's log into the institution's log. */
   institution: 'institution',
-  /** The guests whom this node has disabled, each with the session cutoff that this wrote. */
+  /**
+   * Hosted users of other institutions whom this node has disabled, each with the session cutoff written at that time.
+   */
   disabledGuests: 'disabled-guests',
   audit: 'audit',
   /** Published and installed bundles, the chunk hashes of their files, and subscriptions to bundles. */
@@ -29,8 +32,8 @@ export const NODE_NAMESPACE = {
   dynamicTools: 'dynamic-tools',
   /** The hashes of reference files, by path. */
   referenceHashes: 'reference-hashes',
-  /** Jobs whose end somebody is to be told of by e-mail. */
+  /** Jobs whose completion is to be announced by e-mail. */
   jobNotices: 'job-notices',
-  /** Slices of large changes that are not written yet. */
+  /** Batches of bulk changes that have not been written to the account log yet. */
   changes: 'changes',
 } as const;

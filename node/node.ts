@@ -1,16 +1,17 @@
 /**
- * The node's composition root. READ THIS FIRST. It builds each part once and decides nothing. Parts start in the order in
- * which they are added to the lifecycle, and stop in reverse:
+ * This folder implements a node: one institution's Galaxy server. This file is its composition root, and the place to
+ * start reading. It builds each service once and contains no policy. Services start in the order in which they are
+ * added to the lifecycle, and stop in reverse:
  *
- *   core             data folder, store, account log, blobs, accounts    app/core.ts
- *   replication      copies at other nodes                               app/network-services.ts
- *   domain           tools, jobs, workflows, users' data                 app/services.ts
- *   HTTP server      Galaxy's API and web client                         app/http.ts
- *   network client   libp2p, for members only                            app/member.ts
- *   control socket   the commands of `galaxy-node`                       app/control.ts
+ * - core: data folder, store, account log, blobs, accounts (app/core.ts)
+ * - replication: copies on other nodes (app/network-services.ts)
+ * - domain: tools, jobs, workflows, users' data (app/services.ts)
+ * - HTTP server: Galaxy's API and web client (app/http.ts)
+ * - network client: libp2p, for members only (app/member.ts)
+ * - control socket: the commands of `galaxy-node` (app/control.ts)
  *
  * A lower layer never imports an adapter: it declares a small interface, and the root passes the adapter in.
- * network/startup.ts decides when the node begins to serve, and network/shutdown.ts how it ends.
+ * network/startup.ts decides when the node starts serving, and network/shutdown.ts how it shuts down.
  */
 
 import { Monitor } from '../protocol/ops/monitor/monitor.js';
@@ -46,14 +47,14 @@ export { systemRuntime };
 export interface GalaxyNode extends Part {
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** SIGTERM: in a network it goes away for a while, or drains first (`network.onTerminate`). */
+  /** Handles SIGTERM. A member either leaves temporarily or drains first, depending on `network.onTerminate`. */
   terminate(): Promise<void>;
-  /** SIGHUP: reads the configuration again, with the tools and the other files that it names. */
+  /** Handles SIGHUP: reloads the configuration, the tools and the other files that the options refer to. */
   reload(): Promise<Reloaded>;
   describe(): NodeDescription;
-  /** Resolves when the process should end by itself: a `stop` command, a finished drain. */
+  /** Resolves when the process should exit, after a `stop` command or a completed drain. */
   readonly done: Promise<void>;
-  /** For whoever embeds a node in a program of its own: `tool test`. */
+  /** The node's internal services, for programs that embed a node, such as `tool test`. */
   readonly parts: NodeParts;
 }
 
@@ -71,7 +72,7 @@ export interface Entries {
   createControl(core: NodeCore, commands: Record<string, ControlHandler>): Part;
 }
 
-const ENTRIES: Entries = {
+const DEFAULT_ADAPTERS: Entries = {
   createDoors,
   createControl: ({ folder, runtime }, commands) =>
     new ControlServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
@@ -81,20 +82,20 @@ export async function createNode(
   options: NodeOptions,
   folder: DataFolder,
   runtime: NodeRuntime = systemRuntime(options),
-  entries: Entries = ENTRIES,
+  adapters: Entries = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
   const { clock, logger: log, eventLoop } = runtime;
   const monitor = await Monitor.create({ program: 'node', clock, log, eventLoop }, options);
   const core = await openNodeCore(options, folder, runtime, monitor);
   try {
-    return await assemble(core, entries, monitor);
+    return await assemble(core, adapters, monitor);
   } catch (error) {
     await core.lifecycle.stop();
     throw error;
   }
 }
 
-async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Promise<GalaxyNode> {
+async function assemble(core: NodeCore, adapters: Entries, monitor: Monitor): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
   const { clock } = core.runtime;
   const site = new Site({ neighbours, clock }, options);
@@ -102,7 +103,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   const { domain, ledger, replication, secondHolder, drain } = services;
   watchNode(monitor, services);
   const { identity, describe, ...reports } = createReports(services, monitor, site.nodeUrl);
-  const api = await entries.createDoors({
+  const api = await adapters.createDoors({
     core,
     domain,
     identity,
@@ -149,7 +150,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   });
   for (const [name, handler] of Object.entries(commands))
     commands[name] = shutdown.track(name, secondHolder.wrap(handler));
-  lifecycle.add('control', entries.createControl(core, withAudit(core, commands)));
+  lifecycle.add('control', adapters.createControl(core, withAudit(core, commands)));
 
   return {
     start: () => lifecycle.start(),
@@ -190,7 +191,7 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   };
 }
 
-/** What commands can do with the data folder of a stopped node. */
+/** A stopped node's data folder, opened so that commands can run against it. */
 export interface OpenCore {
   commands: ReturnType<typeof offlineCommands> & AuditCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<JoinResult>;

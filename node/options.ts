@@ -34,11 +34,15 @@ export const NODE_OPTIONS = {
   dataFolder: option(
     z.string().min(1),
     './galaxy-data',
-    'Where everything of this node lives. This is the folder to back up.',
+    'The folder that holds all data of this node. This is the folder to back up.',
   ),
   name: option(z.string().min(1).max(200), 'Galaxy node', "The institution's name, as other nodes and users see it."),
-  brand: liveOption(z.string().max(200), '', 'Text beside the Galaxy logo. Empty: the name.'),
-  listen: option(hostPort, '127.0.0.1:8080', 'Address and port of the web interface and API. Port 0 takes a free one.'),
+  brand: liveOption(z.string().max(200), '', 'Text next to the Galaxy logo. Empty: use the name option.'),
+  listen: option(
+    hostPort,
+    '127.0.0.1:8080',
+    'Address and port of the web interface and API. Port 0 picks a free port.',
+  ),
   publicUrl: option(
     z.union([publicUrl, z.literal('listen')]).nullable(),
     null,
@@ -47,12 +51,12 @@ export const NODE_OPTIONS = {
   trustedProxies: liveOption(
     z.array(addressRange),
     [],
-    'Address ranges of reverse proxies whose X-Forwarded-For is believed. Without it everybody behind one proxy counts as one\nvisitor, and wrong passwords of some lock the sign-in of all.',
+    'Address ranges of reverse proxies whose X-Forwarded-For header is trusted. Otherwise all clients behind a proxy share\none address, and failed sign-ins by some users lock out all of them.',
   ),
   logLevel: liveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
-    'How much is logged (to standard error).',
+    'The log level. Logs are written to standard error.',
   ),
   masterApiKey: liveOption(
     z.string().min(16).max(200).nullable(),
@@ -62,7 +66,7 @@ export const NODE_OPTIONS = {
   ),
   ...METRICS_OPTIONS,
   ...LOOP_OPTIONS,
-  allowRegistration: liveOption(z.boolean(), true, 'Whether visitors may create their own account.'),
+  allowRegistration: liveOption(z.boolean(), true, 'Whether users may create their own accounts.'),
   'accounts.providerOnly': liveOption(
     z.boolean(),
     false,
@@ -89,7 +93,7 @@ export const NODE_OPTIONS = {
   'openid.providers': liveOption(
     openIdProviders,
     [],
-    'OpenID Connect providers by which users may sign in: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. The provider must know\nthe address to come back to: that of this Galaxy with /authnz/ID/callback. `scopes` and the URL of an `icon` may be said as well.',
+    'OpenID Connect providers that users may sign in with: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. Register this Galaxy\'s\nURL followed by /authnz/ID/callback as the redirect URI at the provider. `scopes` and an `icon` URL are optional.',
   ),
   'audit.eventsMax': option(
     z.number().int().min(1000).max(10_000_000),
@@ -99,17 +103,17 @@ export const NODE_OPTIONS = {
   allowUserImpersonation: liveOption(
     z.boolean(),
     false,
-    'Whether administrators may use the accounts of others as if they were theirs. Each time is written to the log of the account.',
+    "Whether administrators may impersonate other users. Each impersonation is recorded in the account's log.",
   ),
   requireLogin: liveOption(
     z.boolean().nullable(),
     null,
-    'Whether everybody must sign in before working here. Otherwise visitors have a history of their own, upload and run tools, and\ntake what they made along when they sign up or in. In a network everybody must sign in.\nnull: not on a node that stands alone and listens on this machine only.',
+    'Whether users must sign in before they can work. Otherwise anonymous users get a history, can upload and run tools, and\nkeep their work when they sign up or sign in. In a network, signing in is always required.\nnull: required, except on a standalone node that listens only on this machine.',
   ),
   'sharing.visitors': liveOption(
     z.boolean(),
     true,
-    'Whether visitors who are not signed in may read what users share by link or publish.',
+    'Whether anonymous users may read items that are published or shared by link.',
   ),
   'sharing.readById': option(
     z.boolean(),
@@ -131,15 +135,15 @@ export const NODE_OPTIONS = {
       .positive()
       .max(
         12,
-        'must be at most 12: no node accepts a longer sign-in. Each use renews it, so only so many idle hours end it',
+        'must be at most 12, because no node accepts a longer session. Each use renews a session, so this limits only idle time',
       ),
     12,
-    'How long a sign-in lasts without activity, hours. Each use renews it. No node accepts one of more than 12 hours.',
+    'Hours of inactivity after which a session expires, at most 12. Each use renews the session.',
   ),
   'uploads.sizeMaxBytes': liveOption(
     bytes,
     50 * 2 ** 30,
-    'Largest single upload, bytes. One account may have 500 that are not finished or not used, of four times this together.',
+    'Maximum size of one upload, in bytes. An account may have up to 500 unfinished or unused uploads, totalling four times this size.',
   ),
   'uploads.privateHosts': liveOption(
     z.array(privateHost),
@@ -149,70 +153,74 @@ export const NODE_OPTIONS = {
   'workflows.registries': liveOption(
     registries,
     REGISTRIES,
-    'Registries from which users import workflows by their address there, as links of tutorials do (GA4GH TRS).',
+    'GA4GH TRS registries from which users can import workflows, for example through links in tutorials.',
   ),
   'uploads.fileSources': liveOption(
     fileSources,
     [],
-    'Folders of this machine, and buckets of S3-compatible stores, that signed-in users may browse and take files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}], with a `doc` that describes it if need be. A key file holds the key and its secret;\nwithout one the bucket is public. `prefix` and `region` may be said as well. Files are copied,\nunless somebody asks for a link to one in a folder; with `linked: true` those of a folder stay there unless a copy is asked for.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
+    'Local folders and S3-compatible buckets that signed-in users may browse and import files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}]. The key file holds the access key and its secret; omit it for a public bucket.\n`doc` (a description), `prefix` and `region` are optional. Files are copied unless the user chooses to link a file in a folder.\nWith `linked: true`, a folder\'s files are linked unless the user chooses a copy.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
   ),
   'storage.minFreeBytes': liveOption(
     bytes,
     512 * 2 ** 20,
-    'Uploads and replicas are refused when the disk has less than this left, bytes.',
+    'Minimum free disk space, in bytes. Below it, uploads and replicas are rejected.',
   ),
   'storage.capacityBytes': liveOption(
     bytes.nullable(),
     null,
-    'How much this node offers for copies of other nodes, bytes. null: what the disk has.',
+    'Space that this node offers for replicas from other nodes, in bytes. null: limited only by the disk.',
   ),
   'storage.sharedFolder': option(
     z.string().refine(isAbsolute, 'must be an absolute path, for example /mnt/storage/galaxy').nullable(),
     null,
-    'A folder that the nodes of this institution share (NFS, Lustre). The node keeps its files in a subfolder of it, and takes\nthose of its siblings from there. Files are moved at the next start. null: they are in the data folder.',
+    "A folder shared by this institution's nodes (NFS, Lustre). Each node stores its files in a subfolder, and reads the other\nnodes' files from there. Existing files are moved at the next start. null: store files in the data folder.",
   ),
   'storage.graceDays': liveOption(
     z.number().min(GRACE_DAYS_MIN).max(3650),
     30,
-    'Bytes that nothing refers to any more, because everything that held them was purged, are deleted after so many days.',
+    'Days until a file is deleted from disk after everything that refers to it has been purged.',
   ),
   'storage.scrubDays': liveOption(
     z.number().min(1).max(3650),
     30,
-    'Every file is read again within so many days. One that the disk has damaged is moved aside and fetched again from others.',
+    'Every file is verified at least once in this many days. A damaged file is quarantined and fetched again from another holder.',
   ),
   'storage.memoryBytes': option(
     bytes.min(MEMORY_BYTES_MIN),
     MEMORY_BYTES,
-    'About so much memory holds the accounts that were used last, bytes. Others are read from the disk when they are asked for.',
+    'Approximate memory for caching recently used accounts, in bytes. Other accounts are loaded from disk on demand.',
   ),
   'usage.keepDays': option(
     z.number().int().min(1).max(36_500).nullable(),
     null,
-    'The usage tables, which `query` and `report` read, keep the records of so many days; null keeps all.',
+    'Days of records to retain in the usage tables, which `query` and `report` read. null: retain all.',
   ),
-  'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Job handler processes.'),
-  'jobs.slots': liveOption(z.number().int().min(1).max(10_000), 2, 'Jobs that run at the same time on this machine.'),
+  'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Number of job handler processes.'),
+  'jobs.slots': liveOption(
+    z.number().int().min(1).max(10_000),
+    2,
+    'Maximum number of jobs that run at the same time on this machine.',
+  ),
   'jobs.cores': liveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
-    'Cores of a job for which no rule says otherwise; it takes as many slots. null: it is told of one, and may use what others leave.',
+    'Default number of cores per job, unless a routing rule sets it. Each core uses one slot. null: a job is assigned one core, but may use idle ones.',
   ),
   'jobs.memoryMb': liveOption(
     z.number().int().min(16).nullable(),
     null,
-    "Memory of a job for which no rule says otherwise, MiB. null: it is told of its slot's share, and is killed at 90 % of the machine's.",
+    "Default memory per job in MiB, unless a routing rule sets it. null: a job is assigned its slot's share, but is killed only at 90 % of the machine's memory.",
   ),
   'jobs.walltimeMinutes': liveOption(
     z.number().positive().nullable(),
     null,
-    'How long a job may run for which no rule says otherwise. null: for ever.',
+    'Default time limit per job in minutes, unless a routing rule sets it. null: no limit.',
   ),
-  'jobs.processesMax': liveOption(z.number().int().min(16), 4096, 'Processes and threads of one job.'),
+  'jobs.processesMax': liveOption(z.number().int().min(16), 4096, 'Maximum number of processes and threads per job.'),
   'jobs.bounds': option(
     z.enum(BOUNDS),
     'cgroup v2',
-    'What holds jobs to their memory, cores and processes: this, or the next best that is there of "cgroup v2", "cgroup v1", "prlimit", "none". `status` says which.',
+    'How the memory, core and process limits of jobs are enforced: "cgroup v2", "cgroup v1", "prlimit" or "none". If a method is unavailable, the next is used. `status` shows the active one.',
   ),
   'jobs.isolation': option(
     z.enum(['auto', 'required', 'off']),
@@ -237,37 +245,37 @@ export const NODE_OPTIONS = {
   'jobs.batchSlots': liveOption(
     z.number().int().min(1).max(10_000),
     200,
-    'Jobs that Slurm has of this node at a time, waiting or running there. Further ones take their turns here.',
+    "Maximum number of this node's jobs that are pending or running in Slurm. Further jobs wait in the node's queue.",
   ),
   'jobs.offload': liveOption(
     z.boolean(),
     false,
-    'Whether jobs that would wait here may run at other nodes that lend slots. Their inputs go there: only to institutions of replication.maySendTo.',
+    'Whether queued jobs may run on other nodes that lend slots. Their inputs are sent there, so only institutions in replication.maySendTo qualify.',
   ),
   'jobs.lend': liveOption(
     z.boolean(),
     false,
-    "Whether free slots run other nodes' jobs, with this node's tools and rules: only for institutions of replication.mayHoldFrom.",
+    "Whether to lend free slots to other nodes' jobs, which run with this node's tools and rules. Only institutions in replication.mayHoldFrom qualify.",
   ),
   'jobs.lendSlots': liveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
-    "Slots that other nodes' jobs may have at a time. null: half of jobs.slots, and at least one.",
+    'Maximum number of slots lent to other nodes at a time. null: half of jobs.slots, and at least one.',
   ),
   'jobs.queueMax': liveOption(
     z.number().int().min(1),
     100_000,
-    'Jobs that may wait; more are refused with a clear message.',
+    'Maximum number of waiting jobs. Further submissions are rejected.',
   ),
   'jobs.conf': liveOption(
     z.string().min(1).nullable(),
     null,
-    "The path of a job_conf.yml as Galaxy has it: environments, which tool goes where, limits, and this node's `fairness`.\n`galaxy-node config validate` checks it. null: none.",
+    "Path of a Galaxy job_conf.yml: environments, tool destinations, limits, and this node's `fairness` settings.\n`galaxy-node config validate` checks it. null: none.",
   ),
   'jobs.tpv': liveOption(
     z.array(z.string().min(1)).max(100),
     [],
-    'Paths of files with rules of Total Perspective Vortex (TPV), read after those that jobs.conf names. A later one overrides.',
+    'Paths of Total Perspective Vortex (TPV) rule files, read after those listed in jobs.conf. Later files override earlier ones.',
   ),
   'tools.folders': liveOption(
     z.array(z.string()),
@@ -277,12 +285,12 @@ export const NODE_OPTIONS = {
   'tools.sheds': liveOption(
     z.array(shedAddress).max(100),
     [],
-    'Tool Sheds from which administrators may install by the API, as Ephemeris does; their tools run on this machine. Empty: none.\nThe first is also the one that `galaxy-node tool install` asks, instead of the main Tool Shed.',
+    'Tool Sheds from which administrators may install through the API, as Ephemeris does. Their tools run on this machine. Empty: none.\nThe first also replaces the main Tool Shed as the default of `galaxy-node tool install`.',
   ),
   'tools.dataTables': liveOption(
     z.array(absolutePath).max(100),
     [],
-    'Paths of the tool_data_table_conf.xml files of another Galaxy or a shared folder. They are read where they are.',
+    'Paths of tool_data_table_conf.xml files from another Galaxy or a shared folder. They are read in place.',
   ),
   'tools.dataManagerFolder': option(
     absolutePath.nullable(),
@@ -292,7 +300,7 @@ export const NODE_OPTIONS = {
   'tools.environment': option(
     z.string().max(10_000).nullable(),
     null,
-    'Shell text that is read before a job, once for each package of the tool that is not on PATH, with {name} and {version}\nreplaced, for example: "module load {name}/{version}". null: none.',
+    'Shell code that runs before a job, once for each required package that is not on PATH. {name} and {version}\nare substituted, for example: "module load {name}/{version}". null: none.',
   ),
   'tools.container': option(
     z
@@ -309,7 +317,7 @@ export const NODE_OPTIONS = {
       })
       .nullable(),
     null,
-    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork; `networkFor`: only those of the tools with these ids.\n`limits: false`: no bounds on cores, memory and processes, where the machine cannot set them.\n`arguments`: further arguments for the engine, such as --nv for GPUs. null: none.',
+    'Container engine for tools whose packages are neither on PATH nor provided by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. The image comes from the wrapper, then from\n`images` (by package), then from BioContainers: in `folder` for apptainer, or among the local images of podman and docker.\n`pull`: which images may be downloaded: never, named (by a wrapper or `images`; the default) or all.\n`readable`: folders that every container may read.\n`network: true`: all containers get network access. `networkFor`: only the tools with these ids do.\n`limits: false`: do not limit cores, memory and processes, for machines that cannot enforce limits.\n`arguments`: extra arguments for the engine, such as --nv for GPUs. null: no containers.',
   ),
   'tools.conda': option(
     absolutePath.nullable(),
@@ -327,7 +335,7 @@ export const NODE_OPTIONS = {
   'tools.userTools': liveOption(
     z.enum(['nobody', 'admins', 'everyone']),
     'admins',
-    'Who may add tools of their own (GalaxyUserTool) and run them, always confined: by a container, or by bubblewrap.\nWhere registration is open, "everyone" lets any visitor run programs of this machine.',
+    'Who may add and run user-defined tools (GalaxyUserTool). These always run in a container or under bubblewrap.\nWith open registration, "everyone" lets anyone run programs on this machine.',
   ),
   'interactive.enabled': option(
     z.boolean(),
@@ -342,31 +350,31 @@ export const NODE_OPTIONS = {
   'interactive.walltimeMinutes': liveOption(
     z.number().positive(),
     480,
-    'How long an interactive tool may run. A shorter time that holds for its job goes first.',
+    'Time limit for interactive tools, in minutes. If the job has a shorter limit, that one applies.',
   ),
   'mail.server': liveOption(
     hostPort.nullable(),
     null,
-    'The SMTP server that takes e-mail of this node, HOST:PORT, for example smtp.institute.example:587. With it users get\nlinks to choose a new password, word of finished jobs if they ask for it, and can report failed ones. null: none is sent.',
+    'The SMTP server for outgoing e-mail, as HOST:PORT, for example smtp.institute.example:587. It enables password reset\nlinks, optional job notifications and error reports. null: no e-mail is sent.',
   ),
   'mail.security': liveOption(
     z.enum(['starttls', 'tls', 'none']),
     'starttls',
-    '"starttls": the connection is encrypted before anything is said, or nothing is sent. "tls": from its first byte (port 465).\n"none": in the clear, for a relay on this machine.',
+    'Encryption of the SMTP connection. "starttls": require STARTTLS before sending. "tls": implicit TLS (port 465).\n"none": unencrypted, for a relay on this machine.',
   ),
-  'mail.from': liveOption(email.nullable(), null, 'The sender of e-mail of this node.'),
-  'mail.user': liveOption(z.string().min(1).max(320).nullable(), null, 'The name to sign in with at the SMTP server.'),
-  'mail.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that holds the password for it.'),
+  'mail.from': liveOption(email.nullable(), null, "The sender address of this node's e-mail."),
+  'mail.user': liveOption(z.string().min(1).max(320).nullable(), null, 'The user name for the SMTP server.'),
+  'mail.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that contains the SMTP password.'),
   'mail.password': liveOption(
     z.string().min(1).max(1024).nullable(),
     null,
-    'The password itself, best given as GALAXY_NODE_MAIL_PASSWORD. The file wins.',
+    'The SMTP password, best set through GALAXY_NODE_MAIL_PASSWORD. mail.passwordFile takes precedence.',
     { secret: true },
   ),
   'mail.reportsTo': liveOption(
     email.nullable(),
     null,
-    'Who gets the reports that users send about failed datasets. null: nobody.',
+    "The address that receives users' error reports about failed datasets. null: none.",
   ),
   'client.folder': option(
     z.string().nullable(),
@@ -376,7 +384,7 @@ export const NODE_OPTIONS = {
   'tours.folder': liveOption(
     z.string().min(1).nullable(),
     null,
-    "A folder with interactive tours in YAML, as Galaxy's training material writes them, besides the node's own. null: none.",
+    "A folder of additional interactive tours, in the YAML format of Galaxy's training material. null: none.",
   ),
   'network.listen': option(
     z.array(z.string()),
@@ -386,87 +394,87 @@ export const NODE_OPTIONS = {
   'network.announce': option(
     z.array(z.string()),
     [],
-    'Addresses told to peers instead of those listened on, behind a NAT.',
+    'Multiaddrs to announce to peers instead of the listen addresses, for example behind a NAT.',
   ),
   'network.fastLane': option(
     z.boolean(),
     true,
-    'Large files travel on TLS connections of their own, to the ports of network.listen. false: they stay inside libp2p, which is slower.',
+    'Whether large files are transferred over separate TLS connections to the network.listen ports. false: use libp2p, which is slower.',
   ),
   'network.directBytesMin': option(
     z.number().int().nonnegative().nullable(),
     8 * 2 ** 20,
-    'Proxied downloads and resumable uploads of this size or more are sent to publicUrl, if the client can follow. null: never.',
+    'Proxied downloads and resumable uploads of at least this many bytes are redirected to publicUrl, if the client supports it. null: never.',
   ),
   'network.quietMinutes': liveOption(
     z.number().min(0.01).max(10_080),
     5,
-    'Whose own node was away works here meanwhile, and goes back to it when it is well and she has asked for nothing for so many minutes.',
+    'Minutes that a user must be idle before this node hands the account back to its preferred node, once that node is healthy again.',
   ),
   'network.heartbeatMs': option(
     z.number().int().min(50).max(60_000),
     1000,
-    'How often this node reports to the coordinator, ms.',
+    'Interval between heartbeats to the coordinator, in milliseconds.',
   ),
   'replication.copies': liveOption(
     z.number().int().min(1).max(10),
     2,
-    'Confirmed holders, other than this node, before data is called safe.',
+    'Number of holders, other than this node, that must confirm a copy before data counts as safe.',
   ),
   'replication.waitSeconds': liveOption(
     z.number().min(0).max(20),
     5,
-    'The longest that the response to a change waits for a second holder to store the change, seconds. 0: responses never wait.',
+    'Maximum seconds that a response waits for a second holder to store the change. 0: responses never wait.',
   ),
   'replication.paused': liveOption(
     z.boolean(),
     false,
-    'Stops sending copies of data and of changes: both stay at risk until it is turned off again.',
+    'Pauses replication of files and changes. New data stays at risk until replication resumes.',
   ),
   'replication.maxBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     null,
-    'How fast copies of data and bundles are sent, to all holders together, bytes a second. Changes are small and never wait. null: as fast as it goes.',
+    'Total bandwidth limit for sending file copies and bundles, in bytes per second. Account changes are small and exempt. null: no limit.',
   ),
   'replication.busyBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     40_000_000,
-    'How fast copies of data and bundles are sent for a second after each request of a user, bytes a second, so that answers stay quick. A node that leaves does not keep to it. null: copies do not give way.',
+    'Bandwidth limit for sending file copies and bundles during the second after each user request, in bytes per second, to keep responses fast. It is ignored while the node is leaving. null: no limit.',
   ),
   'replication.hours': liveOption(
     z.string().regex(HOURS, 'must be like "22:00-06:00"').nullable(),
     null,
-    'When further copies are sent, by this machine\'s time, for example "22:00-06:00". What nobody else has yet is sent at any hour. null: always.',
+    'Local time window for sending additional copies, for example "22:00-06:00". The first copy of a file is sent at any time. null: always.',
   ),
   'replication.graceMinutes': liveOption(
     z.number().min(0).max(43_200),
     30,
-    'How long a holder that does not answer is waited for before its copies are replaced, minutes. They are shown as at risk meanwhile.',
+    'Minutes to wait for an unreachable holder before replacing its copies. The data is shown as at risk in the meantime.',
   ),
   'replication.compareHours': liveOption(
     z.number().positive().max(8760),
     24,
-    'Each holder is asked about all files that it has confirmed once in so many hours. Those that it lacks are copied again.',
+    'Hours between checks that each holder still has all the files that it confirmed. Missing files are copied again.',
   ),
   'replication.repairBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     25_000_000,
-    'How fast lost copies are replaced, bytes a second, within replication.maxBytesPerSecond. What nobody else has does not wait for it. null: no cap of its own.',
+    'Bandwidth limit for replacing lost copies, in bytes per second, within replication.maxBytesPerSecond. Files with no other copy are exempt. null: no separate limit.',
   ),
   'replication.prefetchBytes': liveOption(
     z.number().int().min(0),
     128 * 2 ** 20,
-    "Bytes of a user's recent histories that are fetched when her account moves to this node. 0: files are fetched only on demand.",
+    "Bytes of a user's recent histories to prefetch when the account moves to this node. 0: fetch files only on demand.",
   ),
   'replication.mayHoldFrom': liveOption(
     z.array(z.string()).nullable(),
     null,
-    "Names of other institutions whose users' data this node may hold, as a copy, as their home or to show what they share. null: all.",
+    "Other institutions whose users' data this node may store: as a replica, as their home node, or to show shared items. null: all.",
   ),
   'replication.maySendTo': liveOption(
     z.array(z.string()).nullable(),
     null,
-    "Names of other institutions that may hold the data of this institution's users, wherever their homes are, and the copies that this node places. null: all. The repository is always one.",
+    "Other institutions that may store this institution's user data (whatever the home node) and the replicas that this node sends. The repository is always allowed. null: all.",
   ),
   'hosting.institutions': liveOption(
     z.array(z.string().max(200)).max(1000).nullable(),
@@ -476,17 +484,17 @@ export const NODE_OPTIONS = {
   'hosting.quotaBytes': liveOption(
     z.number().int().nonnegative().nullable(),
     null,
-    'The most that a user of another institution may keep while her home is here. A lower quota of her own institution still applies. null: only that quota.',
+    'Disk quota in bytes for each user of another institution who is hosted on this node. A lower quota from that institution still applies. null: only that quota applies.',
   ),
   'network.onTerminate': liveOption(
     z.enum(['away', 'drain']).nullable(),
     null,
-    'What SIGTERM does in a network. "away": the node goes for a while, and is back soon (a reboot). "drain": it hands everything over first,\nhowever long that takes. null: "away"; in a data folder that was made before there was a choice, "drain".',
+    'What SIGTERM does in a network. "away": stop temporarily, as for a reboot. "drain": hand over all users and data first,\nhowever long that takes. null: "away", or "drain" if the data folder predates this option.',
   ),
   'network.gameDay': option(
     z.boolean(),
     false,
-    "For test networks only: the coordinator's operator may kill this node, or cut it off for a while.",
+    "For test networks only: lets the coordinator's operator kill this node or disconnect it temporarily.",
   ),
   'network.awayMinutes': liveOption(
     z
@@ -494,12 +502,12 @@ export const NODE_OPTIONS = {
       .positive()
       .max(24 * 60),
     20,
-    'How long a node that goes for a while is away, when nobody says it: so long its copies count at other nodes.',
+    "Default expected downtime of a temporary stop, in minutes. Other nodes keep counting this node's copies for that long.",
   ),
   'drain.deadlineMinutes': liveOption(
     z.number().positive(),
     24 * 60,
-    'How long a drain may take before it says what is not safe yet.',
+    'Minutes after which an unfinished drain reports the data that is not yet safe.',
   ),
 } as const;
 

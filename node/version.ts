@@ -1,2 +1,2 @@
-/** Which Galaxy this node speaks like: that of its web client. Clients decide by it what they may ask for. */
+/** The Galaxy version that this node reports, which matches its web client. API clients use it to detect features. */
 export const GALAXY_VERSION = { major: '25.1', minor: '2' } as const;

@@ -1,6 +1,7 @@
-// Builds dist/ from the sources. Every build starts from an empty dist/, or the output of a moved file would hide its forwarder.
-//   --if-stale  does nothing if dist/ is up to date, and leaves type checking to the tests
-//   --watch     rebuilds after each change, while the compiler reports type errors
+// This folder holds the build and packaging scripts. This script builds dist/ from the sources. Every build starts from
+// an empty dist/, because the stale output of a moved file would hide its forwarding module.
+// --if-stale: does nothing if dist/ is up to date, and leaves type checking to the tests
+// --watch: rebuilds after each change, while the compiler reports type errors
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -23,7 +24,7 @@ const run = (...args) => spawnSync(process.execPath, args, inRoot).status === 0;
 const stampOf = (sources) => `${sources} ${fingerprintOutputs(root)}`;
 
 function build(...compilerFlags) {
-  // Taken first, so that a file saved during the build makes the result stale.
+  // Fingerprint the sources before building, so that a file saved during the build makes the result stale.
   const sources = fingerprintSources(root);
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   const isBuilt =
@@ -46,7 +47,10 @@ function buildIfStale() {
   return build('--noCheck');
 }
 
-/** Polls, because the recursive `fs.watch` of Node.js 20 loses files that an editor saves by renaming. */
+/**
+ * Rebuilds whenever a source changes. Uses polling, because the recursive `fs.watch` of Node.js 20 misses files that an
+ * editor saves by renaming.
+ */
 async function watch() {
   const args = [COMPILER, '-p', 'tsconfig.json', '--noEmit', '--watch', '--preserveWatchOutput'];
   const checker = spawn(process.execPath, args, inRoot);

@@ -1,16 +1,17 @@
-// Puts the two programs, and the processes and threads that they start, into a few files each: a node loads some thousand
-// modules, which is half of the CPU time of its start. code-cache.mjs loads the bundles. The compiled modules stay beside them, for whoever imports them.
+// Bundles the two programs, and their child processes and threads, into a few files each. Unbundled, a node loads
+// thousands of modules, which takes half of its startup CPU time. code-cache.mjs loads the bundles. The compiled
+// modules stay in dist/ for programs that import them.
 import { chmodSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
-import { APART, licenses } from './packages.mjs';
+import { APART, collectLicenses } from './packages.mjs';
 import { withoutLeadingSpreads } from './spreads.mjs';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
-/** Found beside whoever starts them; see `import.meta.url` in the sources. */
-const STARTED = [
+/** Entry points of child processes and threads. The parent locates them relative to `import.meta.url`. */
+const CHILD_ENTRY_POINTS = [
   'node/jobs/handler/handler-main',
   'node/toolbox/user-tool/isolate-main',
   'node/toolbox/table-program/table-main',
@@ -19,12 +20,15 @@ const STARTED = [
   'bin/build/read-tools',
 ];
 
-/** A bundle becomes the body of a function. Code from a cache cannot use `import()`, so code-cache.mjs lends its own. */
-function forCodeCache(code) {
-  const isApart = (name) => APART.test(name) || isBuiltin(name);
+/**
+ * Rewrites a bundle to run as a function body. Cached code cannot use `import()`, so external imports go through a
+ * function that code-cache.mjs passes in.
+ */
+function adaptForCodeCache(code) {
+  const isExternal = (name) => APART.test(name) || isBuiltin(name);
   return code
     .replace(/^#!.*/, '')
-    .replaceAll(/\bimport\("([^"]+)"\)/g, (call, name) => (isApart(name) ? `importApart("${name}")` : call));
+    .replaceAll(/\bimport\("([^"]+)"\)/g, (call, name) => (isExternal(name) ? `importApart("${name}")` : call));
 }
 
 const root = new URL('../../', import.meta.url).pathname;
@@ -33,11 +37,14 @@ const folder = join(root, 'dist/bundled/program');
 const bundle = await rolldown({
   cwd: root,
   input: Object.fromEntries(
-    [...PROGRAMS.map((name) => `bin/${name}`), ...STARTED].map((path) => [basename(path), `dist/${path}.js`]),
+    [...PROGRAMS.map((name) => `bin/${name}`), ...CHILD_ENTRY_POINTS].map((path) => [
+      basename(path),
+      `dist/${path}.js`,
+    ]),
   ),
   platform: 'node',
   external: APART,
-  plugins: [{ name: 'for the code cache', renderChunk: forCodeCache }],
+  plugins: [{ name: 'for the code cache', renderChunk: adaptForCodeCache }],
 });
 const { output } = await bundle.write({
   dir: folder,
@@ -45,16 +52,16 @@ const { output } = await bundle.write({
   strict: true,
   entryFileNames: '[name]-[hash].js',
   chunkFileNames: '[name]-[hash].js',
-  // What a module does to the world at its start (polyfills) comes before those that count on it.
+  // Module side effects, such as polyfills, must run before the modules that depend on them.
   strictExecutionOrder: true,
 });
 await bundle.close();
-writeFileSync(join(folder, 'LICENSES.txt'), licenses(output));
+writeFileSync(join(folder, 'LICENSES.txt'), collectLicenses(output));
 copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
 const { CACHES, writeCache } = await import(join(folder, 'code-cache.mjs'));
 rmSync(dirname(CACHES), { recursive: true, force: true });
 for (const { name, fileName, isEntry, code } of output) {
-  // As a plugin it would come before the bundler's last pass, which takes it out again.
+  // Rewrite spreads after bundling. A plugin would run before the bundler's last pass, which undoes the rewrite.
   writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));
   writeCache(fileName, setFlagsFromString);
   if (isEntry)

@@ -1,16 +1,18 @@
-// Runs the bundled programs from code that V8 has compiled before: parsing their 8 MB takes much of a node's start, and of a
-// short command. Node 20 has no such cache for ES modules, so the bundles are CommonJS and are loaded here.
-// bundle.mjs copies this file beside them.
+// Loads the bundled programs through V8's code cache, because parsing their 8 MB takes much of the startup time.
+// Node.js 20 has no such cache for ES modules, so the bundles are CommonJS. bundle.mjs copies this loader next to them.
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
 
 const folder = import.meta.dirname;
-/** V8 compares only its own version, its flags and the length of the source. So the rest is in the path, with each bundle's hash. */
+/**
+ * Folder of the code caches. V8 validates only its own version, its flags and the source length, so the path includes
+ * the Node.js version and architecture, and each file name includes the bundle's hash.
+ */
 export const CACHES = join(folder, '../../../.cache/code', `${process.version}-${process.arch}`);
 
-const requireApart = createRequire(import.meta.url);
+const requireExternal = createRequire(import.meta.url);
 const modules = new Map();
 
 export function scriptOf(name, cachedData) {
@@ -23,7 +25,7 @@ export function cacheOf(name) {
   try {
     return readFileSync(join(CACHES, name));
   } catch {
-    // It only saves time.
+    // The cache is only an optimisation, so a read error is ignored.
     return undefined;
   }
 }
@@ -32,12 +34,19 @@ export function load(name) {
   if (!modules.has(name)) {
     const module = { exports: {} };
     modules.set(name, module);
-    const require = (id) => (id.startsWith('./') ? load(id.slice(2)) : requireApart(id));
+    const require = (id) => (id.startsWith('./') ? load(id.slice(2)) : requireExternal(id));
     try {
       const run = scriptOf(name, cacheOf(name)).runInThisContext();
-      run(module.exports, Object.assign(require, requireApart), module, join(folder, name), folder, (id) => import(id));
+      run(
+        module.exports,
+        Object.assign(require, requireExternal),
+        module,
+        join(folder, name),
+        folder,
+        (id) => import(id),
+      );
     } catch (error) {
-      // A server loads some bundles late, and may have been out of file descriptors only for a moment.
+      // Allow a retry: a server loads some bundles lazily, and may have run out of file descriptors only briefly.
       modules.delete(name);
       throw error;
     }
@@ -45,11 +54,11 @@ export function load(name) {
   return modules.get(name).exports;
 }
 
-/** For the build. With every function compiled, which V8 otherwise puts off until its first call. */
+/** Writes a bundle's code cache at build time. Compiles every function eagerly instead of on its first call. */
 export function writeCache(name, setFlags) {
   setFlags('--no-lazy');
   const script = scriptOf(name);
-  // A cache holds only for the flags that it was made under.
+  // Restore the default first: a cache is valid only for the V8 flags that were set when it was created.
   setFlags('--lazy');
   mkdirSync(CACHES, { recursive: true });
   writeFileSync(join(CACHES, `${name}.new`), script.createCachedData(), { flush: true });

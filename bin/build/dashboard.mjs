@@ -1,5 +1,5 @@
-// Builds the operator's page (coordinator/dashboard/app) into dist/dashboard. The options are here and not in a file of Vite's,
-// because Vite would compile such a file into node_modules.
+// Builds the operator dashboard (coordinator/dashboard/app) into dist/dashboard. The options are inline because Vite
+// would compile a separate configuration file into node_modules.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import vue from '@vitejs/plugin-vue';
@@ -17,7 +17,7 @@ await build({
   build: {
     outDir: join(root, 'dist/dashboard'),
     emptyOutDir: true,
-    // The page's policy allows no data: URL.
+    // The dashboard's Content Security Policy forbids data: URLs.
     assetsInlineLimit: 0,
     modulePreload: false,
     license: { fileName: 'LICENSES.md' },

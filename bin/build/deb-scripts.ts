@@ -1,13 +1,16 @@
 /**
- * What the Debian package runs when it is installed and removed. Data and users are never removed, not even by a purge: a node may hold
- * the only copy of somebody's work. Nothing is enabled, because a machine seldom runs both programs. All of it honours DPKG_ROOT.
+ * Maintainer scripts of the Debian package. They never remove data or system users, even on purge, because a node may
+ * hold the only copy of a user's work. They enable no service, because a machine rarely runs both programs. All scripts
+ * honour DPKG_ROOT.
  */
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import { JOB_GROUPS_FROM_SYSTEMD, placesOf, programOf, usualService } from '../install/service-files.js';
 
 export const KINDS: readonly FolderKind[] = ['node', 'coordinator'];
 export const HOME = '/usr/lib/distributed-galaxy';
-/** The package links it into the node's unit where systemd is new enough. */
+/**
+ * Path of the systemd drop-in for job cgroups. The package links it into the node's unit if systemd is recent enough.
+ */
 export const JOB_GROUPS_FILE = `${HOME}/job-groups.conf`;
 
 const UNITS = KINDS.map((kind) => `${programOf(kind)}.service`).join(' ');
@@ -18,8 +21,9 @@ has_systemd() { [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; }
 `;
 
 /**
- * SIGTERM drains a node of version 0.1.0, and one whose folder or options say so. A package must not take a node out of its network, so
- * it ends the node with a command; 0.1.0 knows only `stop`. The function succeeds when the node ran and has ended.
+ * Shell function that stops the node without draining it, and succeeds if the node was running and has exited. It uses
+ * a command because SIGTERM drains a 0.1.0 node, or one whose data folder or options request that. Version 0.1.0 has
+ * only `stop`, not `away`.
  */
 export const END_NODE = `end_node() {
   systemctl is-active --quiet galaxy-node.service || return 1
@@ -30,11 +34,11 @@ export const END_NODE = `end_node() {
       sleep 1
     done
   fi
-  echo 'The node still runs. End it with "galaxy-node stop", because a signal may drain it.' >&2
+  echo 'The node is still running. Stop it with "galaxy-node stop", because a signal may drain it.' >&2
   return 1
 }
 `;
-const CALL_END_NODE = 'end_node /usr/bin/galaxy-node /usr/sbin/policy-rc.d';
+const CALL_STOP_NODE = 'end_node /usr/bin/galaxy-node /usr/sbin/policy-rc.d';
 
 const makeServices = KINDS.map((kind) => {
   const { user, folder } = usualService(kind);
@@ -44,7 +48,7 @@ const makeServices = KINDS.map((kind) => {
 const postinst = `${HEAD}${END_NODE}
 make_service() {
   systemd-sysusers \${DPKG_ROOT:+"--root=$DPKG_ROOT"} "$DPKG_ROOT$1"
-  # A folder that is there keeps the owner that it has.
+  # An existing folder keeps its owner.
   [ ! -e "$DPKG_ROOT$3" ] || return 0
   if [ -n "$DPKG_ROOT" ]; then entry=$(grep "^$2:" "$DPKG_ROOT/etc/passwd"); else entry=$(getent passwd "$2"); fi
   install -d -m 700 -o "$(echo "$entry" | cut -d: -f3)" -g "$(echo "$entry" | cut -d: -f4)" "$DPKG_ROOT$3"
@@ -58,12 +62,12 @@ if [ "\${version:-0}" -ge ${JOB_GROUPS_FROM_SYSTEMD} ]; then
   ln -sf ${JOB_GROUPS_FILE} "$DPKG_ROOT${LINK}"
 fi
 if has_systemd; then
-  # A service that fails must not leave the package half installed, so it is only said.
-  systemctl daemon-reload || echo 'systemd did not read the units. Run: systemctl daemon-reload' >&2
-  # After an upgrade what runs is restarted, and what was stopped stays so.
+  # Only report service failures: they must not leave the package half installed.
+  systemctl daemon-reload || echo 'systemd failed to reload its unit files. Run: systemctl daemon-reload' >&2
+  # After an upgrade, restart only the services that were running.
   if [ -n "$2" ]; then
     deb-systemd-invoke try-restart galaxy-coordinator.service || echo 'The coordinator did not restart. See: journalctl -u galaxy-coordinator' >&2
-    if ${CALL_END_NODE}; then systemctl start galaxy-node.service || echo 'The node did not start. See: journalctl -u galaxy-node' >&2; fi
+    if ${CALL_STOP_NODE}; then systemctl start galaxy-node.service || echo 'The node did not start. See: journalctl -u galaxy-node' >&2; fi
   fi
 fi
 if [ -z "$2" ]; then
@@ -76,8 +80,8 @@ fi
 const prerm = `${HEAD}${END_NODE}
 [ "$1" = remove ] || exit 0
 if has_systemd; then
-  ${CALL_END_NODE} || true
-  deb-systemd-invoke stop ${UNITS} || echo 'A service did not stop, and may still run.' >&2
+  ${CALL_STOP_NODE} || true
+  deb-systemd-invoke stop ${UNITS} || echo 'A service did not stop, and may still be running.' >&2
 fi
 rm -f "$DPKG_ROOT${LINK}"
 rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
@@ -86,7 +90,7 @@ rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
 const postrm = `${HEAD}
 if [ "$1" = purge ]; then
   for unit in ${UNITS}; do
-    # A unit of that name in /etc is the administrator's own.
+    # A unit of that name in /etc belongs to the administrator.
     [ -e "$DPKG_ROOT/etc/systemd/system/$unit" ] || rm -f "$DPKG_ROOT/etc/systemd/system/multi-user.target.wants/$unit"
   done
   for folder in ${KINDS.map((kind) => usualService(kind).folder).join(' ')}; do

@@ -1,6 +1,7 @@
 /**
- * `npm run package:deb`: a Debian package of what `npm ci` has built and installed, for the architecture of this machine. It has all
- * that it needs: the dependencies, the web client, and the Node.js that runs this script, because Debian 12's own is too old.
+ * `npm run package:deb` builds a Debian package for this machine's architecture from the output of `npm ci`. The
+ * package includes the dependencies, the web client and the Node.js that runs this script, because Debian 12's Node.js
+ * is too old.
  */
 
 import { createHash } from 'node:crypto';
@@ -51,12 +52,12 @@ import { HOME, JOB_GROUPS_FILE, KINDS, MAINTAINER_SCRIPTS } from './deb-scripts.
 const debErrors = defineErrors('deb', {
   'not-as-locked': {
     kind: 'conflict',
-    say: '{path} is {found}, but package-lock.json names {version}.',
+    say: '{path} is {found}, but package-lock.json requires {version}.',
     mend: 'Run `npm ci`, then this command again.',
   },
   'node-not-portable': {
     kind: 'bad-request',
-    say: 'The package cannot carry {path}: {reason}.',
+    say: 'Cannot include {path} in the package: {reason}.',
     mend: 'Build with a Node.js from nodejs.org, or depend on the nodejs package of the system: npm run package:deb -- --system-node',
   },
 });
@@ -71,18 +72,21 @@ interface Flags {
 }
 
 const BUILD_MS = 20 * 60_000;
-/** The libraries are copied by the lock, and the single modules are only for those who import them from npm's package. */
-const NOT_FOR_PROGRAMS = /node_modules\/|^dist\/(node|coordinator|protocol|bin(?!\/galaxy-\w+\.js$))\//;
+/**
+ * Files of the npm package that are not copied. Libraries are copied from the lockfile instead, and the unbundled
+ * modules are needed only by programs that import them.
+ */
+const EXCLUDED_FILES = /node_modules\/|^dist\/(node|coordinator|protocol|bin(?!\/galaxy-\w+\.js$))\//;
 const source = packageRoot();
-const jsonIn = (file: string): unknown => JSON.parse(readFileSync(file, 'utf8'));
+const readJson = (file: string): unknown => JSON.parse(readFileSync(file, 'utf8'));
 const manifest = z
   .object({ name: z.string(), version: z.string(), engines: z.object({ node: z.string() }) })
-  .parse(jsonIn(join(source, 'package.json')));
+  .parse(readJson(join(source, 'package.json')));
 const DOCUMENTS = `/usr/share/doc/${manifest.name}`;
 
 async function build(flags: Flags): Promise<string> {
   const architecture = run(['dpkg', '--print-architecture']).trim();
-  // For dpkg only a tilde comes before the release itself.
+  // dpkg sorts a pre-release before its release only if the separator is a tilde.
   const version = `${manifest.version.replace('-', '~')}-${flags.revision}`;
   const file = resolve(flags.output, `${manifest.name}_${version}_${architecture}.deb`);
   process.umask(0o022);
@@ -118,26 +122,28 @@ function addNode(stage: string): void {
   const license = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/nodejs/copyright']
     .map((name) => join(dirname(path), name))
     .find((name) => existsSync(name));
-  if (license === undefined) throw debErrors('node-not-portable', { path, reason: 'its licence is not beside it' });
+  if (license === undefined) throw debErrors('node-not-portable', { path, reason: 'its licence file was not found' });
   copy(path, join(stage, HOME, 'runtime/node'));
   copy(license, join(stage, DOCUMENTS, 'LICENSE.node'));
 }
 
-/** What npm would pack, and the dependencies as the lock names them. */
+/** Stages the files that `npm pack` would include, and the production dependencies from the lockfile. */
 function addProgram(stage: string): void {
   const packed = z.object({ files: z.array(z.object({ path: z.string() })) });
-  const said: unknown = JSON.parse(
+  const packOutput: unknown = JSON.parse(
     run(['npm', 'pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: source, timeout: BUILD_MS }),
   );
-  for (const { path } of packed.parse(Object.values(said ?? {})[0]).files) {
-    if (!NOT_FOR_PROGRAMS.test(path)) copy(join(source, path), join(stage, HOME, path));
+  for (const { path } of packed.parse(Object.values(packOutput ?? {})[0]).files) {
+    if (!EXCLUDED_FILES.test(path)) copy(join(source, path), join(stage, HOME, path));
   }
   const locked = z.object({ version: z.string(), dev: z.boolean().optional(), optional: z.boolean().optional() });
-  const lock = z.object({ packages: z.record(z.string(), locked) }).parse(jsonIn(join(source, 'package-lock.json')));
+  const lock = z.object({ packages: z.record(z.string(), locked) }).parse(readJson(join(source, 'package-lock.json')));
   for (const [path, { version, dev, optional }] of Object.entries(lock.packages)) {
-    const about = join(source, path, 'package.json');
-    if (path === '' || dev || (optional && !existsSync(about))) continue;
-    const found = existsSync(about) ? z.object({ version: z.string() }).parse(jsonIn(about)).version : 'missing';
+    const manifestFile = join(source, path, 'package.json');
+    if (path === '' || dev || (optional && !existsSync(manifestFile))) continue;
+    const found = existsSync(manifestFile)
+      ? z.object({ version: z.string() }).parse(readJson(manifestFile)).version
+      : 'missing';
     if (found !== version) throw debErrors('not-as-locked', { path, found, version });
     copy(join(source, path), join(stage, HOME, path));
   }
@@ -146,7 +152,7 @@ function addProgram(stage: string): void {
   writeFile(stage, { path: `${DOCUMENTS}/copyright`, text: terms.join('\n\n'), mode: 0o644 });
 }
 
-/** The machine that gets the package may have neither npm nor a way out. */
+/** Stages the web client and other downloaded assets, because the target machine may lack npm or internet access. */
 async function addClient(stage: string): Promise<void> {
   await fetchClient({ folder: clientFolder() });
   await fetchVisualizations({ folder: visualizationsFolder() });
@@ -162,26 +168,26 @@ function addServices(stage: string, { systemNode }: Flags): void {
   put(JOB_GROUPS_FILE, JOB_GROUPS);
   for (const kind of KINDS) {
     const program = programOf(kind);
-    const places = placesOf(kind, 'package');
+    const paths = placesOf(kind, 'package');
     const service = { ...usualService(kind), command: [`/usr/bin/${program}`] };
     const node = systemNode ? '/usr/bin/node' : '"$home/runtime/node"';
-    // Under a name without ".js" the program calls itself by that name in what it prints.
+    // When invoked through a name without ".js", the program prints that name in its messages.
     link(stage, `${HOME}/runtime/${program}`, `${HOME}/dist/bin/${program}.js`);
     const home = `home=$(dirname "$(readlink -f "$0")")/${relative('/usr/bin', HOME)}`;
     put(`/usr/bin/${program}`, `#!/bin/sh\n${home}\nexec ${node} "$home/runtime/${program}" "$@"\n`, 0o755);
-    put(places.unit, unitText(service));
-    put(places.user, userText(service));
-    put(places.environment, environmentText(kind), 0o600);
-    // The copy is asked, which shows that it runs with what was copied.
-    const ask = (...words: string[]) => run([process.execPath, join(stage, HOME, 'runtime', program), ...words]);
-    for (const shell of SHELLS) put(places.completion[shell], ask('completion', shell));
-    const manual = join(stage, `${places.manual}.gz`);
+    put(paths.unit, unitText(service));
+    put(paths.user, userText(service));
+    put(paths.environment, environmentText(kind), 0o600);
+    // Run the staged copy, which also verifies that the staged files are complete.
+    const runStaged = (...args: string[]) => run([process.execPath, join(stage, HOME, 'runtime', program), ...args]);
+    for (const shell of SHELLS) put(paths.completion[shell], runStaged('completion', shell));
+    const manual = join(stage, `${paths.manual}.gz`);
     mkdirSync(dirname(manual), { recursive: true });
-    writeDurably(dirname(manual), `${program}.1.gz`, gzipSync(ask('manual'), { level: 9 }), 0o644);
+    writeDurably(dirname(manual), `${program}.1.gz`, gzipSync(runStaged('manual'), { level: 9 }), 0o644);
   }
 }
 
-function addControl(stage: string, facts: Flags & { architecture: string; version: string }): void {
+function addControl(stage: string, info: Flags & { architecture: string; version: string }): void {
   const settings = KINDS.map((kind) => placesOf(kind, 'package').environment);
   const sums: string[] = [];
   let kibibytes = 0;
@@ -190,17 +196,17 @@ function addControl(stage: string, facts: Flags & { architecture: string; versio
     const file = join(entry.parentPath, entry.name);
     const path = relative(stage, file);
     if (entry.isSymbolicLink() || settings.includes(`/${path}`)) continue;
-    // Whatever the mask of the checkout was, the service's user must read all of it.
+    // The service user must be able to read every file, whatever the umask of the checkout.
     const { mode, size } = statSync(file);
     chmodSync(file, mode & 0o100 ? 0o755 : 0o644);
     kibibytes += Math.ceil(size / 1024);
     if (entry.isFile()) sums.push(`${createHash('md5').update(readFileSync(file)).digest('hex')}  ${path}\n`);
   }
-  const runtime = facts.systemNode ? `nodejs (>= ${/[\d.]+/.exec(manifest.engines.node)?.[0]})` : 'libc6 (>= 2.28)';
+  const runtime = info.systemNode ? `nodejs (>= ${/[\d.]+/.exec(manifest.engines.node)?.[0]})` : 'libc6 (>= 2.28)';
   const control = `Package: ${manifest.name}
-Version: ${facts.version}
-Architecture: ${facts.architecture}
-Maintainer: ${facts.maintainer}
+Version: ${info.version}
+Architecture: ${info.architecture}
+Maintainer: ${info.maintainer}
 Installed-Size: ${kibibytes}
 Depends: ${runtime}, libgcc-s1, libstdc++6, bubblewrap, mercurial, init-system-helpers, systemd-standalone-sysusers | systemd | systemd-sysusers
 Recommends: ca-certificates
@@ -208,8 +214,8 @@ Suggests: bcftools, bedtools, bowtie2, bwa, caddy, datamash, fastp, fastqc, mini
 Section: science
 Priority: optional
 Description: peer-to-peer network of Galaxy nodes
- galaxy-node runs a whole Galaxy, alone or in a network of institutions.
- galaxy-coordinator holds such a network together.
+ galaxy-node runs a complete Galaxy server, standalone or in a network of institutions.
+ galaxy-coordinator runs the registry and repository of such a network.
 `;
   const put = (name: string, text: string, mode = 0o644) => writeFile(stage, { path: `DEBIAN/${name}`, text, mode });
   put('control', control);
@@ -220,16 +226,16 @@ Description: peer-to-peer network of Galaxy nodes
 
 await oneLineErrors(new Command('npm run package:deb --'))
   .description('Build the Debian package.')
-  .option('--output <folder>', 'where it is written', '.')
-  .option('--revision <revision>', 'what follows the version; a higher one upgrades the same version', '1')
-  .option('--maintainer <name>', 'who answers for the package', 'Local build <root@localhost>')
-  .option('--system-node', 'depend on the package nodejs instead of carrying this Node.js')
-  .option('--fast', 'compress little')
+  .option('--output <folder>', 'folder to write the package to', '.')
+  .option('--revision <revision>', 'Debian revision; a higher revision upgrades the same version', '1')
+  .option('--maintainer <name>', "value of the package's Maintainer field", 'Local build <root@localhost>')
+  .option('--system-node', 'depend on the nodejs package instead of including this Node.js')
+  .option('--fast', 'use faster, weaker compression')
   .option('--json', 'print one JSON object for scripts')
   .action((flags: Flags) =>
     runCommand(async () => {
       const file = await build(flags);
-      printResult(flags, { file }, () => [`The package is ${file}.`, `Next: sudo apt install ${file}`]);
+      printResult(flags, { file }, () => [`Built the package ${file}.`, `Next: sudo apt install ${file}`]);
       return 0;
     }, flags),
   )

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
-/** Codecs that the build generates, and the swap files of editors. */
+/** Files left out of the fingerprint: generated codecs and editor swap files. */
 const IGNORED = /\.pb\.ts$|^\.|~$/;
 
 export function fingerprintSources(root) {

@@ -1,6 +1,6 @@
-// Programs import the compiled modules of an installed package, and those import libraries that npm does not install with it. So a
-// packed package carries them in dist/node_modules, where Node.js looks first. They share chunks, so each library exists once.
-// A clone has that folder only while it is packed. See docs/decisions/039-installing.md.
+// Bundles third-party libraries into dist/node_modules for the npm package. Embedding programs import our compiled
+// modules, which need libraries that npm does not install with the package. The libraries share chunks, so each is
+// included once. In a clone the folder exists only during packing. See docs/decisions/039-installing.md.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 
 const PARTS = ['bin', 'node', 'coordinator', 'protocol'];
 const CHUNKS = 'shared-chunks';
-/** The compiler writes each import on one line. */
+/** Matches package imports in compiled code. Relies on the compiler emitting each import on one line. */
 const IMPORTED = /(?:^import |^(?:import|export) .* from |\bimport\()['"]([@\w][^'"]*)['"]/gm;
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -19,7 +19,7 @@ if (!process.argv.includes('--remove')) await build();
 
 async function build() {
   const { rolldown } = await import('rolldown');
-  const { APART, licenses } = await import('./packages.mjs');
+  const { APART, collectLicenses } = await import('./packages.mjs');
   const sources = new Map();
   const input = {};
   const manifests = new Map([[CHUNKS, {}]]);
@@ -27,7 +27,7 @@ async function build() {
     const [, name, subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier);
     const file = `index${subpath.replace(/\W/g, '-')}`;
     const id = join(root, `library-${sources.size}.mjs`);
-    // `export *` would pass on neither a default nor the names of a CommonJS module.
+    // List the names explicitly: `export *` re-exports neither the default nor the names of a CommonJS module.
     const names = Object.keys(await import(specifier)).filter((one) => /^(?!__esModule$)[\w$]+$/.test(one));
     sources.set(id, `export { ${names.join(', ')} } from '${specifier}';`);
     input[`${name}/${file}`] = id;
@@ -45,7 +45,7 @@ async function build() {
   await bundle.close();
   for (const [name, exports] of manifests)
     writeFileSync(join(folder, name, 'package.json'), `${JSON.stringify({ name, type: 'module', exports })}\n`);
-  writeFileSync(join(folder, CHUNKS, 'LICENSES.txt'), licenses(output));
+  writeFileSync(join(folder, CHUNKS, 'LICENSES.txt'), collectLicenses(output));
 }
 
 function importedLibraries() {

@@ -1,13 +1,17 @@
-// What both bundles know of other people's packages: which stay out, and the terms of those that go in.
+// Third-party package handling for bundle.mjs and libraries.mjs: the external packages, and the licences of bundled
+// ones.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Native code, and packages that find files or modules of their own at run time: the `dependencies` of package.json. */
+/**
+ * Matches packages that are not bundled, because they have native code or load their own files at run time. These are
+ * the `dependencies` of package.json.
+ */
 export const APART =
   /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
-/** Whoever passes the bundle on passes on the terms of what is in it. */
-export function licenses(chunks) {
+/** Returns the licence texts of all packages in the chunks, which must be distributed with the bundle. */
+export function collectLicenses(chunks) {
   const packages = new Set();
   for (const module of chunks.flatMap(({ moduleIds = [] }) => moduleIds)) {
     const [found] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(module) ?? [];
@@ -20,8 +24,8 @@ export function licenses(chunks) {
       const texts = readdirSync(path, { withFileTypes: true }).filter(
         (entry) => entry.isFile() && /^(licen[cs]e|notice|copying)/i.test(entry.name),
       );
-      const said = texts.map((entry) => readFileSync(join(path, entry.name), 'utf8').trim());
-      return [`${name} ${version} (${license})`, ...said].join('\n\n');
+      const contents = texts.map((entry) => readFileSync(join(path, entry.name), 'utf8').trim());
+      return [`${name} ${version} (${license})`, ...contents].join('\n\n');
     })
     .join(`\n\n${'-'.repeat(80)}\n\n`);
 }

@@ -1,14 +1,14 @@
-// Runs at `npm ci` and `npm pack`: codecs, compilation, and the Galaxy web client. Exits 0 with a line where the build
-// tools are absent and dist/ is there (`npm ci --omit=dev`).
+// npm's `prepare` script, run by `npm ci` and `npm pack`: generates codecs, compiles, and downloads the Galaxy web
+// client. If the build tools are missing but dist/ exists (`npm ci --omit=dev`), it prints a note and exits with 0.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { completeGlobalInstall, isNpmClone } from './git-install.mjs';
 
 const root = new URL('../../', import.meta.url).pathname;
-// npm 10 runs this at `npm pack` although it was told to run no scripts.
+// npm 10 runs this script for `npm pack` even with --ignore-scripts.
 if (process.env.npm_command === 'pack' && process.env.npm_config_ignore_scripts === 'true') process.exit(0);
 if (isNpmClone(root)) {
-  // npm runs this twice in its clone.
+  // npm runs this script twice in its temporary clone.
   if (existsSync(`${root}dist/bundled`)) process.exit(0);
   completeGlobalInstall(root, process.env);
 }
@@ -30,9 +30,9 @@ const run = (...args) => {
   if (result.status !== 0) process.exit(result.status ?? 1);
 };
 run('bin/build/build.mjs');
-// The script `postpack` removes them again.
+// The `postpack` script removes the bundled libraries afterwards.
 if (isNpmClone(root) || ['pack', 'publish'].includes(process.env.npm_command)) run('bin/build/libraries.mjs');
-// The client is not packed, and npm's clone is deleted.
+// Skip the download: the web client is not part of the package, and npm deletes its clone.
 if (isNpmClone(root)) process.exit(0);
-// Never fails an installation: `start` tries again and the API works without it.
+// A failed download must not fail the installation: `start` retries, and the API works without the web client.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

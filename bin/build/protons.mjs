@@ -1,5 +1,5 @@
-// Generates the protobuf codecs beside their .proto files. Generated files are not committed: the .proto is the source. They
-// are type-checked like everything else; the generator leaves a parameter behind where a message has no lists to bound.
+// Generates the protobuf codecs next to their .proto files. The codecs are not committed, but they are type-checked, so
+// this script removes the unused parameter that the generator emits for messages without lists.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,12 +12,12 @@ for (const name of readdirSync(folder).filter((file) => file.endsWith('.proto'))
   if (existsSync(target) && statSync(target).mtimeMs >= statSync(source).mtimeMs) continue;
   const run = spawnSync(process.execPath, [protons, source], { stdio: 'inherit' });
   if (run.status !== 0) process.exit(run.status ?? 1);
-  const made = join(folder, name.replace('.proto', '.ts'));
-  writeFileSync(made, `// Generated from ${name}.\n${withoutUnused(readFileSync(made, 'utf8'))}`);
-  renameSync(made, target);
+  const generated = join(folder, name.replace('.proto', '.ts'));
+  writeFileSync(generated, `// Generated from ${name}.\n${removeUnusedParameters(readFileSync(generated, 'utf8'))}`);
+  renameSync(generated, target);
 }
 
-function withoutUnused(text) {
+function removeUnusedParameters(text) {
   const decoders = /\(reader, length, (?:prefix, )?opts = \{\}\)(?: =>)? \{[\s\S]*?\n {6}\}/g;
   return text.replace(decoders, (one) =>
     one.includes('opts.') || one.includes(', opts)') ? one : one.replace(', opts = {}', ''),

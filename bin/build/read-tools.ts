@@ -1,6 +1,6 @@
 /**
- * Reads the bundled wrappers once at installation, so that no node has to at its first start. It runs from the bundle,
- * because what it finds out holds only for the very program that found it out.
+ * Parses and caches the bundled tool wrappers at install time, to speed up a node's first start. Runs from the bundle,
+ * because the cache is valid only for the exact build that wrote it.
  */
 import '../../protocol/runtime/polyfill.js';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';

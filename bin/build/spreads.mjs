@@ -1,9 +1,9 @@
-// Node 20 gives each object that is made by `{ ...given, more }` a hidden class of its own. That takes ten times as long as the
-// copy, fills the old generation, and misses every inline cache that meets the object later. A spread that is not the first
-// property does none of that, and `...null` adds nothing. See docs/decisions/055-garbage-of-a-request.md.
+// Works around slow object spreads in Node.js 20, which gives every `{ ...source, more }` object its own hidden class.
+// That takes ten times as long as the copy, fills the old generation and causes inline cache misses. Only a leading
+// spread is affected, so a no-op `...null` is inserted before it. See docs/decisions/055-garbage-of-a-request.md.
 import { parseAst } from 'rolldown/parseAst';
 
-/** `code` is JavaScript. Its lines keep their numbers. */
+/** Inserts `...null` before each leading object spread in JavaScript source. Line numbers are preserved. */
 export function withoutLeadingSpreads(code) {
   const starts = [];
   const open = [parseAst(code)];

@@ -1,7 +1,7 @@
-/** Rows of cells as lines for a terminal: columns as wide as they need to be, and nothing in them that moves the cursor. */
+/** Formats tables for a terminal, with aligned columns and without control characters. */
 import { printable } from '../../protocol/runtime/errors.js';
 
-/** All rows have as many cells as the first, which may be the titles. */
+/** Returns one aligned line per row. Every row must have as many cells as the first, which may be a header. */
 export function columns(rows: readonly (readonly string[])[]): string[] {
   const shown = rows.map((row) => row.map((cell) => printable(cell)));
   const widths = (shown[0] ?? []).map((_, column) => Math.max(...shown.map((row) => (row[column] ?? '').length)));

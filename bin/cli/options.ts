@@ -1,4 +1,4 @@
-/** What both programs' commands share: where the data is, how options reach them, how a result is printed. */
+/** Helpers for the commands of both programs: locating the data folder, loading options and printing results. */
 import { existsSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -23,13 +23,13 @@ import { collected } from './arguments.js';
 const flagErrors = defineErrors('flags', {
   'bad-set': {
     kind: 'bad-request',
-    say: '--set takes option=value, not "{text}".',
+    say: '--set expects option=value, but got "{text}".',
     mend: 'For example: --set jobs.slots=4',
   },
   secret: {
     kind: 'bad-request',
     say: 'The secret {option} was given on the command line, where every user of this machine can read it.',
-    mend: 'Choose another one, and put it into the configuration file or into the environment variable {variable}.',
+    mend: 'Choose a new secret, and put it in the configuration file or in the environment variable {variable}.',
   },
 });
 
@@ -38,29 +38,29 @@ export interface CommonFlags {
   config?: string;
   set?: string[];
   json?: boolean;
-  /** Options that have a flag of their own. */
+  /** Values of options that were set through a dedicated flag instead of --set. */
   overrides?: Record<string, unknown>;
 }
 
-/** How a program's command finds its options and its data. */
+/** Resolves a command's flags to the program's options and data folder. */
 export type OptionsOf<T> = (flags: CommonFlags) => { options: T; folder: string };
 
 export interface OptionSource<T extends OptionSpecs> {
   specs: T;
-  /** Whose data folder it must be, when it is one. */
+  /** The program that an existing data folder must belong to. */
   kind?: FolderKind;
   prefix: string;
-  /** Looked for in the data folder when --config is not given. */
+  /** Name of the configuration file in the data folder, used when --config is not given. */
   configName: string;
 }
 
 const EXIT_CODES = `Exit codes:
-  0    it is done, or the answer is yes
-  1    it failed, or the answer is no; with --json, error.code tells the cause
-  130  it was interrupted by Ctrl+C, or forced to stop by a second signal
-  143  it was interrupted by SIGTERM`;
+  0    success, or a positive result
+  1    failure, or a negative result; with --json, error.code gives the cause
+  130  interrupted by Ctrl+C, or forced to stop by a second signal
+  143  interrupted by SIGTERM`;
 
-/** What is wrong with the command line in one line, like every other error; before the first subcommand is added. */
+/** Makes commander print usage errors on one line, like all other errors. Call this before adding subcommands. */
 export function oneLineErrors(program: Command): Command {
   return program
     .addHelpText('afterAll', ({ command }) => (command === program ? EXIT_CODES : ''))
@@ -81,7 +81,7 @@ export function oneLineErrors(program: Command): Command {
 export function dataFlags(command: Command): Command {
   return command
     .option('--data <folder>', 'the data folder')
-    .option('--config <file>', 'the configuration file (by default the one in the data folder)')
+    .option('--config <file>', 'the configuration file (default: the one in the data folder)')
     .option('--set <option=value>', 'set any option; may be repeated', collected, [])
     .option('--json', 'print one JSON object for scripts');
 }
@@ -90,13 +90,13 @@ export interface FoundOptions<T extends OptionSpecs> {
   options: OptionValues<T>;
   folder: string;
   configFile: string | undefined;
-  /** What a process reads again at a reload. */
+  /** The configuration sources that the process re-reads on a reload. */
   sources: ConfigSources;
 }
 
 /**
- * The data folder is itself an option, so it is settled first: flag, environment, file, default. Throws for what is wrong
- * outside the file; what is wrong in it is in `problems`.
+ * Locates and reads the options. The data folder is resolved first, from the flag, environment, file or default.
+ * Invalid flags and environment variables throw; errors in the file are returned in `problems`.
  */
 export function findOptions<T extends OptionSpecs>(
   source: OptionSource<T>,
@@ -105,39 +105,45 @@ export function findOptions<T extends OptionSpecs>(
   const spec = source.specs.dataFolder as OptionSpec;
   const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
   if (source.kind) DataFolder.refuseOtherKind(named ?? String(spec.default), source.kind);
-  const beside = join(named ?? String(spec.default), source.configName);
-  const configFile = flags.config ?? (existsSync(beside) ? beside : undefined);
+  const defaultFile = join(named ?? String(spec.default), source.configName);
+  const configFile = flags.config ?? (existsSync(defaultFile) ? defaultFile : undefined);
   const overFile = {
     environment: process.env,
     environmentPrefix: source.prefix,
-    flags: { ...setFlags(source, flags), ...given(flags.overrides), ...given({ dataFolder: flags.data }) },
+    flags: { ...setFlags(source, flags), ...omitUnset(flags.overrides), ...omitUnset({ dataFolder: flags.data }) },
   };
   loadConfig(source.specs, overFile);
   const read = readConfig(source.specs, { ...overFile, ...(configFile === undefined ? {} : { file: configFile }) });
   const folder = resolve(String(read.values.dataFolder));
-  const sources = { ...overFile, file: resolve(configFile ?? beside), mayLackFile: configFile === undefined };
+  const sources = { ...overFile, file: resolve(configFile ?? defaultFile), mayLackFile: configFile === undefined };
   return { ...read, folder, configFile, sources, fileToWrite: configFile ?? join(folder, source.configName) };
 }
 
-/** A mistake in the file must not keep anybody from asking or stopping the process that runs: then it is a warning. */
+/**
+ * Reads the options for a command. While the server is running, an error in the configuration file is only a warning,
+ * so that the operator can still query or stop the server.
+ */
 export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
   const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
   const [problem] = problems;
   if (problem !== undefined) {
     if (problem.code === 'config/unreadable' || DataFolder.running(folder) === undefined) throw problem;
-    process.stderr.write(`Warning: ${problem.message} The running process keeps the options that it has.\n`);
+    process.stderr.write(`Warning: ${problem.message} The running process keeps its current options.\n`);
   }
   return { options, folder, configFile, sources };
 }
 
-/** Throws the first problem, whether a process runs or not. */
+/** Reads the options and throws on the first configuration error, even if the server is running. */
 export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
   const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
   if (problems[0] !== undefined) throw problems[0];
   return { options, folder, configFile, sources };
 }
 
-/** With `values`: what is in force. Without: a new file, in which only what was given is set. */
+/**
+ * Renders a configuration file. With `values`, it lists the effective options; otherwise it is a template in which only
+ * the options from the command line are set.
+ */
 export function renderOptions<T extends OptionSpecs>(
   source: OptionSource<T>,
   flags: CommonFlags,
@@ -145,12 +151,12 @@ export function renderOptions<T extends OptionSpecs>(
   values?: OptionValues<T>,
 ): string {
   if (values) return renderConfig(source.specs, values);
-  const said: Record<string, unknown> = { ...setFlags(source, flags), ...given(overrides) };
+  const explicit: Record<string, unknown> = { ...setFlags(source, flags), ...omitUnset(overrides) };
   const lines = ['# Remove the # before an option to change it. Then run `config reload`.', ''];
   for (const [name, spec] of Object.entries(source.specs)) {
     if (name === 'dataFolder') continue;
     for (const line of describeOption(spec)) lines.push(`# ${line}`);
-    const value = said[name];
+    const value = explicit[name];
     lines.push(
       value === undefined ? `# ${name}: ${JSON.stringify(spec.default)}` : `${name}: ${JSON.stringify(value)}`,
       '',
@@ -159,34 +165,43 @@ export function renderOptions<T extends OptionSpecs>(
   return lines.join('\n');
 }
 
-/** A text from the command line, as the option takes it. Errors: `flags/secret`, and as `checkedValue`. */
+/**
+ * Parses and validates an option value from the command line.
+ * @throws `flags/secret`, and the errors of `checkedValue`
+ */
 export function optionValue<T extends OptionSpecs>(source: OptionSource<T>, name: string, text: string): unknown {
-  const spec = refuseSecret(source, name);
+  const spec = getNonSecretSpec(source, name);
   const value = spec ? fromText(spec, text) : text;
   checkedValue(source.specs, name, value, 'the command line');
   return value;
 }
 
-/** A flag that was not given says nothing: what --set says stands. */
-function given(flags: Record<string, unknown> = {}): Record<string, unknown> {
+/** Drops flags that were not given, so that they do not override values from --set. */
+function omitUnset(flags: Record<string, unknown> = {}): Record<string, unknown> {
   return Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined));
 }
 
-/** The options given with --set. Errors: `flags/bad-set`, `flags/secret`. */
+/**
+ * Parses the options given with --set.
+ * @throws `flags/bad-set`, `flags/secret`
+ */
 export function setFlags<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const text of flags.set ?? []) {
     const at = text.indexOf('=');
     if (at <= 0) throw flagErrors('bad-set', { text });
     const name = text.slice(0, at);
-    const spec = refuseSecret(source, name);
+    const spec = getNonSecretSpec(source, name);
     values[name] = spec ? fromText(spec, text.slice(at + 1)) : text.slice(at + 1);
   }
   return values;
 }
 
-/** Undefined: there is no such option. Error: `flags/secret`. */
-function refuseSecret<T extends OptionSpecs>(source: OptionSource<T>, name: string): OptionSpec | undefined {
+/**
+ * Returns the option's spec, or undefined for an unknown option.
+ * @throws `flags/secret` if the option is a secret
+ */
+function getNonSecretSpec<T extends OptionSpecs>(source: OptionSource<T>, name: string): OptionSpec | undefined {
   const spec = Object.hasOwn(source.specs, name) ? source.specs[name] : undefined;
   if (spec?.secret) {
     throw flagErrors('secret', { option: name, variable: environmentName(source.prefix, name) });
@@ -194,7 +209,7 @@ function refuseSecret<T extends OptionSpecs>(source: OptionSource<T>, name: stri
   return spec;
 }
 
-/** How this program was called: from a clone it is not on the PATH. */
+/** Returns the command that invokes this program, for use in hints. In a clone the program is not on the PATH. */
 export function commandName(program: string): string {
   const script = process.argv[1] ?? program;
   return script.endsWith('.js') ? `node ${relative(process.cwd(), script)}` : program;

@@ -1,7 +1,6 @@
 /**
- * Progress for people on standard error: a bar with rate and estimate on a terminal; elsewhere each new thing that is done
- * as a line, and how far it is now and then. `bytes` have a rate in bytes; `steps` are few and unlike each other, so what is
- * said of them is the time so far and about how long the rest takes at that pace.
+ * Progress output on standard error: a bar on a terminal, otherwise a line for each new step and periodic updates. The
+ * unit `bytes` shows a transfer rate, and `steps` shows the elapsed time. Both estimate the remaining time.
  */
 import cliProgress from 'cli-progress';
 import { Pace } from '../../protocol/runtime/pace.js';
@@ -10,7 +9,7 @@ import { inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
 export type ProgressUnit = 'bytes' | 'steps';
 
 export interface ProgressBar {
-  /** `done` of `total` are behind us; a total of 0 is not known yet. */
+  /** Reports that `done` of `total` units are complete. A total of 0 means that it is not yet known. */
   update(done: number, total: number, label?: string): void;
   end(): void;
 }
@@ -26,17 +25,17 @@ export function progressBar(title: string, unit: ProgressUnit = 'bytes', output?
     : new PlainLines(title, unit, output ?? process.stderr);
 }
 
-const SO_FAR_FROM_MS = 1000;
+const SHOW_ELAPSED_AFTER_MS = 1000;
 const PLAIN_EVERY_MS = 5000;
 
-/** How far, how fast, how long still. */
+/** Formats progress as text: amount done, rate and estimated remaining time. */
 export class ProgressText {
   private readonly pace = new Pace();
-  private begun: number | undefined;
+  private startedAt: number | undefined;
 
-  /** `at`: monotonic ms. */
+  /** Records a progress sample and returns its text. `at` is a monotonic time in milliseconds. */
   at(at: number, done: number, total: number, unit: ProgressUnit): string {
-    this.begun ??= at;
+    this.startedAt ??= at;
     this.pace.record(at, done);
     const rate = this.pace.perSecond();
     const parts =
@@ -44,7 +43,8 @@ export class ProgressText {
         ? [`${inBytes(done)} of ${total > 0 ? inBytes(total) : '?'}`]
         : [total > 0 && done >= total ? 'done' : `step ${done + 1} of ${total > 0 ? total : '?'}`];
     if (unit === 'bytes' && rate !== undefined) parts.push(`${inBytes(rate)}/s`);
-    if (unit === 'steps' && at - this.begun >= SO_FAR_FROM_MS) parts.push(`${inTime(at - this.begun)} so far`);
+    if (unit === 'steps' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
+      parts.push(`${inTime(at - this.startedAt)} so far`);
     if (rate !== undefined && total > done) parts.push(`about ${inTime(((total - done) * 1000) / rate)} left`);
     return parts.join(', ');
   }
@@ -89,8 +89,8 @@ class TerminalBar implements ProgressBar {
 
 class PlainLines implements ProgressBar {
   private readonly text = new ProgressText();
-  private saidAt = Number.NEGATIVE_INFINITY;
-  private said = '';
+  private printedAt = Number.NEGATIVE_INFINITY;
+  private printed = '';
   private label: string | undefined;
   private last = '';
 
@@ -105,18 +105,18 @@ class PlainLines implements ProgressBar {
     const isNew = label !== this.label;
     this.label = label;
     this.last = `${label ?? this.title}: ${this.text.at(now, done, total, this.unit)}`;
-    if (isNew || now - this.saidAt >= PLAIN_EVERY_MS) this.say(now);
+    if (isNew || now - this.printedAt >= PLAIN_EVERY_MS) this.print(now);
   }
 
   end(): void {
-    if (this.last !== '' && this.last !== this.said) this.say(performance.now());
+    if (this.last !== '' && this.last !== this.printed) this.print(performance.now());
     this.last = '';
-    this.said = '';
+    this.printed = '';
   }
 
-  private say(now: number): void {
-    this.saidAt = now;
-    this.said = this.last;
+  private print(now: number): void {
+    this.printedAt = now;
+    this.printed = this.last;
     this.output.write(`${this.last}\n`);
   }
 }

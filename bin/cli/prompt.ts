@@ -1,4 +1,7 @@
-/** Asks for a confirmation, or for a password, which is never taken from the command line: arguments are visible to every user of a machine. */
+/**
+ * Prompts for confirmations and passwords. Passwords are never accepted as arguments, which every user of the machine
+ * can see.
+ */
 
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
@@ -8,8 +11,8 @@ import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
 const promptErrors = defineErrors('prompt', {
   'no-terminal': {
     kind: 'bad-request',
-    say: 'There is no terminal to ask for the password.',
-    mend: 'Use --password-stdin and pipe it in.',
+    say: 'Cannot prompt for the password without a terminal.',
+    mend: 'Use --password-stdin and pipe the password to the command.',
   },
   cancelled: {
     kind: 'bad-request',
@@ -18,28 +21,32 @@ const promptErrors = defineErrors('prompt', {
   },
   unconfirmed: {
     kind: 'bad-request',
-    say: 'This was not confirmed; nothing was changed.',
+    say: 'The command was not confirmed; nothing was changed.',
     mend: 'Answer "y" in a terminal, or add --yes.',
   },
-  mismatch: { kind: 'bad-request', say: 'The two passwords differ.', mend: 'Run the command again.' },
+  mismatch: { kind: 'bad-request', say: 'The passwords do not match.', mend: 'Run the command again.' },
   empty: { kind: 'bad-request', say: 'The password is empty.', mend: 'Run the command again.' },
 });
 
 export async function askPassword(options: { fromStdin: boolean; confirm: boolean }): Promise<string> {
-  const password = options.fromStdin ? await firstLine() : await hidden('Password: ');
+  const password = options.fromStdin ? await readFirstLine() : await promptHidden('Password: ');
   if (password === '') throw promptErrors('empty');
-  if (!options.fromStdin && options.confirm && (await hidden('Again: ')) !== password) throw promptErrors('mismatch');
+  if (!options.fromStdin && options.confirm && (await promptHidden('Again: ')) !== password)
+    throw promptErrors('mismatch');
   return password;
 }
 
-/** Errors: `prompt/unconfirmed`, also without a terminal. */
+/**
+ * Prompts for a yes/no confirmation.
+ * @throws `prompt/unconfirmed` if the user declines or there is no terminal
+ */
 export async function confirm(question: string, signal: AbortSignal): Promise<void> {
   if (!process.stdin.isTTY) throw promptErrors('unconfirmed');
   process.stderr.write(`${question} [y/N] `);
-  if (!/^\s*y(?:es)?\s*$/i.test(await orAborted(firstLine(), signal))) throw promptErrors('unconfirmed');
+  if (!/^\s*y(?:es)?\s*$/i.test(await orAborted(readFirstLine(), signal))) throw promptErrors('unconfirmed');
 }
 
-async function firstLine(): Promise<string> {
+async function readFirstLine(): Promise<string> {
   const reader = createInterface({ input: process.stdin });
   for await (const line of reader) {
     reader.close();
@@ -48,13 +55,13 @@ async function firstLine(): Promise<string> {
   return '';
 }
 
-function hidden(question: string): Promise<string> {
+function promptHidden(question: string): Promise<string> {
   if (!process.stdin.isTTY) return Promise.reject(promptErrors('no-terminal'));
   process.stderr.write(question);
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
   const reader = createInterface({ input: process.stdin, output: nowhere, terminal: true });
   return new Promise((resolve, reject) => {
-    // The terminal is the reader's until then: Ctrl+C is a key to it and no signal.
+    // While readline controls the terminal, Ctrl+C arrives as a key press instead of a signal.
     const end = (settle: () => void) => {
       reader.removeAllListeners('close');
       reader.close();

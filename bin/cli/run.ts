@@ -1,6 +1,7 @@
 /**
- * What both programs share at their edge: one place that ends the process, prints an error as one plain line with what
- * to do next, and turns signals into an orderly stop. The second signal of a kind forces. SIGHUP reloads.
+ * This folder holds the command-line helpers of both programs: flags, prompts, progress and exit codes. This file is
+ * the only place that exits the process. It prints errors as one line with a hint, and turns signals into a graceful
+ * shutdown. A repeated signal forces an exit, and SIGHUP reloads the options.
  */
 
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -8,22 +9,22 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { watchTerminal } from '../../protocol/runtime/hang-up.js';
 import { keepGarbageYoung } from './garbage.js';
 
-/** Some terminals signal first and close afterwards. */
-const TERMINAL_CLOSES_MS = 1000;
+/** Delay before re-checking the terminal after SIGHUP, because some terminals send the signal before they close. */
+const TERMINAL_CLOSE_DELAY_MS = 1000;
 
 export interface Running {
-  /** Orderly stop: SIGINT, `stop`. */
+  /** Shuts down gracefully. Called on SIGINT and by the `stop` command. */
   stop(): Promise<void>;
-  /** SIGTERM; without it the same as `stop`. */
+  /** Handles SIGTERM. Defaults to `stop`. */
   terminate?(): Promise<void>;
-  /** SIGHUP. It logs what it refuses. */
+  /** Reloads the options on SIGHUP. The implementation logs any change that it rejects. */
   reload?(): Promise<unknown>;
-  /** Resolves when the process has nothing left to do (a `stop`, a finished drain), rejects when it must not go on. */
+  /** Resolves when the server should exit (after `stop` or a completed drain), and rejects on a fatal error. */
   done?: Promise<void>;
 }
 
-/** Whoever read the output has gone (`… | head`): there is nobody to tell anything more. */
-function endWithReader(): void {
+/** Exits quietly when the reader of standard output closes the pipe, as in `… | head`. */
+function exitOnBrokenPipe(): void {
   if (process.stdout.listenerCount('error') > 0) return;
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
@@ -31,47 +32,49 @@ function endWithReader(): void {
   });
 }
 
-/** Runs a command to its end and exits with its code: 0, or 1 with one line on standard error. */
+/** Runs a command and exits with its code. On an error, prints one line to standard error and exits with 1. */
 export async function runCommand(
   command: () => Promise<number | undefined>,
   options: { json?: boolean } = {},
 ): Promise<never> {
-  endWithReader();
+  exitOnBrokenPipe();
   let code: number;
   try {
     code = (await command()) ?? 0;
   } catch (error) {
     return fail(error, options.json ?? false);
   }
-  return end(code);
+  return flushAndExit(code);
 }
 
-/** Runs a long-lived process until it is told to stop. Told while it still starts, it stops when it has started. */
+/** Runs a server until a signal or command stops it. A signal during startup takes effect once startup completes. */
 export async function runUntilStopped(start: () => Promise<Running>, options: { json?: boolean } = {}): Promise<never> {
   let started: (running: Running) => void = () => {};
   const running = new Promise<Running>((resolve) => {
     started = resolve;
   });
-  const asked = new Set<string>();
+  const receivedSignals = new Set<string>();
   const ended = new Promise<Error | undefined>((resolve) => {
     const finish = (work: Promise<void>) => work.then(() => resolve(undefined), resolve);
-    // Before the start: whoever reads the line `ready` may signal at once.
+    // Install the handlers before starting: a script may send a signal as soon as it reads the ready line.
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
       process.on(signal, () => {
-        if (asked.has(signal)) {
-          process.stderr.write(`${signal} a second time: stopping at once.\n`);
+        if (receivedSignals.has(signal)) {
+          process.stderr.write(`Received ${signal} a second time: stopping immediately.\n`);
           process.exit(130);
         }
-        asked.add(signal);
-        void running.then((it) => finish(signal === 'SIGTERM' && it.terminate ? it.terminate() : it.stop()));
+        receivedSignals.add(signal);
+        void running.then((server) =>
+          finish(signal === 'SIGTERM' && server.terminate ? server.terminate() : server.stop()),
+        );
       });
     }
     onHangUp({
-      reload: () => void running.then((it) => it.reload?.()).catch(() => {}),
-      // A stop that is under way goes on as it was asked for.
-      stop: () => void running.then((it) => (asked.size === 0 ? finish(it.stop()) : undefined)),
+      reload: () => void running.then((server) => server.reload?.()).catch(() => {}),
+      // Do not interfere with a shutdown that a signal has already started.
+      stop: () => void running.then((server) => (receivedSignals.size === 0 ? finish(server.stop()) : undefined)),
     });
-    void running.then((it) => it.done && finish(it.done.then(() => it.stop())));
+    void running.then((server) => server.done && finish(server.done.then(() => server.stop())));
   });
   try {
     started(await start());
@@ -80,17 +83,20 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
   }
   keepGarbageYoung();
   const error = await ended;
-  return error ? fail(error, options.json ?? false) : end(0);
+  return error ? fail(error, options.json ?? false) : flushAndExit(0);
 }
 
-/** A process whose terminal has closed stops as after Ctrl+C; left running, it would hold its folder and port unseen. */
+/**
+ * Handles SIGHUP: reloads the options, or stops the process if its terminal has closed. An orphaned process would keep
+ * its data folder locked and its port in use.
+ */
 function onHangUp({ reload, stop }: { reload(): void; stop(): void }): void {
   const isTerminalGone = watchTerminal();
   let isStopping = false;
   const stopIfGone = () => {
     if (isStopping || !isTerminalGone()) return;
     isStopping = true;
-    // Writing to it fails from here on, which must not cut the stop short.
+    // Writes to the closed terminal now fail, and those errors must not abort the shutdown.
     for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
     stop();
   };
@@ -98,13 +104,13 @@ function onHangUp({ reload, stop }: { reload(): void; stop(): void }): void {
     stopIfGone();
     if (isStopping) return;
     reload();
-    systemClock.after(TERMINAL_CLOSES_MS, stopIfGone);
+    systemClock.after(TERMINAL_CLOSE_DELAY_MS, stopIfGone);
   });
 }
 
 /**
- * Runs a command that cleans up behind itself when it is interrupted, and says then what `interrupted` says; a second signal
- * does not wait for that.
+ * Runs a command with an abort signal for SIGINT and SIGTERM. After an interruption it waits for the command to clean
+ * up and prints `options.interrupted`. A second signal exits immediately.
  */
 export async function runInterruptible(
   command: (signal: AbortSignal) => Promise<number>,
@@ -120,7 +126,7 @@ export async function runInterruptible(
       controller.abort(new Interrupted(code));
     });
   }
-  endWithReader();
+  exitOnBrokenPipe();
   let code: number;
   try {
     code = await command(controller.signal);
@@ -128,9 +134,9 @@ export async function runInterruptible(
     const { reason } = controller.signal;
     if (!(reason instanceof Interrupted)) return fail(error, options.json ?? false);
     process.stderr.write(`${options.interrupted ?? 'Interrupted; everything was cleaned up.'}\n`);
-    return end(reason.code);
+    return flushAndExit(reason.code);
   }
-  return end(code);
+  return flushAndExit(code);
 }
 
 class Interrupted extends Error {
@@ -139,8 +145,8 @@ class Interrupted extends Error {
   }
 }
 
-/** What was written into a pipe may still be on its way: a long answer would end in the middle. */
-async function end(code: number): Promise<never> {
+/** Flushes standard output and standard error, then exits. Long output to a pipe would otherwise be truncated. */
+async function flushAndExit(code: number): Promise<never> {
   for (const stream of [process.stdout, process.stderr]) {
     if (stream.writableLength > 0) await new Promise<void>((resolve) => stream.write('', () => resolve()));
   }
@@ -157,5 +163,5 @@ function fail(error: unknown, json: boolean): Promise<never> {
   process.stderr.write(`${describeError(error)}\n`);
   if (!isDomainError(error) && error instanceof Error && process.env.GALAXY_TRACE)
     process.stderr.write(`${error.stack}\n`);
-  return end(1);
+  return flushAndExit(1);
 }

@@ -1,4 +1,4 @@
-/** `galaxy-coordinator backup` and `restore`: what both programs have, and the repository's bucket. */
+/** `galaxy-coordinator backup` and `restore`: the shared backup commands, plus access to the repository's S3 bucket. */
 import type { Command } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { addBackupCommands } from '../shared-commands/backup-commands.js';

@@ -9,7 +9,7 @@ export function addConfigCommands(program: Command): void {
   const example = 'logLevel debug';
   const config = addCommonConfigCommands(program, { source: COORDINATOR_SOURCE, kind: 'coordinator', example });
   dataFlags(config.command('validate'))
-    .description('Check the options, the table of locations and the city database. Exit code 1 for an error.')
+    .description('Validate the options, the location table and the city database. Exits with 1 on an error.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config validate\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {

@@ -1,4 +1,7 @@
-/** The file that `standby add` writes and `--standby` reads. It holds the coordinator's key, which must never be an argument. */
+/**
+ * The enrolment file that `standby add` writes and `--standby` reads. It holds the coordinator's private key, which
+ * must never be passed as an argument.
+ */
 import { createReadStream } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { z } from 'zod';
@@ -37,7 +40,10 @@ export function enrolmentText({ key, ...rest }: Enrolment): string {
   return `${JSON.stringify({ key: Buffer.from(key.seed()).toString('hex'), ...rest })}\n`;
 }
 
-/** The file is created before `enrol` is called, so a bad path changes nothing. Error: `standby/bad-file`. */
+/**
+ * Enrols a standby and writes its enrolment file. The file is created first, so a bad path changes nothing.
+ * @throws `standby/bad-file`
+ */
 export async function writeEnrolment(file: string, enrol: () => Promise<Enrolment>): Promise<void> {
   const handle = await open(file, 'wx', 0o600).catch((cause: unknown) => {
     throw standbyErrors('bad-file', { file, reason: reasonText(cause) }, { cause });
@@ -53,7 +59,10 @@ export async function writeEnrolment(file: string, enrol: () => Promise<Enrolmen
   }
 }
 
-/** The file `-` is standard input. Error: `standby/bad-file`. */
+/**
+ * Reads and verifies an enrolment file. The path `-` means standard input.
+ * @throws `standby/bad-file`
+ */
 export async function readEnrolment(file: string): Promise<Enrolment> {
   let text = '';
   try {
@@ -73,7 +82,10 @@ export async function readEnrolment(file: string): Promise<Enrolment> {
       options: { ...options, networkName: checkRoster(roster, { coordinator: key.peerId }).network },
     };
   } catch {
-    // A parser's message could quote the key.
-    throw standbyErrors('bad-file', { file, reason: 'it is incomplete, changed, or another kind of file' });
+    // Omit the parser's message, which could quote the private key.
+    throw standbyErrors('bad-file', {
+      file,
+      reason: 'it is incomplete, has been modified, or is not an enrolment file',
+    });
   }
 }

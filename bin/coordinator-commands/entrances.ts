@@ -9,30 +9,31 @@ const CHANGES = [
   {
     name: 'approve',
     isApproved: true,
-    description: "Let a node proxy every user's requests. It can read them, including keys and passwords.",
+    description:
+      "Allow a node to proxy every user's requests. The node can read them, including API keys and passwords.",
     result: [
-      "is an entrance. The network's name may now point at it too.",
+      "is an entrance. The network's DNS name may now point to it too.",
       'If it runs interactive tools, set interactive.publicUrl there.',
     ],
   },
   {
     name: 'withdraw',
     isApproved: false,
-    description: "Take the approval back. The node still proxies for its own institution's users.",
-    result: ["is not an entrance. The network's name must not point at it."],
+    description: "Withdraw a node's approval as an entrance. It still proxies for its own institution's users.",
+    result: ["is not an entrance. The network's DNS name must not point to it."],
   },
 ];
 
 export function addEntranceCommands(program: Command): void {
   const entrance = program
     .command('entrance')
-    .description("Choose the nodes at which the network's name may point.")
+    .description("Manage entrances: the nodes to which the network's DNS name may point.")
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator entrance list\n');
 
   for (const { name, isApproved, description, result } of CHANGES) {
     dataFlags(entrance.command(name))
       .description(description)
-      .argument('<node>', 'its PeerId or its name')
+      .argument('<node>', "the node's name or PeerId")
       .addHelpText('after', `\nExample:\n  $ galaxy-coordinator entrance ${name} "University of Freiburg"\n`)
       .action((who: string, flags: CommonFlags) =>
         runCommand(async () => {
@@ -58,5 +59,5 @@ export function addEntranceCommands(program: Command): void {
 }
 
 function describe({ name, peerId, publicUrl, isServing }: EntranceRow): string {
-  return `${name} (${peerId}): ${publicUrl ?? 'no public URL'}, ${isServing ? 'serving' : 'does not answer'}`;
+  return `${name} (${peerId}): ${publicUrl ?? 'no public URL'}, ${isServing ? 'serving' : 'not responding'}`;
 }

@@ -1,4 +1,4 @@
-/** What a running coordinator does for the commands that reach it through its control socket. */
+/** Handlers for the commands that a running coordinator receives on its control socket. */
 
 import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
@@ -13,7 +13,7 @@ const inviteArgs = z.object({
     .trim()
     .min(1)
     .max(200)
-    .regex(/^\P{Cc}*$/u, 'must not hold control characters'),
+    .regex(/^\P{Cc}*$/u, 'must not contain control characters'),
   at: z.string().nullable(),
   days: z.number().positive().nullable(),
 });
@@ -28,10 +28,13 @@ const rehomeArgs = z
     from: z.string().min(1).max(200).nullable(),
     to: z.string().min(1).max(200),
   })
-  .refine(({ login, from }) => (login === null) !== (from === null), 'name one user, or a node with --from');
+  .refine(({ login, from }) => (login === null) !== (from === null), 'specify either one user, or a node with --from');
 const withdrawArgs = z.object({ id: z.string().max(64) });
 
-/** A change of role replaces the coordinator's parts, so each command waits for it and then looks its handler up. */
+/**
+ * Creates the control socket handlers. A role change (active or standby) replaces the coordinator's services, so each
+ * command waits for any change to finish and then looks up the current handler.
+ */
 export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
   const handlerOf =
     (name: string): ControlHandler =>

@@ -1,4 +1,4 @@
-/** `galaxy-coordinator invite`, `invitations` and `withdraw`: who may join. */
+/** `galaxy-coordinator invite`, `invitations` and `withdraw`: manage invitations to the network. */
 import type { Command } from 'commander';
 import type { OpenInvitation } from '../../coordinator/directory/invitations.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -10,20 +10,20 @@ import { ask } from './source.js';
 
 export function addInviteCommands(program: Command): void {
   dataFlags(program.command('invite'))
-    .description('Print one line with which one institution can join.')
+    .description('Print a single-use invitation with which an institution can join the network.')
     .requiredOption('--name <name>', "the institution's name")
-    .option('--at <lat,lon>', 'where it is, for sending users to the nearest node')
-    .option('--expires <time>', 'how long the line is valid: 7d, 12h, 30m')
+    .option('--at <lat,lon>', "the institution's location, used to send users to the nearest node")
+    .option('--expires <time>', 'how long the invitation is valid, such as 7d, 12h or 30m')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator invite --name "Uppsala University" --at 59.86,17.64\n')
     .action((flags: CommonFlags & { name: string; at?: string; expires?: string }) =>
       runCommand(async () => {
-        const days = flags.expires === undefined ? null : daysOf(flags.expires);
+        const days = flags.expires === undefined ? null : parseLifetimeDays(flags.expires);
         const args = { name: flags.name, at: flags.at ?? null, days };
-        const made = (await ask(flags, 'invite', args)) as { line: string; expiresAt: number };
-        printResult(flags, made, () => [made.line]);
+        const invitation = (await ask(flags, 'invite', args)) as { line: string; expiresAt: number };
+        printResult(flags, invitation, () => [invitation.line]);
         if (!flags.json && process.stdout.isTTY) {
           process.stderr.write(
-            `Give this line to ${flags.name}. It works once, until ${new Date(made.expiresAt).toISOString()}:\n  galaxy-node join 'LINE'\n`,
+            `Send this invitation line to ${flags.name}. It can be used once, until ${new Date(invitation.expiresAt).toISOString()}:\n  galaxy-node join 'LINE'\n`,
           );
         }
         return 0;
@@ -31,7 +31,7 @@ export function addInviteCommands(program: Command): void {
     );
 
   dataFlags(program.command('invitations'))
-    .description('The invitations that were made: for whom, until when, and which were used.')
+    .description('List invitations with their institution, expiry and state.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator invitations\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -42,13 +42,13 @@ export function addInviteCommands(program: Command): void {
     );
 
   dataFlags(program.command('withdraw'))
-    .description('Take an invitation back that nobody has used yet.')
-    .argument('<id>', 'as `galaxy-coordinator invitations` prints it')
+    .description('Withdraw an unused invitation.')
+    .argument('<id>', "the invitation's id, from `galaxy-coordinator invitations`")
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator withdraw 3fa91c02\n')
     .action((id: string, flags: CommonFlags) =>
       runCommand(async () => {
-        const gone = (await ask(flags, 'withdraw', { id })) as OpenInvitation;
-        printResult(flags, gone, () => [`The invitation for ${gone.name} is void.`]);
+        const withdrawn = (await ask(flags, 'withdraw', { id })) as OpenInvitation;
+        printResult(flags, withdrawn, () => [`Withdrew the invitation for ${withdrawn.name}.`]);
         return 0;
       }, flags),
     );
@@ -57,8 +57,11 @@ export function addInviteCommands(program: Command): void {
 const PER_DAY = { d: 1, h: 24, m: 1440, s: 86_400 } as const;
 const LIFETIME_DAYS_MAX = 3650;
 
-/** `7d`, `12h`, `30m` or `90s` in days. Error: `coordinator-command/bad-lifetime`. */
-function daysOf(text: string): number {
+/**
+ * Converts a duration such as `7d`, `12h`, `30m` or `90s` to days.
+ * @throws `coordinator-command/bad-lifetime`
+ */
+function parseLifetimeDays(text: string): number {
   const match = /^(\d+(?:\.\d+)?)([dhms])$/.exec(text.trim());
   const days = match === null ? 0 : Number(match[1]) / PER_DAY[match[2] as keyof typeof PER_DAY];
   if (days * 86_400 < 1 || days > LIFETIME_DAYS_MAX) throw commandErrors('bad-lifetime', { text });

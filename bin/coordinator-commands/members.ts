@@ -1,4 +1,4 @@
-/** `galaxy-coordinator revoke` and `rehome`: shutting a node out, and moving users. */
+/** `galaxy-coordinator revoke` and `rehome`: revoke a node's membership, and move accounts between nodes. */
 import type { Command } from 'commander';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
@@ -8,32 +8,32 @@ import { ask } from './source.js';
 
 export function addMemberCommands(program: Command): void {
   dataFlags(program.command('revoke'))
-    .description('Shut a node out of the network, at once and for ever.')
-    .argument('<peer>', 'its PeerId or its name')
-    .requiredOption('--reason <text>', 'why; every member sees it')
+    .description("Revoke a node's membership of the network, immediately and permanently.")
+    .argument('<peer>', "the node's name or PeerId")
+    .requiredOption('--reason <text>', 'reason for the revocation, visible to all members')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator revoke 12D3KooW… --reason "key was stolen"\n')
     .action((who: string, flags: CommonFlags & { reason: string }) =>
       runCommand(async () => {
-        const gone = (await ask(flags, 'revoke', { who, reason: flags.reason })) as { peerId: string; name: string };
-        printResult(flags, gone, () => [`${gone.name} (${gone.peerId}) no longer belongs to the network.`]);
+        const revoked = (await ask(flags, 'revoke', { who, reason: flags.reason })) as { peerId: string; name: string };
+        printResult(flags, revoked, () => [`${revoked.name} (${revoked.peerId}) no longer belongs to the network.`]);
         return 0;
       }, flags),
     );
 
   dataFlags(program.command('rehome'))
-    .description('Give a user another home, or everybody of a node; they stay there.')
+    .description('Move one user, or all users of a node, to another home node. They are not moved back automatically.')
     .argument('[user]', 'e-mail address or public name')
-    .option('--from <node>', 'everybody at home on this node, by its name or PeerId')
-    .requiredOption('--to <node>', 'the new home, by its name or PeerId')
+    .option('--from <node>', 'move all users of this home node (name or PeerId)')
+    .requiredOption('--to <node>', 'the new home node (name or PeerId)')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator rehome ada@example.org --to "University of Freiburg"\n')
     .action((login: string | undefined, flags: CommonFlags & { from?: string; to: string }) =>
       runCommand(async () => {
         const args = { login: login ?? null, from: flags.from ?? null, to: flags.to };
-        const done = (await ask(flags, 'rehome', args)) as { moved: number; to: string };
-        printResult(flags, done, () => [
-          done.moved === 0
-            ? `Nobody had to move: ${done.to} is their home.`
-            : `${counted(done.moved, 'account')} moved to ${done.to}.`,
+        const result = (await ask(flags, 'rehome', args)) as { moved: number; to: string };
+        printResult(flags, result, () => [
+          result.moved === 0
+            ? `No accounts were moved: ${result.to} is already their home node.`
+            : `${counted(result.moved, 'account')} moved to ${result.to}.`,
         ]);
         return 0;
       }, flags),

@@ -1,4 +1,4 @@
-/** `galaxy-coordinator peers` as text: columns as wide as they need to be, names made safe for a terminal. */
+/** Formats the output of `galaxy-coordinator peers` as an aligned table, with names sanitised for a terminal. */
 import type { PeerListing } from '../../coordinator/dashboard/pages.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
 import { printable } from '../../protocol/runtime/errors.js';
@@ -9,7 +9,7 @@ import { peersBehindText } from '../shared-commands/peers-behind.js';
 import { rebuildText, repositoryText } from './repository-text.js';
 
 export function peerTable(listing: PeerListing): string[] {
-  const header = ['NAME', 'STATE', 'REACHED', 'PLACE', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'HEARD', 'VERSION'];
+  const header = ['NAME', 'STATE', 'PRESENCE', 'LOCATION', 'JOBS', 'ACCOUNTS', 'AT RISK', 'FREE', 'SEEN', 'VERSION'];
   const rows = listing.peers.map((peer) => [
     peer.name,
     peer.receipt === null ? peer.state : `${peer.state} (receipt ${peer.receipt})`,
@@ -27,18 +27,21 @@ export function peerTable(listing: PeerListing): string[] {
   const summary = `${listing.network}: ${counted(rows.length - left, 'node')}${left > 0 ? ` and ${left} that left` : ''}; repository ${counted(blobs, 'blob')}, ${inBytes(bytes)}, ${inBytes(freeBytes)} free`;
   const more =
     listing.leftBefore > 0
-      ? ['', `${listing.leftBefore} that left over a month ago: galaxy-coordinator peers --all`]
+      ? [
+          '',
+          `${counted(listing.leftBefore, 'node')} left over a month ago. To list all nodes: galaxy-coordinator peers --all`,
+        ]
       : [];
-  // A coordinator of version 0.1.0 that still runs leaves out `notice` and `awayUntilMs`.
-  const told = listing.notice ? ['', printable(listing.notice)] : [];
-  if (listing.repository.problem) told.push('', printable(repositoryText(listing.repository)));
-  if (listing.rebuild) told.push('', printable(rebuildText(listing.rebuild, listing.now)));
-  if (listing.deletion) told.push(...deletionText(listing.deletion).map(printable));
-  if (rows.length === 0 && more.length > 0) return [summary, ...told, ...more];
+  // A running 0.1.0 coordinator omits `notice` and `awayUntilMs`.
+  const notices = listing.notice ? ['', printable(listing.notice)] : [];
+  if (listing.repository.problem) notices.push('', printable(repositoryText(listing.repository)));
+  if (listing.rebuild) notices.push('', printable(rebuildText(listing.rebuild, listing.now)));
+  if (listing.deletion) notices.push(...deletionText(listing.deletion).map(printable));
+  if (rows.length === 0 && more.length > 0) return [summary, ...notices, ...more];
   if (rows.length === 0)
-    return [summary, ...told, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
+    return [summary, ...notices, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
   const away = listing.peers.flatMap(({ name, awayUntilMs }) =>
-    awayUntilMs ? [`${printable(name)} is away for a while, expected back by ${inDate(awayUntilMs)}.`] : [],
+    awayUntilMs ? [`${printable(name)} is temporarily away, expected back by ${inDate(awayUntilMs)}.`] : [],
   );
   const problems = listing.peers.flatMap(({ name, problem }) =>
     problem === null ? [] : [`Problem at ${printable(name)}: ${printable(problem)}`],
@@ -46,7 +49,7 @@ export function peerTable(listing: PeerListing): string[] {
   const behind = peersBehindText(listing.version ?? FIRST_VERSION, listing.peers);
   return [
     summary,
-    ...told,
+    ...notices,
     '',
     ...columns([header, ...rows]),
     ...(behind.length > 0 ? ['', ...behind] : []),

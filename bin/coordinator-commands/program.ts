@@ -1,4 +1,7 @@
-/** The command tree of `galaxy-coordinator`. Each group of commands is one file and one line below; the help lists them in that order. */
+/**
+ * This folder holds the commands of `galaxy-coordinator`, one file per group. This file builds the command tree; the
+ * help lists the groups in the order in which they are added.
+ */
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { oneLineErrors } from '../cli/options.js';
@@ -23,7 +26,7 @@ import { addStatusCommands } from './status.js';
 export function createCoordinatorProgram(): Command {
   const program = oneLineErrors(new Command('galaxy-coordinator'))
     .description(
-      'Holds a network of Galaxy nodes together: invitations, users’ way to their home, the main repository.',
+      'Coordinates a network of Galaxy nodes: invites nodes, routes users to their home node, and runs the main repository.',
     )
     .version(packageVersion())
     .addHelpText(

@@ -1,4 +1,4 @@
-/** `galaxy-coordinator receipt verify`: checking what a drained node was given. */
+/** `galaxy-coordinator receipt verify`: verifies the receipt issued to a drained node. */
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { verifyReceipt } from '../../coordinator/drains/receipts.js';
@@ -11,13 +11,13 @@ import { commandErrors } from './errors.js';
 export function addReceiptCommands(program: Command): void {
   const receipt = program
     .command('receipt')
-    .description('Receipts of drained nodes.')
+    .description('Verify the receipts of drained nodes.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator receipt verify uppsala.receipt\n');
   receipt
     .command('verify')
-    .description('Check a receipt: who signed it, and what it says.')
-    .argument('<file>', 'the receipt')
-    .option('--coordinator <peer-id>', 'the coordinator that must have signed it')
+    .description("Verify a drain receipt's signature, and print its signer and contents.")
+    .argument('<file>', 'the receipt file')
+    .option('--coordinator <peer-id>', 'require a signature from this coordinator')
     .option('--json', 'print one JSON object for scripts')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator receipt verify uppsala.receipt\n')
     .action((file: string, flags: { coordinator?: string; json?: boolean }) =>

@@ -1,4 +1,4 @@
-/** Where the coordinator's commands find its options, and how they reach it while it runs. */
+/** Loads the coordinator's options for commands, and sends commands to its control socket. */
 import {
   COORDINATOR_ENVIRONMENT_PREFIX,
   COORDINATOR_OPTIONS,

@@ -43,7 +43,7 @@ export function addStandbyCommands(program: Command): void {
         const file = resolve(flags.out);
         await writeEnrolment(file, enrol);
         printResult(flags, { file, name: flags.name }, () => [
-          `${file} holds the coordinator's key. Copy it to the standby over SSH, and delete both copies after this command there:`,
+          `${file} holds the coordinator's key. Copy it to the standby over SSH, run this command there, then delete both copies:`,
           '  galaxy-coordinator init --standby FILE',
         ]);
         return 0;
@@ -51,7 +51,7 @@ export function addStandbyCommands(program: Command): void {
     );
 
   dataFlags(standby.command('remove'))
-    .description('Go on without the standby, for example before a lost one is replaced.')
+    .description('Remove the standby from the network, for example before replacing a lost one.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator standby remove\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -65,7 +65,7 @@ export function addStandbyCommands(program: Command): void {
 
   dataFlags(program.command('promote'))
     .description(
-      'Make this standby the active coordinator. The other machine becomes the standby when it hears of that.',
+      'Make this standby the active coordinator. The other machine becomes the standby when it learns of the promotion.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator promote\n')
     .action((flags: CommonFlags) =>

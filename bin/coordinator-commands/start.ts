@@ -1,4 +1,4 @@
-/** `galaxy-coordinator init` and `start`: making a coordinator, and running it. */
+/** `galaxy-coordinator init` and `start`: create and run a coordinator. */
 
 import { type Command, Option } from 'commander';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
@@ -27,16 +27,14 @@ import { COORDINATOR_SOURCE, optionsOf } from './source.js';
 
 export function addStartCommands(program: Command): void {
   dataFlags(program.command('init'))
-    .description(
-      'Make a new coordinator: its data folder, its key and a configuration file with every option explained.',
-    )
+    .description('Create a coordinator: its data folder, its key and a configuration file that explains every option.')
     .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")
-    .option('--listen <host:port>', "where the network's web address listens")
-    .option('--key <file>', 'go on as the coordinator whose key this is: of it nothing else is left')
+    .option('--listen <host:port>', "address of the coordinator's HTTP server")
+    .option('--key <file>', 'recover a lost coordinator from its key file alone')
     .addOption(
       new Option(
         '--standby <file>',
-        'make a standby from the file that `standby add` wrote; - is standard input',
+        'create a standby from the file that `standby add` wrote; - is standard input',
       ).conflicts(['key', 'network']),
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator init --network galaxy-eu --data /srv/coordinator\n')
@@ -45,13 +43,13 @@ export function addStartCommands(program: Command): void {
         const overrides = { networkName: flags.network, listen: flags.listen };
         const { folder } = optionsOf({ ...flags, overrides });
         const standby = flags.standby === undefined ? undefined : await readEnrolment(flags.standby);
-        const made = await init(folder, flags, overrides, flags.key, standby);
-        printResult(flags, { folder, peerId: made.peerId, config: made.configFile }, () => [
-          `A new ${standby ? 'standby' : 'coordinator'} is in ${folder}. Its options are in ${made.configFile}.`,
-          ...(made.isKeyKnown && !standby
+        const created = await init(folder, flags, overrides, flags.key, standby);
+        printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
+          `Created a ${standby ? 'standby' : 'coordinator'} in ${folder}. Its options are in ${created.configFile}.`,
+          ...(created.isKeyKnown && !standby
             ? [
-                `It goes on as ${made.peerId}: what that one knew comes back from the nodes. Give it the network's name and the addresses`,
-                'that it had before: nodes look for it there.',
+                `It keeps the identity ${created.peerId} and will recover its state from the nodes. Configure the same network name`,
+                'and addresses as before, so that the nodes can find it.',
               ]
             : []),
           `Next: ${commandName('galaxy-coordinator')} start --data ${folder}`,
@@ -62,12 +60,10 @@ export function addStartCommands(program: Command): void {
 
   dataFlags(program.command('start'))
     .description('Run the coordinator until it is stopped.')
-    .option('--init', 'make the coordinator first when there is none yet')
+    .option('--init', 'create the coordinator first if it does not exist')
     .option('--network <name>', "the network's name, with --init")
-    .option('--listen <host:port>', "where the network's web address listens")
-    .addOption(
-      new Option('--log-level <level>', 'how much is logged').choices(['silent', 'error', 'warn', 'info', 'debug']),
-    )
+    .option('--listen <host:port>', "address of the coordinator's HTTP server")
+    .addOption(new Option('--log-level <level>', 'the log level').choices(['silent', 'error', 'warn', 'info', 'debug']))
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator start --data /srv/coordinator --listen 0.0.0.0:443\n')
     .action((flags: CommonFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
       runUntilStopped(async () => {

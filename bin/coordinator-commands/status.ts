@@ -1,4 +1,4 @@
-/** `galaxy-coordinator peers`, `status` and `stop`: how the network is, and ending its coordinator. */
+/** `galaxy-coordinator peers`, `status` and `stop`: show the state of the network, and stop the coordinator. */
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import { standbyText, standbyWarnings } from '../../coordinator/standby/status.js';
@@ -15,9 +15,9 @@ import { ask } from './source.js';
 
 export function addStatusCommands(program: Command): void {
   dataFlags(program.command('peers'))
-    .description('The nodes: state, place, load, when last heard, accounts, what is at risk.')
-    .option('--watch', 'show them again each second until Ctrl+C')
-    .option('--all', 'also those that left over a month ago')
+    .description('List the nodes with their state, location, load, accounts, data at risk and last contact.')
+    .option('--watch', 'refresh every second until Ctrl+C')
+    .option('--all', 'include nodes that left over a month ago')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator peers --watch\n')
     .action((flags: CommonFlags & { watch?: boolean; all?: boolean }) =>
       runCommand(async () => {
@@ -31,7 +31,7 @@ export function addStatusCommands(program: Command): void {
     );
 
   dataFlags(program.command('status'))
-    .description('How the network and the main repository are: nodes, data, what is being brought back, what is wrong.')
+    .description('Show the state of the network and the main repository: nodes, stored data, recovery and problems.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator status\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -42,7 +42,7 @@ export function addStatusCommands(program: Command): void {
     );
 
   dataFlags(program.command('stop'))
-    .description('Stop the coordinator; nodes go on serving and find it again when it starts.')
+    .description('Stop the coordinator. Nodes keep serving users, and reconnect when it restarts.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator stop\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {

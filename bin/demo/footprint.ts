@@ -1,8 +1,9 @@
 /**
- * What a process has on disk, file by file, so that "nothing was stored" can be looked at: each file by its hash (a large
- * one by inode, size and times), the store's included. Left out is what changes by itself: the log that LevelDB keeps for its own authors (`store/LOG`), and in a
- * store the rows that a process writes for itself, such as the horizon of its ids (protocol/wire/ids.ts) and its marks
- * (protocol/runtime/store/lineage.ts). The store's write-ahead log only grows, so what came to it since can be read.
+ * Snapshots of data folders, used to check that an action stored nothing. Small files are compared by hash, and large
+ * files by inode, size and times. The store's write-ahead log is append-only, so its new rows are listed.
+ *
+ * Background changes are ignored: LevelDB's diagnostic log (`store/LOG`) and housekeeping rows such as the id horizon
+ * (protocol/wire/ids.ts) and lineage marks (protocol/runtime/store/lineage.ts).
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
@@ -12,16 +13,16 @@ import { MARK_EVERY_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
 import { pause } from './waits.js';
 
-/** File → SHA-256; of a write-ahead log its whole content. */
+/** Maps each file's path to its fingerprint, or to its full content for a write-ahead log. */
 export type Footprint = Map<string, string | Buffer>;
 
-const OWN_LOG = /\/store\/LOG(\.old)?$/;
-/** The usage tables follow from the account log some time later, and the log itself is looked at. */
+const LEVELDB_INFO_LOG = /\/store\/LOG(\.old)?$/;
+/** Usage tables are ignored: they are derived later from the account log, which is itself compared. */
 const USAGE_TABLES = /^usage\//;
 const WRITE_AHEAD = /\/store\/\d+\.log$/;
 /**
- * Rows that a process writes by itself: its ids' horizon, the name of the batch, how far it and others have come, and who
- * has copies of what it keeps, which it looks through from time to time.
+ * Keys of store rows that a process writes in the background: the id horizon, batch id, lineage and usage progress, and
+ * the ledger.
  */
 const HOUSEKEEPING = [
   /^ids\0horizon$/,
@@ -30,9 +31,15 @@ const HOUSEKEEPING = [
   /^usage\.note\0/,
   /^ledger\.(blobs|index|sets|holders|own)\0/,
 ];
-/** A small blob's bytes leave the store a minute or two after they came, when its file is synced. Their coming does count. */
-const SETTLING = `${BYTES_NAMESPACE}\0`;
-/** The last mark of a process comes so long after its last write, and is told with the next beat and written down there. */
+/**
+ * Key prefix of small blob content in the store. Deletions are ignored, because they follow automatically once the
+ * blob's file is synced. Insertions count as changes.
+ */
+const INLINE_BLOB_PREFIX = `${BYTES_NAMESPACE}\0`;
+/**
+ * Time for background writes to settle: a process writes a lineage mark after its last write, and the coordinator
+ * stores that mark on the next heartbeat.
+ */
 const QUIET_MS = MARK_EVERY_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
 
@@ -42,22 +49,22 @@ export async function footprintOf(folders: readonly string[], root: string): Pro
     for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue;
       const path = join(entry.parentPath, entry.name);
-      if (OWN_LOG.test(path) || USAGE_TABLES.test(relative(folder, path))) continue;
-      const content = await (WRITE_AHEAD.test(path) ? readFile(path) : sealOf(path)).catch(() => undefined);
-      // Gone between the listing and the look.
+      if (LEVELDB_INFO_LOG.test(path) || USAGE_TABLES.test(relative(folder, path))) continue;
+      const content = await (WRITE_AHEAD.test(path) ? readFile(path) : fingerprintFile(path)).catch(() => undefined);
+      // Skip a file that was deleted after the folder was listed.
       if (content !== undefined) found.set(relative(root, path), content);
     }
   }
   return found;
 }
 
-/** A large file by its inode and the times of its last change, of which the kernel keeps one to itself. */
-async function sealOf(path: string): Promise<string> {
+/** Returns a small file's SHA-256, or a large file's size, inode, mtime and ctime (which a program cannot set). */
+async function fingerprintFile(path: string): Promise<string> {
   const { size, ino, mtimeMs, ctimeMs } = await stat(path);
   return size < LARGE_BYTES ? sha256OfFile(path) : `${size} ${ino} ${mtimeMs} ${ctimeMs}`;
 }
 
-/** What is different, in words; nothing that changes by itself. `members`: peers whose own rows may change meanwhile. */
+/** Describes the differences between two snapshots, ignoring background writes and the registry rows of `members`. */
 export function changesBetween(before: Footprint, after: Footprint, members: readonly string[] = []): string[] {
   const changes: string[] = [];
   for (const [path, now] of after) {
@@ -66,28 +73,28 @@ export function changesBetween(before: Footprint, after: Footprint, members: rea
     else if (typeof now === 'string' || typeof then === 'string') {
       if (now !== then) changes.push(`${path} changed`);
     } else if (now.length < then.length || now.compare(then, 0, then.length, 0, then.length) !== 0) {
-      changes.push(`${path} was written anew`);
+      changes.push(`${path} was rewritten`);
     } else {
-      const rows = strangeRows(then, now, members);
-      if (rows.length > 0) changes.push(`${path} got ${rows.join(', ')}`);
+      const rows = listUnexpectedRows(then, now, members);
+      if (rows.length > 0) changes.push(`${path} has new rows: ${rows.join(', ')}`);
     }
   }
-  for (const path of before.keys()) if (!after.has(path)) changes.push(`${path} is gone`);
+  for (const path of before.keys()) if (!after.has(path)) changes.push(`${path} was deleted`);
   return changes;
 }
 
-/** The rows that came to a write-ahead log since, by their keys. */
-function strangeRows(then: Buffer, now: Buffer, members: readonly string[]): string[] {
+/** Returns the keys of rows appended to a write-ahead log between two snapshots, excluding background writes. */
+function listUnexpectedRows(then: Buffer, now: Buffer, members: readonly string[]): string[] {
   const own = new Set(members.map((peer) => `peers\0${peer}`));
   const before = [...recordsOf(then)].length;
   const keys = [...recordsOf(now)].slice(before).flatMap((record) => [...batchKeys(record)]);
   return keys
-    .filter(({ key, isDeleted }) => !(isDeleted && key.startsWith(SETTLING)))
+    .filter(({ key, isDeleted }) => !(isDeleted && key.startsWith(INLINE_BLOB_PREFIX)))
     .filter(({ key }) => !own.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
     .map(({ key }) => key.replace('\0', ' '));
 }
 
-/** When what went before has come to rest: two looks that show the same. */
+/** Waits until two consecutive snapshots of the folders match, and returns the last one. */
 export async function quietFootprint(
   folders: readonly string[],
   root: string,
@@ -101,7 +108,7 @@ export async function quietFootprint(
     const now = await footprintOf(folders, root);
     const changes = changesBetween(before, now, members);
     if (changes.length === 0) return now;
-    if (performance.now() > until) throw new Error(`it never comes to rest: ${changes.join('; ')}`);
+    if (performance.now() > until) throw new Error(`the data folders keep changing: ${changes.join('; ')}`);
     before = now;
   }
 }

@@ -1,4 +1,4 @@
-/** Looks at bytes on disk itself, so that nobody's word is taken for where a copy is. */
+/** Inspects blob files on disk, so that checks do not rely on what a node reports about its copies. */
 import { createHash, randomFillSync } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
-const ASIDE = /\/(tmp|partial|quarantine)(\/|$)/;
+const UNFINISHED_FOLDERS = /\/(tmp|partial|quarantine)(\/|$)/;
 
 export async function sha256OfFile(file: string): Promise<string> {
   const hash = createHash('sha256');
@@ -14,29 +14,31 @@ export async function sha256OfFile(file: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** SHA-256 of every whole blob in a data folder. */
+/** Returns the SHA-256 of every complete blob in a data folder. */
 export async function hashesInFolder(dataFolder: string): Promise<Set<string>> {
   const found = new Set<string>();
   for (const path of await blobFiles(dataFolder)) found.add(await sha256OfFile(path));
   return found;
 }
 
-/** Loses a blob, as a broken disk does. */
+/** Deletes a blob's file to simulate disk failure. */
 export async function removeBlob(dataFolder: string, sha256: string): Promise<void> {
   for (const path of await blobFiles(dataFolder))
     if ((await sha256OfFile(path)) === sha256) await rm(path, { force: true });
 }
 
-/** What is still on its way in, or was put aside, counts with `unfinished` only. */
+/**
+ * Lists the blob files in a data folder. Temporary, partial and quarantined files are included only with `unfinished`.
+ */
 export async function blobFiles(dataFolder: string, { unfinished = false } = {}): Promise<string[]> {
   const blobs = join(dataFolder, 'blobs');
   const entries = await readdir(blobs, { recursive: true, withFileTypes: true });
   return entries
-    .filter((entry) => entry.isFile() && (unfinished || !ASIDE.test(entry.parentPath.slice(blobs.length))))
+    .filter((entry) => entry.isFile() && (unfinished || !UNFINISHED_FOLDERS.test(entry.parentPath.slice(blobs.length))))
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-/** Random bytes: nothing can deduplicate or compress them away. */
+/** Writes a file of random bytes, which cannot be deduplicated or compressed. */
 export async function writeRandomFile(file: string, bytes: number): Promise<void> {
   const chunk = Buffer.alloc(1 << 20);
   function* pieces() {

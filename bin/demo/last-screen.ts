@@ -1,4 +1,4 @@
-/** The last screen of the demo: where everything is, how to sign in, and what to try. */
+/** The demo's final screen: addresses, sign-in details and things to try. */
 import { relative } from 'node:path';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { ACCOUNT, type Scene } from './scene.js';
@@ -13,23 +13,23 @@ export function lastScreen(scene: Scene): string[] {
     'The network is up, and stays up until you press Ctrl+C.',
     '',
     row('The network', network.networkUrl, 'one address for all users'),
-    row('', `${network.networkUrl}/peers`, 'its nodes, live'),
-    ...nodes.map(({ place, ready }) => row(place.name, ready.url, 'a whole Galaxy; /node shows what is safe')),
+    row('', `${network.networkUrl}/peers`, 'live list of nodes'),
+    ...nodes.map(({ place, ready }) => row(place.name, ready.url, 'a full Galaxy; status page at /node')),
     '',
     `Sign in at ${network.networkUrl}/`,
     `  e-mail    ${ACCOUNT.email}`,
     `  password  ${ACCOUNT.password}`,
-    `  Her history "Phage lambda" has all that the story made. She is at home at ${home.place.name}.`,
+    `  The history "Phage lambda" holds the demo's results. The home node is ${home.place.name}.`,
     '',
     'Try:',
-    '  · Upload something, open its copies at /node of her node, and watch it become safe.',
-    '  · Leave the page open and take her node out of service; the page moves along:',
+    '  · Upload a file, open /node on the home node, and watch the file become safe.',
+    '  · Leave the page open and drain the home node; the page moves to the new home:',
     `      ${command('galaxy-node', 'drain', home.folder)}`,
-    '  · Or cut its power:',
+    '  · Or simulate a power failure:',
     `      kill -9 -- -${home.ready.pid}`,
-    "  · Sign in to the operator's page, see the map, and cut a node off under Game day:",
+    '  · Sign in to the operator dashboard, view the map, and disconnect a node under Game day:',
     `      ${command('galaxy-coordinator', 'dashboard', network.folderOf('coordinator'))}`,
-    '  · Who is there, once a second:',
+    '  · Watch the list of nodes:',
     `      ${command('galaxy-coordinator', 'peers --watch', network.folderOf('coordinator'))}`,
     '  · Invite one more node:',
     `      ${command('galaxy-coordinator', 'invite --name "My Institute"', network.folderOf('coordinator'))}`,
@@ -38,7 +38,7 @@ export function lastScreen(scene: Scene): string[] {
 
 const URL_WIDTH = 'http://127.0.1.1:65535/peers'.length;
 
-/** As it can be pasted into a shell, from where `npm run demo` was called. */
+/** Formats a command that can be pasted into a shell in the folder where `npm run demo` was started. */
 function command(program: 'galaxy-node' | 'galaxy-coordinator', args: string, folder: string): string {
   const script = relative(process.cwd(), `${packageRoot()}/dist/bin/${program}.js`);
   return `node ${script} ${args} --data ${/^[\w./-]+$/.test(folder) ? folder : `'${folder}'`}`;

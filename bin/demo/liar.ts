@@ -1,6 +1,6 @@
 /**
- * A member that sends wrong bytes: it joins with a real invitation and speaks the real protocols, but in everything large
- * that it serves one bit is turned. For the story only; nothing of a node imports it.
+ * A member that serves corrupt data, used only by the demo. It joins with a real invitation and speaks the real
+ * protocols, but flips one bit in every large write.
  */
 import { createReadStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,12 +18,12 @@ import { openGate } from '../../protocol/trust/gater.js';
 import { openNodeKey } from '../../protocol/trust/identity.js';
 import { pause } from './waits.js';
 
-/** Anything above is a piece of a chunk, not a message. */
+/** Writes of at least this size are treated as chunk data rather than protocol messages. */
 const PIECE_BYTES_MIN = 16 * 1024;
 const WAIT_MS = 20_000;
 
 export class Liar {
-  /** Pieces that went out with a turned bit. */
+  /** Number of writes that were sent with a flipped bit. */
   lies = 0;
 
   private constructor(
@@ -39,7 +39,7 @@ export class Liar {
     const listen = [`/ip4/${address}/tcp/0`];
     await joinNetwork({ key, store, clock, log }, invitation, { listen, announce: [], publicUrl: null }, () => {});
     const record = await readNetworkRecord(store);
-    if (record === undefined) throw new Error('joining left no record');
+    if (record === undefined) throw new Error('no network record was stored after joining');
     const blobs = await openBlobStore(
       { store, clock, log, random },
       { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
@@ -49,24 +49,24 @@ export class Liar {
       { key, gate: openGate, log, clock },
       { listen, announce: [], gossip: false, dht: true },
     );
-    const liar = new Liar(key.peerId, host, async () => {
+    const member = new Liar(key.peerId, host, async () => {
       await host.stop();
       await blobs.stop?.();
       await store.close();
     });
-    const lying: Pick<Host, 'handle'> = {
+    const corruptingHost: Pick<Host, 'handle'> = {
       handle: (protocol, limits, handler) =>
-        host.handle(protocol, limits, (stream, ended) => handler(liar.lyingStream(stream), ended)),
+        host.handle(protocol, limits, (stream, ended) => handler(member.corruptStream(stream), ended)),
     };
     const access = { mayServe: () => ({ allowed: true as const }), mayHold: () => ({ allowed: true as const }) };
-    await serveBlobs({ host: lying, blobs, access, clock, log }, { storeId: '0'.repeat(32) });
+    await serveBlobs({ host: corruptingHost, blobs, access, clock, log }, { storeId: '0'.repeat(32) });
     await host.start();
     await host.connect(record.coordinator, record.addresses, deadline(WAIT_MS));
     await host.provide(blob, deadline(WAIT_MS));
-    return liar;
+    return member;
   }
 
-  /** Waits until the victim lets this member in: it may not have heard of it yet. */
+  /** Connects to a peer, retrying because the peer may not have learnt of this member yet. */
   async connect(peer: string, addresses: readonly string[]): Promise<void> {
     const limit = deadline(WAIT_MS);
     for (;;) {
@@ -84,18 +84,18 @@ export class Liar {
     return this.close();
   }
 
-  private lyingStream(stream: ByteStream): ByteStream {
-    const liar = this;
+  private corruptStream(stream: ByteStream): ByteStream {
+    const member = this;
     return {
       remotePeer: stream.remotePeer,
       protocol: stream.protocol,
       source: () => stream.source(),
       write(bytes) {
         if (bytes.byteLength < PIECE_BYTES_MIN) return stream.write(bytes);
-        const turned = Uint8Array.from(bytes);
-        turned[turned.length >> 1] = (turned[turned.length >> 1] ?? 0) ^ 1;
-        liar.lies += 1;
-        return stream.write(turned);
+        const corrupted = Uint8Array.from(bytes);
+        corrupted[corrupted.length >> 1] = (corrupted[corrupted.length >> 1] ?? 0) ^ 1;
+        member.lies += 1;
+        return stream.write(corrupted);
       },
       closeWrite: () => stream.closeWrite(),
       abort: (error) => stream.abort(error),

@@ -1,18 +1,17 @@
 /**
- * The workflow that goes along through the story: a chain of jobs, one of them long, with a pause before the last ones.
- * Each job but the long one puts one column more beside what the one before it made, so the result tells whether each ran
- * on the right thing.
+ * The workflow that runs throughout the demo: a chain of jobs with one long job and a pause step. Every job except the
+ * long one appends a column to the previous output, so the result shows whether each job had the right input.
  */
 import type { Scene } from './scene.js';
 import { equal } from './waits.js';
 
 export const JOBS = 14;
 export const LONG_JOB_SECONDS = 20;
-/** Steps by their index; the input is the first. */
-const LONG_JOB = 8;
-const PAUSE = 11;
-export const JOBS_BEFORE_LONG = LONG_JOB - 1;
-export const JOBS_BEFORE_PAUSE = PAUSE - 1;
+/** Index of the long-running step. The input is step 0. */
+const LONG_JOB_STEP = 8;
+const PAUSE_STEP = 11;
+export const JOBS_BEFORE_LONG = LONG_JOB_STEP - 1;
+export const JOBS_BEFORE_PAUSE = PAUSE_STEP - 1;
 
 const LINES = 'a\n';
 const RESULT = `${Array.from({ length: JOBS }, () => 'a').join('\t')}\n`;
@@ -21,8 +20,8 @@ function definition(): object {
   const steps: object[] = [{ id: 0, type: 'data_input', label: 'lines', tool_state: '{}', input_connections: {} }];
   let before = { id: 0, output_name: 'output' };
   for (let id = 1; id <= JOBS + 1; id += 1) {
-    if (id === PAUSE) steps.push({ id, type: 'pause', tool_state: '{}', input_connections: { input: before } });
-    else if (id === LONG_JOB) {
+    if (id === PAUSE_STEP) steps.push({ id, type: 'pause', tool_state: '{}', input_connections: { input: before } });
+    else if (id === LONG_JOB_STEP) {
       const tool = { tool_id: 'cat_data_and_sleep', tool_version: '0.1.0' };
       const tool_state = JSON.stringify({ sleep_time: LONG_JOB_SECONDS });
       steps.push({ id, type: 'tool', ...tool, tool_state, input_connections: { input1: before } });
@@ -31,7 +30,7 @@ function definition(): object {
       const input_connections = { input1: before, input2: { id: 0, output_name: 'output' } };
       steps.push({ id, type: 'tool', ...tool, input_connections });
     }
-    before = { id, output_name: id === PAUSE ? 'output' : 'out_file1' };
+    before = { id, output_name: id === PAUSE_STEP ? 'output' : 'out_file1' };
   }
   return {
     ...{ a_galaxy_workflow: 'true', 'format-version': '0.1', name: 'Columns' },
@@ -45,7 +44,7 @@ export async function beginWorkflow({ visitor, history }: Scene): Promise<string
   return (await visitor.runWorkflow(id, history, { lines: { src: 'hda', id: lines.id } })).id;
 }
 
-/** What its open page asks for again and again. */
+/** Returns the state and output of each job of the invocation, using the request that the web client polls. */
 export async function jobsOfWorkflow({ visitor, invocation }: Scene): Promise<{ state: string; output: string }[]> {
   const { steps } = await visitor.invocation(invocation);
   return steps.flatMap(({ jobs, outputs }) =>
@@ -53,7 +52,7 @@ export async function jobsOfWorkflow({ visitor, invocation }: Scene): Promise<{ 
   );
 }
 
-/** Throws when one did not end well. */
+/** Counts the workflow's successful jobs. Throws if a job failed, was deleted or is paused. */
 export async function endedJobs(scene: Scene): Promise<number> {
   const jobs = await jobsOfWorkflow(scene);
   const wrong = jobs.find(({ state }) => state === 'error' || state === 'deleted' || state === 'paused');
@@ -61,27 +60,27 @@ export async function endedJobs(scene: Scene): Promise<number> {
   return jobs.filter(({ state }) => state === 'ok').length;
 }
 
-/** Her answer to the pause. */
+/** Resumes the invocation at its pause step. */
 export async function letGoOn({ visitor, invocation }: Scene): Promise<void> {
   const { steps } = await visitor.invocation(invocation);
-  const pause = steps.find(({ order_index }) => order_index === PAUSE);
-  if (pause === undefined) throw new Error('the workflow has not come to its pause');
+  const pause = steps.find(({ order_index }) => order_index === PAUSE_STEP);
+  if (pause === undefined) throw new Error('the workflow has not reached its pause step');
   await visitor.answerPause(invocation, pause.id);
 }
 
-/** Whether each step has one job, one end and one output, and the last one the right bytes. */
+/** Asserts that each tool step ran exactly one successful job with one output, and that the final output is correct. */
 export async function checkEnds(scene: Scene): Promise<void> {
   const { visitor, history, invocation } = scene;
   const { state, steps } = await visitor.invocation(invocation);
   equal(state, 'scheduled', 'the state of the workflow');
   const counts = steps.map(({ order_index, jobs }) => `${order_index}:${jobs.map((job) => job.state)}`);
-  const wanted = steps.map(({ order_index }) => `${order_index}:${[0, PAUSE].includes(order_index) ? '' : 'ok'}`);
-  equal(counts.join(' '), wanted.join(' '), 'the jobs of its steps');
+  const wanted = steps.map(({ order_index }) => `${order_index}:${[0, PAUSE_STEP].includes(order_index) ? '' : 'ok'}`);
+  equal(counts.join(' '), wanted.join(' '), 'the jobs of the workflow steps');
   const jobs = await visitor.api<{ id: string; tool_id: string }[]>(`/api/jobs?history_id=${history}&limit=1000`);
   const pasted = jobs.filter(({ tool_id }) => tool_id === 'Paste1');
-  equal(pasted.length, JOBS - 1, 'jobs of its tool in her history');
+  equal(pasted.length, JOBS - 1, 'the number of Paste jobs in the history');
   const outputs = (await jobsOfWorkflow(scene)).map(({ output }) => output);
-  equal(new Set(outputs).size, JOBS, 'its outputs');
+  equal(new Set(outputs).size, JOBS, 'the number of workflow outputs');
   const last = await visitor.fetch(`/api/datasets/${outputs.at(-1)}/display?to_ext=data`);
-  equal(last.body.toString('utf8'), RESULT, 'its result');
+  equal(last.body.toString('utf8'), RESULT, 'the final output of the workflow');
 }

@@ -1,6 +1,6 @@
 /**
- * Who tells the story while it happens. The same chapters have two: a terse one for `--story`, which never waits, and a
- * guide for a person, who says beforehand what will happen and where to look, and lets her set the pace.
+ * Reporters for the demo's progress. `Checker` prints terse results for `--story` and never waits. `Guide` explains
+ * each chapter first, lists pages to open, and lets the user set the pace.
  */
 import { createInterface } from 'node:readline';
 import { type ProgressBar, progressBar } from '../cli/progress.js';
@@ -9,36 +9,36 @@ import type { Chapter, Scene } from './scene.js';
 import { pause } from './waits.js';
 
 export interface Narrator {
-  /** Before a chapter happens. */
+  /** Introduces a chapter before it runs. */
   announce(chapter: Chapter, scene: Scene): Promise<void>;
   begins(checked: string): void;
   ended(line: Line): void;
   note(text: string): void;
-  /** For work that takes longer than a moment. */
+  /** Creates a progress bar for a slow operation. */
   progress(title: string): ProgressBar;
-  /** She has heard enough: what is still under way fails now, and nobody needs to hear of it. */
+  /** Suppresses further output after an interruption, when the remaining checks are expected to fail. */
   hush(): void;
 }
 
 const SILENT_BAR: ProgressBar = { update: () => {}, end: () => {} };
 
 export class Checker implements Narrator {
-  private isHushed = false;
+  private isMuted = false;
 
   constructor(private readonly output: { write(text: string): unknown }) {}
 
   async announce({ step }: Chapter): Promise<void> {
-    this.say(`\n${step}`);
+    this.print(`\n${step}`);
   }
 
   begins(): void {}
 
   ended(line: Line): void {
-    this.say(ending(line));
+    this.print(formatResult(line));
   }
 
   note(text: string): void {
-    this.say(`      ${text}`);
+    this.print(`      ${text}`);
   }
 
   progress(): ProgressBar {
@@ -46,27 +46,27 @@ export class Checker implements Narrator {
   }
 
   hush(): void {
-    this.isHushed = true;
+    this.isMuted = true;
   }
 
-  private say(text: string): void {
-    if (!this.isHushed) this.output.write(`${text}\n`);
+  private print(text: string): void {
+    if (!this.isMuted) this.output.write(`${text}\n`);
   }
 }
 
 export interface GuideOptions {
-  /** Between chapters; null: until Enter is pressed. */
+  /** Pause between chapters, or null to wait for Enter. */
   pauseMs: number | null;
   columns: number;
-  /** Whether what is under way can be written over. */
+  /** Whether the output is a terminal, where the line of a running check can be overwritten. */
   isTerminal: boolean;
 }
 
 export class Guide implements Narrator {
   private number = 0;
   private bar: ProgressBar | undefined;
-  private beginning: string | undefined;
-  private isHushed = false;
+  private pendingLine: string | undefined;
+  private isMuted = false;
 
   constructor(
     private readonly output: { write(text: string): unknown },
@@ -84,14 +84,14 @@ export class Guide implements Narrator {
   }
 
   begins(checked: string): void {
-    if (!this.options.isTerminal || this.isHushed) return;
-    this.beginning = `  … ${checked}`.slice(0, this.options.columns - 1);
-    this.output.write(this.beginning);
+    if (!this.options.isTerminal || this.isMuted) return;
+    this.pendingLine = `  … ${checked}`.slice(0, this.options.columns - 1);
+    this.output.write(this.pendingLine);
   }
 
   ended(line: Line): void {
     this.clear();
-    this.lines(ending(line));
+    this.lines(formatResult(line));
   }
 
   note(text: string): void {
@@ -100,8 +100,8 @@ export class Guide implements Narrator {
   }
 
   progress(title: string): ProgressBar {
-    if (this.isHushed) return SILENT_BAR;
-    const before = this.beginning;
+    if (this.isMuted) return SILENT_BAR;
+    const before = this.pendingLine;
     this.clear();
     const inner = progressBar(`    ${title}`);
     const bar: ProgressBar = {
@@ -112,9 +112,9 @@ export class Guide implements Narrator {
         inner.end();
         if (this.bar !== bar) return;
         this.bar = undefined;
-        // What is still under way is said again, below the bar.
+        // Reprint the running check below the progress bar.
         if (before !== undefined) this.output.write(before);
-        this.beginning = before;
+        this.pendingLine = before;
       },
     };
     this.bar = bar;
@@ -123,45 +123,45 @@ export class Guide implements Narrator {
 
   hush(): void {
     this.clear();
-    this.isHushed = true;
+    this.isMuted = true;
   }
 
   private async wait(): Promise<void> {
     const { pauseMs } = this.options;
-    if (pauseMs === null) await pressedEnter(this.output);
+    if (pauseMs === null) await waitForEnter(this.output);
     else await pause(pauseMs);
   }
 
-  /** What is said next stands on a line of its own. */
+  /** Removes the progress bar and the running check, so that the next output starts on a clean line. */
   private clear(): void {
     const bar = this.bar;
     this.bar = undefined;
     bar?.end();
-    if (this.beginning !== undefined) this.output.write('\r\u001b[2K');
-    this.beginning = undefined;
+    if (this.pendingLine !== undefined) this.output.write('\r\u001b[2K');
+    this.pendingLine = undefined;
   }
 
   private lines(...lines: string[]): void {
-    if (!this.isHushed) this.output.write(`${lines.join('\n')}\n`);
+    if (!this.isMuted) this.output.write(`${lines.join('\n')}\n`);
   }
 }
 
-function ending({ outcome, checked, seconds, reason }: Line): string {
+function formatResult({ outcome, checked, seconds, reason }: Line): string {
   const mark = outcome === 'passed' ? '✓' : '✗';
   return `  ${mark} ${checked} (${seconds.toFixed(1)} s)${reason === undefined ? '' : `\n      ${reason}`}`;
 }
 
-function pressedEnter(output: { write(text: string): unknown }): Promise<void> {
-  output.write('Press Enter to go on. ');
+function waitForEnter(output: { write(text: string): unknown }): Promise<void> {
+  output.write('Press Enter to continue. ');
   const reader = createInterface({ input: process.stdin });
   return new Promise((resolve) => {
-    // At the end of the input nobody is there to press anything.
+    // Also continue at the end of input, when no key press can follow.
     reader.once('close', () => resolve());
     reader.once('line', () => reader.close());
   });
 }
 
-/** Paragraphs, broken at spaces. */
+/** Word-wraps text to the given width, keeping existing line breaks. */
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   for (const paragraph of text.split('\n')) {

@@ -1,4 +1,4 @@
-/** A coordinator and nodes as processes of their own, each with its own folder and loopback address; for people and for the story. */
+/** Runs a coordinator and nodes as separate processes for the demo, each with its own folder and loopback address. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { callControl } from '../../protocol/runtime/control.js';
@@ -8,7 +8,7 @@ import { within } from './waits.js';
 export interface Place {
   name: string;
   at: string;
-  /** Its own loopback address: cookies ignore ports. */
+  /** The node's loopback address. Each node needs its own, because cookies are not separated by port. */
   address: string;
 }
 
@@ -24,26 +24,28 @@ export const BASEL: Place = { name: 'University of Basel', at: '47.56,7.58', add
 const LOGS = 'logs';
 
 export const COORDINATOR_ADDRESS = '127.0.1.1';
-/** Visitors from here are near Stockholm, by the coordinator's own table. */
+/** Client addresses that the coordinator's location table maps to Stockholm. */
 export const STOCKHOLM = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
 
 export interface DemoOptions {
   folder: string;
   logLevel: string;
-  /** 0 takes free ports; people get the usual ones. */
+  /** HTTP port of every process, or 0 to pick free ports. */
   port: number;
-  /** Without URLs of their own the nodes are reached through the network's address alone. */
+  /** Whether nodes have their own public URLs. Without them, nodes are reachable only through the network's address. */
   publicUrls?: boolean;
-  /** Further arguments of each node. */
+  /** Extra command-line arguments for every node. */
   nodeArguments?: readonly string[];
-  /** Where each process runs, when not all are on this machine: by the id of the node, or `coordinator`. */
+  /** Runs processes on other machines. `launcher` returns the command prefix for a node id or `coordinator`. */
   machines?: { address: string; launcher(id: string): readonly string[] };
   coordinatorArguments?: readonly string[];
-  /** The package that a process is started from, by the same ids; undefined: this one. */
+  /**
+   * Returns the package folder to run a process from, given a node id or `coordinator`. Undefined means this package.
+   */
   packageOf?(id: string): string | undefined;
 }
 
-/** What the story looks at in the answer of `galaxy-node status`. */
+/** The fields of `galaxy-node status --json` that the demo reads. */
 export interface NodeStatus {
   network: { registered: boolean; problem: string | null } | null;
   peers: { name: string; connected: boolean }[];
@@ -65,7 +67,7 @@ export interface ListedPeer {
   state: string;
   presence: string;
   atRiskBytes: number;
-  /** At home there. */
+  /** Number of accounts whose home is this node. */
   accounts: number;
 }
 
@@ -81,7 +83,7 @@ export class RunningNode {
     return commandJson('galaxy-node', [...args, '--data', this.folder]);
   }
 
-  /** What `galaxy-node status --json` prints, without a process for each look. */
+  /** Returns the same data as `galaxy-node status --json`, without spawning a process. */
   async status(): Promise<NodeStatus> {
     return (await callControl(this.folder, 'status', {})) as NodeStatus;
   }
@@ -96,7 +98,10 @@ export class CommandFailed extends Error {
   }
 }
 
-/** Runs a command with --json and gives its object; a refusal is thrown with its code. */
+/**
+ * Runs a command with --json and returns the parsed output.
+ * @throws `CommandFailed` with the command's error code
+ */
 export async function commandJson(
   program: 'galaxy-node' | 'galaxy-coordinator',
   args: string[],
@@ -120,7 +125,7 @@ export class DemoNetwork {
     mkdirSync(join(options.folder, LOGS), { recursive: true });
   }
 
-  /** What a process logs stays with the data. */
+  /** Returns the spawn options of a process. Its log is written to the demo's data folder. */
   private runOptions(id: string): RunOptions {
     const launcher = this.options.machines?.launcher(id) ?? [];
     const packageFolder = this.options.packageOf?.(id);
@@ -155,7 +160,7 @@ export class DemoNetwork {
     const ready = await this.coordinator.ready;
     this.announced = ready;
     this.networkUrl = String(ready.networkUrl);
-    // Comes back where it was: nodes look for it there.
+    // Remember the ports, so that nodes find the coordinator again after a restart.
     this.coordinatorPorts['network.listen'] = portOf(ready.addresses[0]);
     this.coordinatorPorts['lobby.listen'] = portOf((ready.lobby as string[])[0]);
     return ready;
@@ -173,13 +178,13 @@ export class DemoNetwork {
     ]).then(({ line }) => String(line));
   }
 
-  /** What `galaxy-coordinator peers --json` prints, without a process for each look. */
+  /** Returns the peers that `galaxy-coordinator peers --json` lists, without spawning a process. */
   async peers(): Promise<ListedPeer[]> {
     const listing = await callControl(this.folderOf('coordinator'), 'peers', {});
     return (listing as { peers: ListedPeer[] }).peers;
   }
 
-  /** A stand-alone node; `join` makes it a member. */
+  /** Starts or restarts a node. A new node is standalone until `join` makes it a member. */
   async startNode(id: string, place: Place, more: string[] = []): Promise<RunningNode> {
     const before = this.nodes.get(id);
     const port = before === undefined ? this.options.port : new URL(before.ready.url).port;
@@ -211,7 +216,7 @@ export class DemoNetwork {
     const node = this.node(id);
     const line = await this.invite(node.place.name, node.place.at);
     const joined = await node.command('join', line);
-    // It comes back where it was: others look for it there.
+    // Remember the port, so that peers find the node again after a restart.
     const { addresses } = await node.status();
     this.peerPorts.set(id, portOf(addresses[0]));
     return joined;
@@ -222,13 +227,13 @@ export class DemoNetwork {
     return this.announced;
   }
 
-  /** It has left for good: its name may be given to another. */
+  /** Forgets a node that has left permanently, so that its id can be reused. */
   forget(id: string): void {
     this.nodes.delete(id);
     this.peerPorts.delete(id);
   }
 
-  /** Stops it in order, and forgets it. */
+  /** Stops a node gracefully and removes it from `nodes`. */
   async stopNode(id: string): Promise<void> {
     const node = this.nodes.get(id);
     if (node === undefined) return;
@@ -236,11 +241,13 @@ export class DemoNetwork {
     this.nodes.delete(id);
   }
 
-  /** Everything in order: the nodes, then the coordinator. What does not end in time is for `endAllPrograms`. */
+  /**
+   * Gracefully stops the nodes, then the coordinator. Processes that miss the deadline are left to `endAllPrograms`.
+   */
   async stop(withinMs: number): Promise<void> {
     const programs = [...this.nodes.values()].map(({ program }) => program);
     const orderly = Promise.all(programs.map((program) => program.stop())).then(() => this.coordinator?.stop());
-    await within(orderly, withinMs, 'they did not stop').catch(() => {});
+    await within(orderly, withinMs, 'the processes did not stop').catch(() => {});
   }
 
   node(id: string): RunningNode {
@@ -249,11 +256,11 @@ export class DemoNetwork {
     return node;
   }
 
-  /** The node whose URL this is. */
+  /** Returns the node that serves the URL, with its id. */
   nodeAt(url: string): [string, RunningNode] {
     const { host } = new URL(url);
     for (const [id, node] of this.nodes) if (new URL(node.ready.url).host === host) return [id, node];
-    throw new Error(`${url} is none of the nodes`);
+    throw new Error(`no node serves ${url}`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** What the demo needs of a machine, asked before anything is started: each lack is one clear line. */
+/** Checks the demo's requirements before any process starts, and reports a missing one as a one-line error. */
 import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
@@ -8,31 +8,34 @@ import { BASEL, COORDINATOR_ADDRESS, PLACES } from './network.js';
 export const demoErrors = defineErrors('demo', {
   'port-taken': {
     kind: 'conflict',
-    say: 'Port {port} of {address} is taken by another program.',
-    mend: 'Stop that program (another demo?), or take other ports: `npm run demo -- --port 9090`; `--port 0` takes any that are free.',
+    say: 'Port {port} of {address} is in use by another program.',
+    mend: 'Stop that program (perhaps another demo), or choose another port: `npm run demo -- --port 9090`. `--port 0` picks free ports.',
   },
   'no-address': {
     kind: 'unavailable',
     say: 'This machine has no loopback address {address} ({reason}).',
-    mend: 'Each process of the demo has one of its own. On macOS: `sudo ifconfig lo0 alias {address}`.',
+    mend: 'Each demo process needs its own loopback address. On macOS, run `sudo ifconfig lo0 alias {address}`.',
   },
   'no-program': {
     kind: 'unavailable',
-    say: 'The program `{program}` is not installed; the tools of the story need it.',
-    mend: 'Install the package of your system that has it (coreutils, grep, gawk).',
+    say: "The program `{program}` is not installed, but the demo's tools need it.",
+    mend: 'Install the system package that provides it (coreutils, grep or gawk).',
   },
   'not-empty': {
     kind: 'conflict',
     say: 'The folder {folder} is not empty.',
-    mend: 'The story begins with nothing: name a new folder with --data.',
+    mend: 'The demo needs an empty folder. Pass a new one with --data.',
   },
 });
 
 const PROGRAMS = ['sh', 'cat', 'head', 'wc', 'awk', 'sleep'];
-/** Further addresses of the story: guests, strangers, the visitor. */
+/** Other loopback addresses that the demo uses, for short-lived nodes, uninvited peers and the simulated user. */
 const MORE_ADDRESSES = ['127.0.1.14', '127.0.1.21', '127.0.1.22', '127.0.1.23', '127.0.1.31', '127.0.2.1'];
 
-/** Errors: `demo/*`. */
+/**
+ * Verifies that the folder is empty and that the required programs, addresses and ports are available.
+ * @throws `demo/*`
+ */
 export async function checkMachine(options: { folder: string | undefined; port: number }): Promise<void> {
   const { folder, port } = options;
   if (folder !== undefined && existsSync(folder) && readdirSync(folder).length > 0)

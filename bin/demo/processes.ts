@@ -1,6 +1,6 @@
 /**
- * Real processes for the demo and the end-to-end tests: started from dist/, each on its own loopback address and data folder, awaited by
- * their JSON `ready` line. Everything started here is ended here, by its process group.
+ * Spawns the programs from dist/ for the demo and the end-to-end tests, and waits for their JSON ready line. Each runs
+ * in its own process group, which is killed when this process exits.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createWriteStream } from 'node:fs';
@@ -31,12 +31,12 @@ export class Program {
     this.exited = new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
   }
 
-  /** The whole process group, as a machine that loses power. */
+  /** Kills the whole process group, to simulate a power failure. */
   killGroup(): Promise<unknown> {
     return this.end(() => process.kill(-(this.child.pid as number), 'SIGKILL'));
   }
 
-  /** The main process alone; its children must notice by themselves. */
+  /** Kills only the main process, leaving its children to detect that. */
   killAlone(): Promise<unknown> {
     return this.end(() => this.child.kill('SIGKILL'));
   }
@@ -55,21 +55,21 @@ export class Program {
 export interface RunOptions {
   environment?: Record<string, string>;
   cwd?: string;
-  /** On standard input; without it there is none. */
+  /** Text to write to standard input. If omitted, the process gets no input. */
   input?: string;
-  /** For Node itself, before the program. */
+  /** Flags for Node.js itself, placed before the script. */
   nodeFlags?: string[];
-  /** A command that starts the program: where, or with what rights. */
+  /** Command prefix that launches the program, for example on another machine or with other privileges. */
   launcher?: readonly string[];
-  /** What it writes to standard error goes there as well. */
+  /** File that also receives the process's standard error. */
   logFile?: string;
-  /** The package whose program runs, when it is another version than this one. */
+  /** Folder of the package to run, for testing another version. Defaults to this package. */
   packageFolder?: string | undefined;
 }
 
-/** Handed on, so that whoever started all this finds what is left of it (test/run.ts). */
-const RUN_MARK = 'GALAXY_TEST_RUN';
-/** So much of the output is kept in memory. */
+/** Environment variable passed on to children, so that test/run.ts can find leftover processes. */
+const TEST_RUN_VARIABLE = 'GALAXY_TEST_RUN';
+/** Maximum number of output lines retained in memory per stream. */
 const LINES_MAX = 20_000;
 
 const running = new Set<Program>();
@@ -87,13 +87,13 @@ export function runProgram(
     env: {
       PATH: process.env.PATH ?? '',
       HOME: process.env.HOME ?? '/',
-      ...(process.env[RUN_MARK] === undefined ? {} : { [RUN_MARK]: process.env[RUN_MARK] }),
+      ...(process.env[TEST_RUN_VARIABLE] === undefined ? {} : { [TEST_RUN_VARIABLE]: process.env[TEST_RUN_VARIABLE] }),
       ...options.environment,
     },
     stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     detached: true,
   });
-  // A command that refuses before it reads its input closes the pipe.
+  // Ignore EPIPE from a command that fails before it reads its input.
   child.stdin?.once('error', () => {});
   child.stdin?.end(options.input);
   let announce: (ready: Ready) => void = () => {};
@@ -106,37 +106,39 @@ export function runProgram(
   const started = new Program(child, ready);
   running.add(started);
   createInterface({ input: child.stdout as NodeJS.ReadableStream }).on('line', (line) => {
-    keep(started.output, line);
+    appendLine(started.output, line);
     if (line.startsWith('{"ready":true')) announce(JSON.parse(line) as Ready);
   });
   if (options.logFile !== undefined) child.stderr?.pipe(createWriteStream(options.logFile, { flags: 'a' }));
-  createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => keep(started.errors, line));
+  createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) =>
+    appendLine(started.errors, line),
+  );
   void started.exited.then(({ code, signal }) => {
     running.delete(started);
     refuse(
-      new Error(`${name} ended (${code ?? signal}) before it was ready:\n${started.errors.slice(-20).join('\n')}`),
+      new Error(`${name} exited (${code ?? signal}) before it was ready:\n${started.errors.slice(-20).join('\n')}`),
     );
   });
   return started;
 }
 
-function keep(lines: string[], line: string): void {
+function appendLine(lines: string[], line: string): void {
   lines.push(line);
   if (lines.length > LINES_MAX) lines.shift();
 }
 
-// Nothing outlives whoever started it, even when that ends by a fault of its own.
+// Kill all children when this process exits, including after an uncaught error.
 process.once('exit', () => {
   for (const { child } of running) {
     try {
       process.kill(-(child.pid as number), 'SIGKILL');
     } catch {
-      // Gone already.
+      // The process group has already exited.
     }
   }
 });
 
-/** Runs a command to its end. */
+/** Runs a command to completion and returns its exit code and output. */
 export async function runToEnd(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
@@ -147,7 +149,7 @@ export async function runToEnd(
   return { code, stdout: program.output.join('\n'), stderr: program.errors.join('\n') };
 }
 
-/** Ends whatever a test left running; call it in afterAll. */
+/** Kills every spawned program that is still running. Tests call this in `afterAll`. */
 export async function endAllPrograms(): Promise<void> {
   await Promise.all([...running].map((program) => program.killGroup()));
 }

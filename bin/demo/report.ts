@@ -1,4 +1,4 @@
-/** The story's table: step, what was checked, seconds, bytes, passed or not. How it is told meanwhile is the narrator's. */
+/** Collects the results of the demo's checks and formats them as a table. Live output is left to the `Narrator`. */
 
 import { reasonText } from '../../protocol/runtime/errors.js';
 import { inBytes } from '../../protocol/runtime/text/amounts.js';
@@ -10,7 +10,7 @@ export interface Line {
   seconds: number;
   bytes: number;
   outcome: 'passed' | 'failed';
-  /** Why not. */
+  /** Why the check failed. */
   reason?: string;
 }
 
@@ -19,7 +19,7 @@ export class Report {
 
   constructor(private readonly narrator: Pick<Narrator, 'begins' | 'ended'>) {}
 
-  /** Runs one check; a check that throws has failed, and the chapter goes on where it can. */
+  /** Runs one check and records its result. An exception fails the check but does not abort the chapter. */
   async check(
     step: string,
     checked: string,

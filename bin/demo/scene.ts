@@ -1,6 +1,6 @@
 /**
- * What the chapters of the story share: the network, the visitor and what she has, and how a chapter checks, follows her
- * and waits. A chapter is one noun, one file; it stands on what the chapters before it left.
+ * State and helpers shared by the demo's chapters: the network, the simulated user and that user's data. Each chapter
+ * is one file in chapters/, and builds on the state left by earlier chapters.
  */
 import { join } from 'node:path';
 import { sha256OfFile } from './hashes.js';
@@ -11,17 +11,17 @@ import { Visitor } from './visitor.js';
 import { eventually, pause } from './waits.js';
 
 export interface Chapter {
-  /** In the table: "3 drain". */
+  /** The chapter's id in the results table, such as "4 drain". */
   step: string;
   title: string;
-  /** For a person, before it happens: what will happen and why it matters. */
+  /** Returns the introduction that the guided tour prints before the chapter runs. */
   telling(scene: Scene): string;
-  /** What she can watch meanwhile. */
+  /** Returns the pages that the viewer can watch during the chapter. */
   look?(scene: Scene): string[];
   play(scene: Scene): Promise<void>;
 }
 
-/** Promised times are printed; a check fails only past four times the promise, because machines are shared. */
+/** Target times of the demo. A check fails only after four times its target, because machines may be busy. */
 export const PROMISES = { followAfterCrashMs: 15_000, waitForSafeMs: 60_000 };
 export const PATIENCE = 4;
 export const ACCOUNT = { email: 'ada@example.org', username: 'ada', password: 'phage-lambda-48502' };
@@ -30,13 +30,13 @@ const FOLLOW_MS = 60_000;
 
 export class Scene {
   readonly visitor = new Visitor('http://127.0.0.1', { from: STOCKHOLM.address });
-  /** What she has and what it must stay: her account, her history, and dataset → SHA-256 of its bytes. */
+  /** The simulated user's account id. It must survive every chapter, as must `history` and the dataset `hashes`. */
   account = '';
   history = '';
   readonly hashes = new Map<string, string>();
-  /** The run of a workflow that goes along with her. */
+  /** Id of the workflow invocation that runs across several chapters. */
   invocation = '';
-  /** The node that died under her, and the dataset that only it has. */
+  /** The node killed in the crash chapter. `late` is the id of the dataset that only this node has. */
   dead: { id: string; place: Place; late: string } | undefined;
 
   constructor(
@@ -50,12 +50,12 @@ export class Scene {
     return this.report.check(chapter.step, checked, work);
   }
 
-  /** The random bytes that she uploads; made by the chapter that needs them first. */
+  /** Path of the large file of random bytes that the user uploads. Chapter 2 creates it. */
   get randomFile(): string {
     return join(this.folder, 'random.bin');
   }
 
-  /** Her dataset of random bytes, and their hash. */
+  /** Returns the id and SHA-256 of the large dataset of random bytes. */
   async largest(): Promise<[dataset: string, sha256: string]> {
     const sha256 = await sha256OfFile(this.randomFile);
     const found = [...this.hashes].find(([, hash]) => hash === sha256);
@@ -63,12 +63,12 @@ export class Scene {
     return found;
   }
 
-  /** The node that she is on. */
+  /** Returns the node that currently serves the user. */
   home(): [id: string, node: RunningNode] {
     return this.network.nodeAt(this.visitor.base);
   }
 
-  /** The node that she is not on, of the two that the story has after the drain. */
+  /** Returns whichever of Freiburg and Melbourne is not serving the user. */
   other(): RunningNode {
     return this.network.node(this.home()[0] === 'freiburg' ? 'melbourne' : 'freiburg');
   }
@@ -99,15 +99,15 @@ export class Scene {
     bar.end();
   }
 
-  /** Until exactly so many nodes take users and answer. */
+  /** Waits until exactly `count` nodes are alive and serving users. */
   serving(count: number, withinMs: number): Promise<void> {
-    return eventually(`${count} nodes serve`, withinMs, async () => {
+    return eventually(`${count} nodes are serving`, withinMs, async () => {
       const peers = await this.network.peers();
       return peers.filter((peer) => peer.state === 'serving' && peer.presence === 'alive').length === count;
     });
   }
 
-  /** As the page's own script does it: on a dead or moved node ask the network where home is, and go there. */
+  /** Retries a request, following the user to a new home node after each failure, as follow.js does in the browser. */
   async followed<T>(work: () => Promise<T>, withinMs = FOLLOW_MS): Promise<T> {
     const until = performance.now() + withinMs;
     for (;;) {
@@ -116,7 +116,7 @@ export class Scene {
       } catch (error) {
         if (performance.now() > until) throw error;
         await pause(200);
-        // The network may not have found her a home yet: asked again.
+        // The coordinator may not have assigned a new home yet. The next iteration retries.
         await this.visitor.followHome(this.network.networkUrl, this.account).catch(() => {});
       }
     }

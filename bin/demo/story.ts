@@ -1,7 +1,7 @@
 /**
- * The whole story on one machine, on real parts: three institutions and a coordinator, a user, real data, a restart, a drain, a
- * crash, a workflow that goes on through both, the coordinator away, and those who must be refused. Each check looks for
- * itself. Each chapter stands on the one before: after a failure the rest is not reached.
+ * This folder holds the demo, an end-to-end scenario with real processes on one machine: a coordinator, three nodes, a
+ * user, a restart, a drain, a crash, a coordinator outage and rejected peers. This file runs the chapters in order.
+ * Each depends on the previous one, so the rest are skipped after a failure.
  */
 import { alone } from './chapters/alone.js';
 import { bundles } from './chapters/bundles.js';

@@ -1,4 +1,4 @@
-/** A libp2p peer that belongs to no network: it knocks at doors. For the story only. */
+/** A libp2p peer outside any network, with which the demo checks that non-members are rejected. */
 
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, deadline } from '../../protocol/runtime/clock.js';
@@ -23,12 +23,12 @@ export class Stranger {
     return new Stranger(host);
   }
 
-  /** Resolves when it was let in; rejects when the connection is closed before anything can be said. */
+  /** Connects to a peer. Rejects if the peer closes the connection instead of admitting this one. */
   dial(peer: string, addresses: readonly string[]): Promise<void> {
     return this.host.connect(peer, addresses, deadline(WAIT_MS));
   }
 
-  /** Presents a secret in the lobby, past all checks that a joining node makes itself. */
+  /** Sends an invitation secret to the coordinator's lobby, bypassing the checks that a joining node runs locally. */
   async present(coordinator: string, lobby: readonly string[], network: string, secret: string): Promise<unknown> {
     await this.host.connect(coordinator, lobby, deadline(WAIT_MS));
     try {

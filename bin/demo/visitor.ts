@@ -1,6 +1,6 @@
 /**
- * A user with a browser's habits and no browser: opens pages, signs in, and goes where they lead her. The demo's biologist,
- * and the end-to-end tests'.
+ * An HTTP client that behaves like a user's browser: it opens pages, signs in and follows redirects. Used by the demo
+ * and the end-to-end tests.
  */
 import { createHash } from 'node:crypto';
 import { type Answer, ApiClient, type DatasetSummary, RequestFailed } from '../node-commands/api-client.js';
@@ -19,23 +19,23 @@ export interface InvocationPage {
 }
 
 export class Visitor extends ApiClient {
-  /** Opens a page as a browser does and stays where it led. */
+  /** Navigates to a page like a browser, and uses the final origin for later requests. */
   async open(path = '/'): Promise<Answer> {
-    const answer = await this.fetch(path, {
+    const response = await this.fetch(path, {
       headers: {
         accept: 'text/html,application/xhtml+xml',
         'sec-fetch-mode': 'navigate',
         'sec-fetch-dest': 'document',
       },
     });
-    this.base = new URL(answer.url).origin;
-    return answer;
+    this.base = new URL(response.url).origin;
+    return response;
   }
 
   private async csrf(): Promise<string> {
     const page = await this.open('/login/start');
     const token = /"session_csrf_token":\s*"([^"]+)"/.exec(page.body.toString('utf8'))?.[1];
-    if (token === undefined) throw new RequestFailed(page, 'the page holds no session_csrf_token');
+    if (token === undefined) throw new RequestFailed(page, 'the page contains no session_csrf_token');
     return token;
   }
 
@@ -56,19 +56,22 @@ export class Visitor extends ApiClient {
     return this.enter('/user/login', { login, password, redirect: null, session_csrf_token });
   }
 
-  /** Sign-up and sign-in answer with a `redirect` in a network: the way through the coordinator that sets its cookie. */
+  /**
+   * Submits a sign-up or sign-in form. In a network, follows the returned `redirect`, which sets the coordinator's
+   * cookie.
+   */
   private async enter(path: string, json: object): Promise<Answer> {
-    const answer = await this.fetch(path, { method: 'POST', json, headers: { origin: new URL(this.base).origin } });
-    if (answer.status >= 400) throw new RequestFailed(answer, path);
-    const { redirect } = answer.json<{ redirect?: string | null }>();
+    const response = await this.fetch(path, { method: 'POST', json, headers: { origin: new URL(this.base).origin } });
+    if (response.status >= 400) throw new RequestFailed(response, path);
+    const { redirect } = response.json<{ redirect?: string | null }>();
     if (redirect) await this.open(redirect);
-    return answer;
+    return response;
   }
 
-  /** What follow.js does in the page: asks the network's address for the home, and takes the window there when it is ready. */
+  /** Looks up the account's home node and navigates there if it is ready, as follow.js does in the browser. */
   async followHome(networkUrl: string, account: string): Promise<void> {
-    const answer = await this.fetch(`${networkUrl}/api/network/home?to=/&account=${account}`, { timeoutMs: 5000 });
-    const { ready, url } = answer.json<{ ready: boolean; url: string }>();
+    const response = await this.fetch(`${networkUrl}/api/network/home?to=/&account=${account}`, { timeoutMs: 5000 });
+    const { ready, url } = response.json<{ ready: boolean; url: string }>();
     if (ready) await this.open(url);
   }
 
@@ -98,7 +101,7 @@ export class Visitor extends ApiClient {
       space_to_tab: false,
       to_posix_lines: true,
     };
-    const made = await this.api<{ outputs: DatasetSummary[] }>('/api/tools/fetch', {
+    const response = await this.api<{ outputs: DatasetSummary[] }>('/api/tools/fetch', {
       method: 'POST',
       json: {
         history_id: history,
@@ -107,7 +110,7 @@ export class Visitor extends ApiClient {
       },
       headers: this.originHeader(),
     });
-    return made.outputs[0] as DatasetSummary;
+    return response.outputs[0] as DatasetSummary;
   }
 
   async runTool(
@@ -122,7 +125,7 @@ export class Visitor extends ApiClient {
     });
   }
 
-  /** A collection of datasets that stay where they are. */
+  /** Creates a list collection from existing datasets, without copying them. */
   makeList(history: string, elements: readonly { name: string; id: string }[]): Promise<{ id: string }> {
     const element_identifiers = elements.map((one) => ({ ...one, src: 'hda' }));
     const kind = { name: 'all', collection_type: 'list', copy_elements: false };
@@ -130,12 +133,12 @@ export class Visitor extends ApiClient {
     return this.api('/api/dataset_collections', { method: 'POST', json, headers: this.originHeader() });
   }
 
-  /** `workflow`: a file of Galaxy's, read. */
+  /** Imports a workflow from the parsed content of a Galaxy workflow file. */
   importWorkflow(workflow: object): Promise<{ id: string }> {
     return this.api('/api/workflows', { method: 'POST', json: { workflow }, headers: this.originHeader() });
   }
 
-  /** `inputs`: by their labels. */
+  /** Invokes a workflow. `inputs` is keyed by input label. */
   runWorkflow(workflow: string, history: string, inputs: Record<string, unknown>): Promise<{ id: string }> {
     const json = { history_id: history, inputs_by: 'name', inputs };
     return this.api(`/api/workflows/${workflow}/invocations`, { method: 'POST', json, headers: this.originHeader() });
@@ -145,13 +148,13 @@ export class Visitor extends ApiClient {
     return this.api(`/api/invocations/${id}?step_details=true`);
   }
 
-  /** The invocation goes on after the pause. */
+  /** Resumes an invocation that is waiting at a pause step. */
   async answerPause(invocation: string, step: string): Promise<void> {
     const path = `/api/invocations/${invocation}/steps/${step}`;
     await this.api(path, { method: 'PUT', json: { action: true }, headers: this.originHeader() });
   }
 
-  /** SHA-256 and size of a download, streamed. */
+  /** Streams a dataset's content and returns its SHA-256 and size. */
   async download(id: string, progress?: (bytes: number) => void): Promise<{ sha256: string; bytes: number }> {
     const url = new URL(`/api/datasets/${id}/display?to_ext=data`, this.base);
     const message = await this.stream(url, 'GET', {}, undefined, this.options.timeoutMs ?? 60_000);

@@ -1,25 +1,27 @@
-/** Waiting and comparing, for checks: each wait has a bound and says what it waited for. The demo's only timers. */
+/** Wait and assertion helpers for the demo. Every wait has a timeout whose error names the condition. */
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-export async function eventually(what: string, withinMs: number, look: () => Promise<boolean>): Promise<void> {
+export async function eventually(what: string, withinMs: number, condition: () => Promise<boolean>): Promise<void> {
   const until = performance.now() + withinMs;
   let last: unknown;
   while (performance.now() < until) {
     try {
-      if (await look()) return;
+      if (await condition()) return;
     } catch (error) {
       last = error;
     }
     await pause(200);
   }
-  throw new Error(`${what}: not within ${withinMs / 1000} s${last instanceof Error ? ` (${last.message})` : ''}`);
+  throw new Error(
+    `timed out after ${withinMs / 1000} s waiting until ${what}${last instanceof Error ? ` (${last.message})` : ''}`,
+  );
 }
 
-export function equal(found: unknown, wanted: unknown, what: string): void {
-  if (found !== wanted) throw new Error(`${what}: found ${String(found)}, wanted ${String(wanted)}`);
+export function equal(found: unknown, expected: unknown, what: string): void {
+  if (found !== expected) throw new Error(`${what}: found ${String(found)}, expected ${String(expected)}`);
 }
 
 export async function within<T>(work: Promise<T>, ms: number, what: string): Promise<T> {

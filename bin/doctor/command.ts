@@ -1,4 +1,7 @@
-/** The command `doctor` of both programs. */
+/**
+ * This folder implements `doctor`, which checks the machine and the network for both programs. This file defines the
+ * command.
+ */
 import type { Command } from 'commander';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
@@ -13,7 +16,7 @@ export function addDoctorCommand<T>(
 ): void {
   dataFlags(program.command('doctor'))
     .description(
-      'Check this machine and the network, and say how to mend what is wrong. Exit code 1 when a check fails.',
+      'Check this machine and the network, and suggest a fix for each problem. Exits with 1 if a check fails.',
     )
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} doctor\n`)
     .action((flags: CommonFlags) =>

@@ -1,4 +1,4 @@
-/** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
+/** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { GeoStatus } from '../../coordinator/members/default-geo.js';
 import { redirectProblems } from '../../coordinator/members/redirects.js';
@@ -22,10 +22,10 @@ import {
 type PeerListing = ReturnType<Coordinator['peers']>;
 
 export async function coordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<Checks> {
-  const patient = new Patient(folder.path);
-  const { isRunning } = patient;
-  const status = await patient.ask<CoordinatorStatus>('status');
-  const listing = status?.standby?.role === 'standby' ? undefined : await patient.ask<PeerListing>('peers');
+  const probe = new Patient(folder.path);
+  const { isRunning } = probe;
+  const status = await probe.ask<CoordinatorStatus>('status');
+  const listing = status?.standby?.role === 'standby' ? undefined : await probe.ask<PeerListing>('peers');
   const members = listing?.peers.filter(({ presence }) => presence !== 'left');
   const problem = status?.repository.problem;
   const listens = {
@@ -36,32 +36,41 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
     'dashboard.listen': options['dashboard.enabled'] ? options['dashboard.listen'] : null,
   };
   return {
-    process: () => patient.failure,
+    process: () => probe.failure,
     clock: () => checkClock(folder, null),
     folder: () => checkFolder(folder, isRunning),
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
-      isRunning ? status && ok(`The coordinator listens, and is at ${status.networkUrl}.`) : checkPorts(listens),
+      isRunning
+        ? status && ok(`The coordinator is listening, and its address is ${status.networkUrl}.`)
+        : checkPorts(listens),
     certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkKey(folder),
-    repository: () => status && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),
+    repository: () =>
+      status &&
+      (problem
+        ? failed(problem, 'Free up space for the repository, or fix its bucket.')
+        : ok('The repository accepts data.')),
     nodes: () =>
       isRunning
-        ? members && judgeNodes(members)
-        : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
-    standby: () => (status?.standby ? judgeStandby(status.standby) : undefined),
-    'public URLs': () => members && status && judgeUrls(members, status.networkUrl),
-    geolocation: () => status?.geo && judgeGeo(status.geo),
+        ? members && assessNodes(members)
+        : unknown(
+            'The nodes can be checked only while the coordinator is running.',
+            'Start the coordinator, and run this command again.',
+          ),
+    standby: () => (status?.standby ? assessStandby(status.standby) : undefined),
+    'public URLs': () => members && status && assessUrls(members, status.networkUrl),
+    geolocation: () => status?.geo && assessGeolocation(status.geo),
   };
 }
 
-function judgeStandby(status: StandbyStatus): Verdict {
+function assessStandby(status: StandbyStatus): Verdict {
   const warnings = standbyWarnings(status);
   if (warnings.length === 0) return ok(standbyText(status));
   return warning(warnings.map(({ problem }) => problem).join(' '), warnings.map(({ remedy }) => remedy).join(' '));
 }
 
-function judgeNodes(members: PeerListing['peers']): Verdict {
+function assessNodes(members: PeerListing['peers']): Verdict {
   const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
   if (gone.length === 0) return ok(`None of ${counted(members.length, 'node')} is missing.`);
   return warning(
@@ -70,24 +79,28 @@ function judgeNodes(members: PeerListing['peers']): Verdict {
   );
 }
 
-function judgeUrls(members: PeerListing['peers'], networkUrl: string): Verdict {
+function assessUrls(members: PeerListing['peers'], networkUrl: string): Verdict {
   const problems = redirectProblems(members, networkUrl);
-  if (problems.length === 0) return ok('Every node that answers can receive redirects.');
+  if (problems.length === 0) return ok('Every reachable node can receive redirects.');
   const bad = members.filter(
     ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,
   );
   return warning(
-    (bad.length > 0 ? `${bad.length} failed. ` : '') + problems.map(({ problem }) => problem).join(' '),
+    (bad.length > 0 ? `${counted(bad.length, 'public URL')} failed verification. ` : '') +
+      problems.map(({ problem }) => problem).join(' '),
     [...new Set(problems.map(({ remedy }) => remedy))].join(' '),
   );
 }
 
-function judgeGeo({ state, problem }: GeoStatus): Verdict {
-  const effect = 'Scripts go to the least loaded node, unless the option locations has their address.';
+function assessGeolocation({ state, problem }: GeoStatus): Verdict {
+  const effect = 'API clients are sent to the least loaded node, unless the locations option covers their address.';
   if (problem !== undefined) return warning(`The location database is not available. ${effect}`, problem);
   if (state === 'ready') return ok('IP Geolocation by DB-IP (https://db-ip.com).');
-  if (state === 'own') return ok('The file of geo.database is used.');
+  if (state === 'own') return ok('The location database from geo.database is in use.');
   if (state === 'off') return warning(`No location database is used. ${effect}`, 'Set geo.useDefault or geo.database.');
-  if (state === 'fetching') return unknown('The location database is being fetched.', 'Ask again in a minute.');
-  return ok('The location database is not here. It is fetched when the first public address has to be located.');
+  if (state === 'fetching')
+    return unknown('The location database is being fetched.', 'Run this command again in a minute.');
+  return ok(
+    'The location database is not installed yet. It is downloaded when the first public address has to be located.',
+  );
 }

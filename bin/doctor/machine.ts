@@ -1,4 +1,4 @@
-/** The checks of `doctor` that both programs have. They look at the machine and the data folder, and change nothing. */
+/** Read-only `doctor` checks of the machine and the data folder, shared by both programs. */
 import { execFile } from 'node:child_process';
 import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -14,25 +14,28 @@ import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { type Finding, failed, failedBy, judgeClock, judgeDisk, ok, type Verdict, warning } from './findings.js';
 
-/** By name; one that gives undefined does not apply here. */
+/** Checks by name. A check returns undefined if it does not apply. */
 export type Checks = Record<string, () => Verdict | undefined | Promise<Verdict | undefined>>;
 
 const PROGRAM_MS = 10_000;
 
-/** A check that throws has failed, and the others still run. */
+/** Runs the checks in order. A check that throws is recorded as failed, and the others still run. */
 export async function runChecks(checks: Checks): Promise<Finding[]> {
   const findings: Finding[] = [];
-  for (const [check, look] of Object.entries(checks)) {
-    const verdict = await Promise.resolve().then(look).catch(failedBy);
-    if (verdict !== undefined) findings.push({ check, ...verdict });
+  for (const [check, run] of Object.entries(checks)) {
+    const result = await Promise.resolve().then(run).catch(failedBy);
+    if (result !== undefined) findings.push({ check, ...result });
   }
   return findings;
 }
 
-/** The process of a data folder. One that hangs, is starting or is older is a finding, and the other checks still run. */
+/**
+ * Queries the server that runs on a data folder. If it hangs, is still starting or is too old, the error becomes a
+ * finding and the other checks still run.
+ */
 export class Patient {
   readonly isRunning: boolean;
-  /** Why a question got no answer. No further one is asked then. */
+  /** The result of the first failed query. Once it is set, no further queries are sent. */
   failure: Verdict | undefined;
 
   constructor(
@@ -81,7 +84,10 @@ export function checkDisk(folder: string, minFreeBytes: number): Verdict {
   return judgeDisk({ folder, minFreeBytes, ...sizes });
 }
 
-/** Somebody else's files in it are what keeps a service from starting. The store is read only while nobody writes it. */
+/**
+ * Checks that all files belong to the data folder's owner, since other owners prevent a service from starting. Also
+ * checks the store for damage if the server is stopped.
+ */
 export async function checkFolder(folder: DataFolder, isRunning: boolean): Promise<Verdict> {
   const { uid } = statSync(folder.path);
   const store = folder.file('store');
@@ -92,7 +98,7 @@ export async function checkFolder(folder: DataFolder, isRunning: boolean): Promi
   );
   if (foreign !== undefined) {
     return failed(
-      `${foreign} belongs to another user than the folder.`,
+      `${foreign} has a different owner than the data folder.`,
       `chown -R --reference=${folder.path} ${folder.path}`,
     );
   }
@@ -108,13 +114,14 @@ export async function checkKey(folder: DataFolder): Promise<Verdict> {
   if (peerId !== folder.info.peerId) {
     throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
   }
-  if ((statSync(file).mode & 0o077) !== 0) return warning(`Other users may read ${file}.`, `chmod 600 ${file}`);
-  return ok(`It is that of ${peerId}.`);
+  if ((statSync(file).mode & 0o077) !== 0) return warning(`Other users can read ${file}.`, `chmod 600 ${file}`);
+  return ok(`The key matches this folder's PeerId, ${peerId}.`);
 }
 
 /**
- * Tries an https address at this moment, as a browser would: the coordinator's check of a node may be five minutes old,
- * and nobody checks the coordinator. A failure is only a warning, because some networks do not let a machine reach its own name.
+ * Requests an HTTPS URL to verify its certificate now: the coordinator's check of a node may be five minutes old, and
+ * nothing checks the coordinator. A failure is only a warning, because on some networks a machine cannot reach its own
+ * name.
  */
 export async function checkCertificate(url: string): Promise<Verdict | undefined> {
   if (!url.startsWith('https:')) return undefined;
@@ -123,10 +130,10 @@ export async function checkCertificate(url: string): Promise<Verdict | undefined
     const { status } = await within(systemClock, PROGRAM_MS, undefined, (signal) =>
       fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
     );
-    if (status < 500) return ok(`${url} answers, and this machine trusts its certificate.`);
+    if (status < 500) return ok(`${url} responds, and this machine trusts its certificate.`);
     return warning(
-      `${url} answers with status ${status}.`,
-      'Check that the proxy passes requests on to the option listen.',
+      `${url} responds with status ${status}.`,
+      'Check that the proxy forwards requests to the address in the listen option.',
     );
   } catch (error) {
     const reason = describeError(error instanceof TypeError && error.cause ? error.cause : error);
@@ -136,7 +143,10 @@ export async function checkCertificate(url: string): Promise<Verdict | undefined
 
 const TCP_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/;
 
-/** `listens` has, for the name of each option, its HOST:PORT, its multiaddrs, or null when it is off. */
+/**
+ * Checks that the listen addresses are free. `listens` maps each option name to HOST:PORT, multiaddrs, or null if
+ * disabled.
+ */
 export async function checkPorts(listens: Record<string, string | readonly string[] | null>): Promise<Verdict> {
   const free: string[] = [];
   for (const [option, value] of Object.entries(listens)) {
@@ -152,10 +162,10 @@ export async function checkPorts(listens: Record<string, string | readonly strin
       free.push(address);
     }
   }
-  return ok(`Free: ${free.join(', ')}.`);
+  return ok(`These addresses are free: ${free.join(', ')}.`);
 }
 
-/** Gives the system's code for why not. */
+/** Binds an address briefly. Returns the system's error code, or undefined on success. */
 function tryToListen(at: { host: string; port: number }): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer();

@@ -1,4 +1,4 @@
-/** The checks of `galaxy-node doctor`. What concerns the network is asked of the running node. */
+/** The checks of `galaxy-node doctor`. Information about the network comes from the running node. */
 
 import { readFileSync, statSync } from 'node:fs';
 import { isMixedContent } from '../../coordinator/members/redirects.js';
@@ -42,40 +42,47 @@ import {
 import { PUBLIC_CHECKLIST, type PublicFacts } from './public-checklist.js';
 
 export async function nodeChecks(options: NodeOptions, folder: DataFolder): Promise<Checks> {
-  const patient = new Patient(folder.path);
-  const { isRunning } = patient;
-  const report = await patient.ask<NodeReport>('status');
+  const probe = new Patient(folder.path);
+  const { isRunning } = probe;
+  const report = await probe.ask<NodeReport>('status');
   const network = report?.network ?? undefined;
-  const diagnosis = network && (await patient.ask<Diagnosis>('diagnosis'));
-  const inForce = await optionsInForce(options, patient);
-  const checklist = await publicChecks(inForce, folder, patient, network);
+  const diagnosis = network && (await probe.ask<Diagnosis>('diagnosis'));
+  const effective = await getEffectiveOptions(options, probe);
+  const checklist = await publicChecks(effective, folder, probe, network);
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
   const shared = options['storage.sharedFolder'];
   const passwordFile = options['mail.passwordFile'];
   return {
-    process: () => patient.failure,
+    process: () => probe.failure,
     clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
     folder: () => checkFolder(folder, isRunning),
     disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
     ports: () =>
       isRunning
-        ? report && ok(`The node listens, and is at ${report.node.url}.`)
+        ? report && ok(`The node is listening, and its address is ${report.node.url}.`)
         : checkPorts({ listen, 'network.listen': peers, 'metrics.listen': metrics }),
     coordinator: () => {
       if (isRunning && report === undefined) return undefined;
-      if (report === undefined) return unknown('Only a running node can try its network.', 'Start it, and ask again.');
-      return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node stands alone.');
+      if (report === undefined)
+        return unknown(
+          'The network can be checked only while the node is running.',
+          'Start the node, and run this command again.',
+        );
+      return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node is standalone.');
     },
     peers: () => network && judgePeers(report?.peers ?? []),
     'fast lane': () => diagnosis?.fastLane && judgeFastLane(diagnosis.fastLane),
-    'public URL': () => network && judgeRedirects(network, inForce.publicUrl === null ? undefined : report?.node.url),
+    'public URL': () =>
+      network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkKey(folder),
     credential: () => diagnosis && judgeCredential(diagnosis.credential, systemClock.now()),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
-      options['tools.userTools'] === 'nobody' ? ok('Users add no tools, so none is needed.') : checkSandbox(),
+      options['tools.userTools'] === 'nobody'
+        ? ok('User-defined tools are disabled, so no sandbox is needed.')
+        : checkSandbox(),
     'job isolation': () => checkIsolation(options, report),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
@@ -87,20 +94,22 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
   };
 }
 
-/** A running node is judged by its options in force, which include its flags and environment. */
-async function optionsInForce(configured: NodeOptions, patient: Patient): Promise<NodeOptions> {
-  const inForce = Object.entries((await patient.ask<InForce>('options'))?.options ?? {});
-  return { ...configured, ...Object.fromEntries(inForce.map(([name, { value }]) => [name, value])) };
+/**
+ * Returns the running node's effective options, which include its flags and environment, or else the configured ones.
+ */
+async function getEffectiveOptions(configured: NodeOptions, probe: Patient): Promise<NodeOptions> {
+  const effective = Object.entries((await probe.ask<InForce>('options'))?.options ?? {});
+  return { ...configured, ...Object.fromEntries(effective.map(([name, { value }]) => [name, value])) };
 }
 
-function judgeRedirects(
+function assessRedirects(
   { reachable, url }: NonNullable<NodeReport['network']>,
   publicUrl: string | undefined,
 ): Verdict {
   if (reachable?.ok && isMixedContent(publicUrl ?? '', url)) {
     return warning(
-      'It is plain http in an https network, so browsers cannot time this node directly.',
-      'Serve it by https.',
+      'The public URL uses plain HTTP in an HTTPS network, so browsers cannot measure their latency to this node directly.',
+      'Serve this node over HTTPS.',
     );
   }
   return judgePublicUrl(reachable, publicUrl !== undefined);
@@ -109,24 +118,24 @@ function judgeRedirects(
 async function publicChecks(
   options: NodeOptions,
   folder: DataFolder,
-  patient: Patient,
+  probe: Patient,
   network: PublicFacts['network'],
 ): Promise<Checks> {
-  const facts: PublicFacts = {
+  const input: PublicFacts = {
     options,
     isRoot: statSync(folder.path).uid === 0,
-    quotaBytes: (await patient.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
+    quotaBytes: (await probe.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
     lastBackupAt: backupStatus(folder.path).lastBackupAt,
     now: systemClock.now(),
     network,
   };
-  return Object.fromEntries(Object.entries(PUBLIC_CHECKLIST).map(([name, judge]) => [name, () => judge(facts)]));
+  return Object.fromEntries(Object.entries(PUBLIC_CHECKLIST).map(([name, judge]) => [name, () => judge(input)]));
 }
 
 function checkReadable(file: string): Verdict {
   return readFileSync(file, 'utf8').trim() === ''
-    ? warning(`${file} is empty.`, 'Write it there.')
-    : ok(`It is in ${file}.`);
+    ? warning(`${file} is empty.`, 'Write the mail password to that file.')
+    : ok(`The mail password is in ${file}.`);
 }
 
 async function checkMercurial(): Promise<Verdict> {
@@ -137,26 +146,26 @@ async function checkMercurial(): Promise<Verdict> {
   );
 }
 
-/** Being installed is not enough: many systems forbid the namespaces that it needs. */
+/** Runs bubblewrap as a test, because many systems have it installed but forbid the namespaces that it needs. */
 async function checkSandbox(): Promise<Verdict> {
   const trial = ['bwrap', '--ro-bind', '/', '/', '--proc', '/proc', '--unshare-all', '/bin/sh', '-c', ':'] as const;
   const { isThere, hasWorked, said } = await tryProgram(trial, jobPath());
   if (hasWorked) return ok('bubblewrap works.');
-  const effect = "Users' own tools run only where they have a container.";
+  const effect = 'User-defined tools can run only in a container.';
   if (!isThere) return warning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
   return warning(
     `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
-    'Allow user namespaces: look at the sysctl user.max_user_namespaces, and at AppArmor.',
+    'Allow user namespaces: check the sysctl user.max_user_namespaces and your AppArmor policy.',
   );
 }
 
-async function checkClient(own: string | null, dataFolder: string): Promise<Verdict> {
-  if (own !== null) await requireClient(own);
-  for (const folder of own === null ? ownClientFolders(dataFolder) : [own]) {
-    if (await hasClient(folder)) return ok(`It is in ${folder}.`);
+async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<Verdict> {
+  if (configuredFolder !== null) await requireClient(configuredFolder);
+  for (const folder of configuredFolder === null ? ownClientFolders(dataFolder) : [configuredFolder]) {
+    if (await hasClient(folder)) return ok(`The web client is installed in ${folder}.`);
   }
   return warning(
-    "Galaxy's web client is not here yet, so only the API works.",
-    'A running node fetches it from the npm registry. Without a way there, unpack it and set client.folder.',
+    "Galaxy's web client is not installed yet, so only the API works.",
+    'A running node downloads the client from the npm registry. Without registry access, unpack it yourself and set client.folder.',
   );
 }

@@ -14,14 +14,14 @@ export interface PublicFacts {
   quotaBytes: number | null | undefined;
   lastBackupAt: number | null;
   now: number;
-  /** Undefined if the node stands alone or is stopped. */
+  /** The network that the node belongs to, or undefined if the node is standalone or stopped. */
   network: { url: string; coordinatorVersion?: string } | undefined;
 }
 
 const BACKUP_AGE_MAX_MS = 7 * 86_400_000;
 const PRIVATE_SINCE = '0.3.0';
 
-export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> = {
+export const PUBLIC_CHECKLIST: Record<string, (input: PublicFacts) => Verdict> = {
   HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
     const url = publicUrl ?? network?.url;
     if (!url?.startsWith('https:')) {
@@ -65,7 +65,7 @@ export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> =
   },
   'sign-up'({ options }) {
     if (options.requireLogin === false) {
-      return warning('Visitors can run jobs without an account.', 'Set requireLogin to true.');
+      return warning('Anonymous users can run jobs.', 'Set requireLogin to true.');
     }
     if (!options.allowRegistration) return ok('Only administrators create accounts.');
     if (options['accounts.providerOnly']) return ok('Users sign up through your provider.');
@@ -83,15 +83,19 @@ export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> =
       ? warning('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
       : ok('Users must accept the terms of use.'),
   quota({ quotaBytes }) {
-    if (quotaBytes === undefined) return unknown('Only a running node reports its quota.', 'Start it, and try again.');
+    if (quotaBytes === undefined)
+      return unknown('Only a running node reports its quota.', 'Start the node, and run this command again.');
     return quotaBytes === null
-      ? warning('One user can fill the disk.', 'Set a default quota: galaxy-node user default-quota 50GB')
+      ? warning(
+          'There is no default quota, so one user can fill the disk.',
+          'Set a default quota: galaxy-node user default-quota 50GB',
+        )
       : ok(`The default quota is ${inBytes(quotaBytes)}.`);
   },
   'run time': ({ options }) =>
     options['jobs.walltimeMinutes'] === null
       ? warning('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
-      : ok(`A job ends after ${options['jobs.walltimeMinutes']} minutes by default.`),
+      : ok(`Jobs are limited to ${options['jobs.walltimeMinutes']} minutes by default.`),
   'file sources'({ options }) {
     const open = options['uploads.fileSources'].filter(({ groups }) => groups === undefined).map(({ id }) => id);
     return open.length > 0
@@ -101,17 +105,17 @@ export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> =
   exposure({ options }) {
     const risks = [
       options.masterApiKey !== null && 'masterApiKey grants all rights.',
-      options['tools.userTools'] === 'everyone' && 'tools.userTools lets every user run her own programs.',
+      options['tools.userTools'] === 'everyone' && 'tools.userTools lets every user run their own programs.',
       options['interactive.enabled'] && "interactive.enabled lets a tool's pages act as their user.",
       options['uploads.privateHosts'].length > 0 && 'uploads.privateHosts lets users fetch from internal hosts.',
     ].filter(Boolean);
     return risks.length > 0
       ? warning(risks.join(' '), 'On a public node, keep only the settings that you need.')
-      : ok('No setting for trusted users is on.');
+      : ok('No option that assumes trusted users is enabled.');
   },
   backup({ lastBackupAt, now }) {
     const remedy = 'Run `galaxy-node backup` regularly.';
-    if (lastBackupAt === null) return warning('No backup was made.', remedy);
+    if (lastBackupAt === null) return warning('This node has never been backed up.', remedy);
     const found = `The last backup is from ${inDate(lastBackupAt)}.`;
     return now - lastBackupAt > BACKUP_AGE_MAX_MS ? warning(found, remedy) : ok(found);
   },

@@ -1,4 +1,7 @@
-/** What is settled before any command that takes `--data`: which folder it works on when it names none, and as which user. */
+/**
+ * A hook that runs before every command with `--data`. It chooses the default data folder, and the system user to run
+ * as.
+ */
 import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -11,17 +14,23 @@ import { becomeOwner, ownerOf } from './folder-owner.js';
 import { type Account, findAccount } from './system.js';
 
 export interface Circumstances {
-  /** The command's words after the program's name. */
+  /** The subcommand, without the program name. */
   command: string;
-  /** A flag or the environment names a folder or a configuration, or the usual folder is in the current one. */
+  /**
+   * Whether the caller chose a data folder or configuration by flag or environment, or the default folder exists in the
+   * working directory.
+   */
   hasOwn: boolean;
-  /** The service's folder has no node or coordinator yet, and is the caller's to fill. */
+  /** Whether the service's data folder is uninitialised and the caller is allowed to initialise it. */
   awaitsInit: boolean;
 }
 
-/** Whatever found a folder without a service finds the same with one. */
+/**
+ * Whether a command should use the system service's data folder. Installing a service never changes the folder of a
+ * command that already had one.
+ */
 export function meansService({ command, hasOwn, awaitsInit }: Circumstances): boolean {
-  // Only systemd starts the service: `npm start` in a clone makes and runs a node of its own.
+  // Only systemd starts the service. `npm start` in a clone creates and runs a separate node.
   if (hasOwn || command === 'start') return false;
   return command !== 'init' || awaitsInit;
 }
@@ -31,61 +40,65 @@ export async function beforeCommand(
   kind: FolderKind,
   source: OptionSource<OptionSpecs>,
 ): Promise<void> {
-  const words = wordsOf(command);
+  const words = getCommandPath(command);
   const root = resolve(process.env[ROOT_VARIABLE] ?? '/');
   const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
   if (words[0] === 'service') return;
   if (!command.options.some(({ long }) => long === '--data')) {
-    // Only its owner may change a target.
-    if (target !== undefined) await workAs(ownerOf(target, root), target, command);
+    // Run as the owner of the backup target, because only the owner may modify it.
+    if (target !== undefined) await runAsOwner(ownerOf(target, root), target, command);
     return;
   }
   const service = findService(kind, root);
   const serviceFolder = service && join(root, service.folder);
   const flags = command.opts<CommonFlags>();
   const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
-  const usual = String(source.specs.dataFolder?.default);
+  const defaultFolder = String(source.specs.dataFolder?.default);
   if (serviceFolder !== undefined) {
     const isSet = flags.set?.some((text) => text.startsWith('dataFolder=')) ?? false;
-    const hasOwn = named !== undefined || flags.config !== undefined || isSet || existsSync(usual);
+    const hasOwn = named !== undefined || flags.config !== undefined || isSet || existsSync(defaultFolder);
     if (meansService({ command: words.join(' '), hasOwn, awaitsInit: awaitsInit(serviceFolder) })) {
       command.setOptionValue('data', serviceFolder);
       if (service?.config !== undefined) command.setOptionValue('config', join(root, service.config));
     }
   }
   if (process.getuid?.() !== 0) return;
-  // A target of root's stays out of the service's reach. A backup writes one file into the data folder, and gives it to the owner.
+  // Stay root for a root-owned backup target, so that the service cannot access it. The one file that a backup writes
+  // to the data folder is given to the folder's owner.
   if (target !== undefined && existsSync(target) && ownerOf(target, root) === undefined) return;
 
-  const folder = folderOf(source, command.opts<CommonFlags>()) ?? resolve(named ?? usual);
+  const folder = resolveFolder(source, command.opts<CommonFlags>()) ?? resolve(named ?? defaultFolder);
   const user = folder === serviceFolder ? findAccount(service?.user ?? 'root', root) : undefined;
-  if (user !== undefined && ['init', 'restore'].includes(words.join(' '))) giveIfEmpty(folder, user);
-  // The service's folder is missing when it was moved away to make room for a backup.
-  await workAs(existsSync(folder) ? ownerOf(folder, root) : user, folder, command);
+  if (user !== undefined && ['init', 'restore'].includes(words.join(' '))) chownIfEmpty(folder, user);
+  // The service's folder may be missing because it was moved aside before a restore.
+  await runAsOwner(existsSync(folder) ? ownerOf(folder, root) : user, folder, command);
 }
 
-/** It does not return when the command has run in another process. */
-async function workAs(owner: Account | undefined, folder: string, command: Command): Promise<void> {
+/**
+ * Switches to the folder's owner. If the command is re-run in a child process, exits with its code instead of
+ * returning.
+ */
+async function runAsOwner(owner: Account | undefined, folder: string, command: Command): Promise<void> {
   if (owner === undefined || owner.uid === 0) return;
   const flags = command.opts<CommonFlags>();
-  const isStart = wordsOf(command).join(' ') === 'start';
-  const work = { folder, owner, isStart, mayNamePlaces: mayNamePlaces(command) };
+  const isStart = getCommandPath(command).join(' ') === 'start';
+  const work = { folder, owner, isStart, mayNamePlaces: mayContainPaths(command) };
   const code = await becomeOwner(work).catch((error: unknown) => runCommand(() => Promise.reject(error), flags));
   if (code !== undefined) await runCommand(async () => code);
 }
 
-/** A new disk that is mounted on the service's folder belongs to root. */
-function giveIfEmpty(folder: string, { uid, gid }: Account): void {
+/** Gives an empty root-owned folder to the service user. A newly mounted disk belongs to root. */
+function chownIfEmpty(folder: string, { uid, gid }: Account): void {
   try {
     const isEmpty = readdirSync(folder).every((name) => name === 'lost+found');
     if (isEmpty && statSync(folder).uid === 0) chownSync(folder, uid, gid);
   } catch {
-    // The command itself says what is wrong with its folder.
+    // The command itself reports any problem with the folder.
   }
 }
 
-function wordsOf(command: Command): string[] {
-  return command.parent === null ? [] : [...wordsOf(command.parent), command.name()];
+function getCommandPath(command: Command): string[] {
+  return command.parent === null ? [] : [...getCommandPath(command.parent), command.name()];
 }
 
 function awaitsInit(folder: string): boolean {
@@ -94,8 +107,8 @@ function awaitsInit(folder: string): boolean {
   return isCallers && !existsSync(join(folder, 'folder.json'));
 }
 
-/** Undefined when the options are wrong: the command says so itself. */
-function folderOf(source: OptionSource<OptionSpecs>, flags: CommonFlags): string | undefined {
+/** Resolves the data folder. Returns undefined if the options are invalid, which the command itself reports. */
+function resolveFolder(source: OptionSource<OptionSpecs>, flags: CommonFlags): string | undefined {
   if (flags.data !== undefined) return resolve(flags.data);
   try {
     return readOptions(source, flags).folder;
@@ -104,8 +117,11 @@ function folderOf(source: OptionSource<OptionSpecs>, flags: CommonFlags): string
   }
 }
 
-/** Every argument counts, and every text after a flag but the data folder: no list of them has to be kept. */
-function mayNamePlaces(command: Command): boolean {
+/**
+ * Whether the command line may contain a path. Any argument or flag value other than --data counts, so that no list of
+ * path flags has to be maintained.
+ */
+function mayContainPaths(command: Command): boolean {
   const given = Object.entries(command.opts()).filter(
     ([name]) => name !== 'data' && command.getOptionValueSource(name) === 'cli',
   );

@@ -12,12 +12,18 @@ import { attempt, isActive, isSystemdAt, type Outcome } from './system.js';
 export const CADDYFILE = '/etc/caddy/Caddyfile';
 
 const CADDY_HOME = '/var/lib/caddy';
-/** By default Caddy takes a new configuration from every local process, and so from users' jobs. Only Caddy and root can use this socket. */
+/**
+ * Caddyfile option that moves the admin API to a socket that only Caddy and root can use. By default any local process,
+ * including a user's job, can reconfigure Caddy.
+ */
 export const PRIVATE_ADMIN = `admin unix/${CADDY_HOME}/admin.sock`;
 const ADMIN_LINE = `\t${PRIVATE_ADMIN} ${SITE_MARK}\n`;
 const ADMIN_BLOCK = `{ ${SITE_MARK}\n${ADMIN_LINE}}\n`;
 
-/** The extension is unusual so that an existing `import *.caddy` does not import the file a second time. */
+/**
+ * Returns the path of a program's Caddy site file. It ends in `.site` so that an existing `import *.caddy` does not
+ * import it twice.
+ */
 export function sitePath(kind: FolderKind): string {
   return `/etc/caddy/${programOf(kind)}.site`;
 }
@@ -30,7 +36,7 @@ export function withImport(caddyfile: string, kind: FolderKind): string {
   return importPattern(kind).test(caddyfile) ? caddyfile : `${caddyfile}\nimport ${basename(sitePath(kind))}\n`;
 }
 
-/** The exact inverse of `withImport`, which also keeps whatever was added around the line since. */
+/** Removes the import line that `withImport` added, preserving any text added around it since. */
 function withoutImport(caddyfile: string, kind: FolderKind): string {
   const found = importPattern(kind).exec(caddyfile);
   if (found === null) return caddyfile;
@@ -39,30 +45,33 @@ function withoutImport(caddyfile: string, kind: FolderKind): string {
   return `${before}${wouldJoinLines ? '\n' : ''}${after}`;
 }
 
-/** The option goes into the global block, which must come first. */
+/** Adds the private admin socket option to the Caddyfile's global block, which must come first. */
 export function withPrivateAdmin(caddyfile: string): string {
   const [opening] = /^(?:\s|#[^\n]*\n)*\{(?=\s)[^\n]*\n/.exec(caddyfile) ?? [];
   return opening === undefined ? ADMIN_BLOCK + caddyfile : opening + ADMIN_LINE + caddyfile.slice(opening.length);
 }
 
-/** The option stays while the other program has a site. */
+/** Removes a program's site import from the Caddyfile, and the admin option too unless the other program has a site. */
 export function withoutSite(caddyfile: string, kind: FolderKind): string {
   const rest = withoutImport(caddyfile, kind);
   const isShared = importPattern(kind === 'node' ? 'coordinator' : 'node').test(rest);
   return isShared ? rest : rest.replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
 }
 
-/** Latin-1 maps each byte to one character, so a file in any encoding is written back unchanged. */
+/** Reads the Caddyfile as Latin-1, which maps each byte to one character, so any encoding is written back unchanged. */
 export function readCaddyfile(root: string): string {
   return existsSync(join(root, CADDYFILE)) ? readFileSync(join(root, CADDYFILE), 'latin1') : '';
 }
 
-/** Caddy refuses a file that has only comments. */
+/** Whether a Caddyfile has only comments and white space. Caddy rejects such a file. */
 function isBlank(caddyfile: string): boolean {
   return caddyfile.replace(/#.*/g, '').trim() === '';
 }
 
-/** Returns the new Caddyfile, once Caddy has accepted it. Errors: `service/no-caddy`, `service/foreign-unit`, `service/caddy-conflict`. */
+/**
+ * Builds the new Caddyfile and validates it with Caddy, without installing it.
+ * @throws `service/no-caddy`, `service/foreign-unit`, `service/caddy-conflict`
+ */
 export function draftCaddyfile(
   kind: FolderKind,
   root: string,
@@ -105,7 +114,7 @@ export function draftCaddyfile(
   return { caddyfile: withImport(base, kind), isAdminOpen: !movesAdmin && !config.admin?.listen?.startsWith('unix/') };
 }
 
-/** Without STEPPATH, a library in Debian's Caddy creates ~/.step at every start. */
+/** Runs the `caddy` command. STEPPATH is set because a library in Debian's Caddy otherwise creates ~/.step. */
 function runCaddy(...args: string[]): Outcome {
   return attempt(['caddy', ...args], { env: { ...process.env, STEPPATH: '/' } });
 }
@@ -125,7 +134,7 @@ export function writeSite(kind: FolderKind, root: string, site: string | undefin
   if (site === undefined) rmSync(file, { force: true });
 }
 
-/** Replaces a file atomically. A link, the owner and the permissions stay. */
+/** Replaces a file atomically, preserving its owner, its permissions and any symbolic link to it. */
 export function replaceFile(file: string, content: string | Buffer): void {
   const [target, mode] = existsSync(file) ? [realpathSync(file), statSync(file).mode & 0o777] : [file, 0o644];
   mkdirSync(dirname(target), { recursive: true });
@@ -133,9 +142,12 @@ export function replaceFile(file: string, content: string | Buffer): void {
   chmodSync(target, mode);
 }
 
-/** Makes Caddy serve the Caddyfile `after`, which has replaced `before` on disk. Error: `service/not-started`. */
+/**
+ * Reloads or restarts Caddy after its Caddyfile has changed from `before` to `after`.
+ * @throws `service/not-started`
+ */
 export function loadCaddy(before: string, after: string): void {
-  // A reload would call the API at its new address, where nothing listens yet.
+  // Restart if the admin address changed: a reload would call the new address, where nothing is listening yet.
   const verb = before.includes(ADMIN_LINE) === after.includes(ADMIN_LINE) ? 'reload-or-restart' : 'restart';
   const { problem } = attempt(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
   if (problem !== undefined) {

@@ -1,4 +1,7 @@
-/** `service`, `completion` and `manual` of both programs, and what comes before each of their commands. */
+/**
+ * This folder installs either program as a systemd service, optionally behind Caddy. This file defines the `service`,
+ * `completion` and `manual` commands, and registers the hook that runs before every command.
+ */
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
@@ -41,13 +44,13 @@ export function addInstallCommands(
   source: OptionSource<OptionSpecs>,
   readStandby?: ReadStandby,
 ): void {
-  // The tree is read when it is asked for, and so has the commands that are added after these.
+  // Build the command tree lazily, so that it includes commands that are added later.
   const tree = () => commandTree(program, source.specs);
   const { folder } = usualService(kind);
   const files = {
     [folder]: 'The data folder of the service.',
-    [join(folder, source.configName)]: 'Its options.',
-    [placesOf(kind, 'administrator').environment]: 'Its environment.',
+    [join(folder, source.configName)]: 'The configuration file of the service.',
+    [placesOf(kind, 'administrator').environment]: 'The environment variables of the service.',
   };
   const seeAlso = programOf(kind === 'node' ? 'coordinator' : 'node');
   const help: Help = {
@@ -61,17 +64,20 @@ export function addInstallCommands(
 
 /** The flags that have a meaning only with --domain. */
 function domainFlags(kind: FolderKind, canBeStandby: boolean): Option[] {
-  const standby = new Option('--standby <file>', 'make a standby from the file of `standby add`; - is standard input');
+  const standby = new Option(
+    '--standby <file>',
+    'create a standby from the file that `standby add` wrote; - is standard input',
+  );
   return [
     kind === 'node'
       ? new Option('--name <name>', "the institution's name")
       : new Option('--network <name>', "a new network's name: lower-case letters, digits and hyphens"),
     ...(canBeStandby ? [standby.conflicts('network')] : []),
-    new Option('--network-domain <name>', "also answer under the network's DNS name, which other machines share"),
-    new Option('--no-network-domain', 'stop answering under that name'),
+    new Option('--network-domain <name>', "also serve the network's DNS name, which other machines share"),
+    new Option('--no-network-domain', "stop serving the network's DNS name"),
     new Option('--tls-cert <file>', 'use this PEM certificate for the names that it covers'),
     new Option('--tls-key <file>', "the certificate's key, if it is in a separate file"),
-    new Option('--no-tls-cert', 'let Caddy get all certificates again'),
+    new Option('--no-tls-cert', 'go back to certificates that Caddy obtains automatically'),
     new Option('--set <option=value>', 'write any option into the configuration; may be repeated').argParser<string[]>(
       (value, earlier = []) => collected(value, earlier),
     ),
@@ -86,28 +92,28 @@ function addServiceCommands(
   readStandby?: ReadStandby,
 ): void {
   const name = program.name();
-  const usual = usualService(kind);
+  const defaults = usualService(kind);
   const service = program
     .command('service')
-    .description(`Run the ${kind} as a service of systemd.`)
+    .description(`Run the ${kind} as a systemd service.`)
     .addHelpText('after', example(`sudo ${name} service install`));
   const withFlags = (command: Command) =>
     command
-      .option('--root <folder>', 'work on the system below this folder, and leave the running one alone')
-      .option('--print', 'say what would be done, and change nothing')
+      .option('--root <folder>', 'treat this folder as the system root, and leave the running system unchanged')
+      .option('--print', 'show what would be done without changing anything')
       .option(...JSON_FLAG);
   const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[ROOT_VARIABLE] ?? '/');
 
   const dependentFlags = domainFlags(kind, readStandby !== undefined);
   const install = withFlags(service.command('install'))
     .description(
-      'Make the user, the data folder and the unit, with completion and the manual page. Only --domain starts anything.',
+      'Create the system user, data folder and systemd unit, and install shell completion and the manual page. The service is started only with --domain.',
     )
-    .option('--data <folder>', `the data folder, new or existing (by default ${usual.folder})`)
-    .option('--user <name>', `who runs it (by default the owner of the data folder, else ${usual.user})`)
+    .option('--data <folder>', `the data folder, new or existing (default: ${defaults.folder})`)
+    .option('--user <name>', `the user to run as (default: the owner of the data folder, or ${defaults.user})`)
     .option(
       '--domain <name>',
-      `this machine's DNS name: make the ${kind} if needed, and start it behind Caddy with HTTPS`,
+      `this machine's DNS name: create the ${kind} if needed, and start it behind Caddy with HTTPS`,
     )
     .addHelpText('after', example(`sudo ${name} service install --domain galaxy.example.org`))
     .action((flags: ServiceFlags) =>
@@ -143,7 +149,9 @@ function addServiceCommands(
   for (const flag of dependentFlags) install.addOption(flag.helpGroup('With --domain:'));
 
   withFlags(service.command('uninstall'))
-    .description('Stop the service, remove its unit, and undo --domain. The data folder and the user stay.')
+    .description(
+      'Stop the service, remove its unit, and undo --domain. The data folder and the system user are not removed.',
+    )
     .addHelpText('after', example(`sudo ${name} service uninstall`))
     .action((flags: ServiceFlags) =>
       runCommand(async () => {
@@ -154,12 +162,14 @@ function addServiceCommands(
         const hasHttps = readRecord(kind, root) !== undefined;
         const unitFiles = hasHttps && isPackaged(kind, root) ? [] : installedFiles(kind, root);
         const files = [...(hasHttps ? httpsFiles(kind) : []), ...unitFiles];
-        const folder = findService(kind, root)?.folder ?? usual.folder;
+        const folder = findService(kind, root)?.folder ?? defaults.folder;
         const restored = flags.print ? [] : await uninstallHttps({ kind, root, folder }, source);
         if (!flags.print) uninstallService(kind, root, unitFiles);
         printResult(flags, { removed: !flags.print, files, folder, restored }, () => [
           ...files.map((path) => `${flags.print ? 'Would remove' : 'Removed'} ${path}`),
-          ...(restored.length > 0 ? [`These options have their former values: ${restored.join(', ')}.`] : []),
+          ...(restored.length > 0
+            ? [`These options were restored to their previous values: ${restored.join(', ')}.`]
+            : []),
           `The data stays in ${folder}.`,
         ]);
         return 0;
@@ -167,7 +177,9 @@ function addServiceCommands(
     );
 }
 
-/** A unit that can be saved as it is: all else is a comment. */
+/**
+ * Formats the output of --print. Everything except the unit is a comment, so the output can be saved as a unit file.
+ */
 function planText({ user, folder, files }: Plan): string[] {
   if (files.length === 0) return ["# Nothing was changed. The package's unit would be used."];
   return [
@@ -180,18 +192,18 @@ function planText({ user, folder, files }: Plan): string[] {
 
 function installedText({ kind, user, folder, root }: Plan): string[] {
   const name = programOf(kind);
-  const there = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind) : undefined;
+  const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind) : undefined;
   const init = `sudo ${name} init ${kind === 'node' ? '--name "YOUR INSTITUTION"' : '--network YOUR-NETWORK'}`;
-  const drains = kind === 'node' && there !== undefined && there.info.onTerminate === undefined;
+  const drains = kind === 'node' && existing !== undefined && existing.info.onTerminate === undefined;
   return [
     `The service ${name} is installed. It runs as ${user} on ${folder}.`,
     ...(drains
       ? [
-          `Unless its options say otherwise, this node drains when it is stopped: sudo ${name} config set network.onTerminate away`,
+          `Unless configured otherwise, this node drains when the service stops. To prevent that: sudo ${name} config set network.onTerminate away`,
         ]
       : []),
-    ...(there === undefined ? [`Next: ${init}`] : []),
-    `${there === undefined ? 'Then' : 'Next'}: sudo systemctl enable --now ${name}`,
+    ...(existing === undefined ? [`Next: ${init}`] : []),
+    `${existing === undefined ? 'Then' : 'Next'}: sudo systemctl enable --now ${name}`,
   ];
 }
 
@@ -205,18 +217,18 @@ function addHelpCommands(program: Command, help: Help): void {
   const printing = (command: Command, text: () => string) =>
     command.option(...JSON_FLAG).action((flags: { json?: boolean }) =>
       runCommand(async () => {
-        const made = text();
-        printResult(flags, { text: made }, () => [made.trimEnd()]);
+        const output = text();
+        printResult(flags, { text: output }, () => [output.trimEnd()]);
         return 0;
       }, flags),
     );
   const completion = program
     .command('completion')
-    .description('Let a shell complete commands, flags and the names of options.')
+    .description('Print a shell completion script for commands, flags and option names.')
     .addHelpText('after', example(uses.bash));
   for (const shell of SHELLS) {
     printing(completion.command(shell), () => help.completion(shell))
-      .description(`Print the script for ${shell}.`)
+      .description(`Print the completion script for ${shell}.`)
       .addHelpText('after', example(uses[shell]));
   }
   printing(program.command('manual'), help.manual)

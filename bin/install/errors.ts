@@ -1,16 +1,16 @@
-/** What can go wrong when a program is made a service, and when root works in a service's folder. */
+/** Errors from installing a service, and from running commands as root on a service's data folder. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const serviceErrors = defineErrors('service', {
   'not-root': {
     kind: 'forbidden',
     say: 'Only root can add or remove a service.',
-    mend: 'Run the command with sudo, or see with --print what it would write.',
+    mend: 'Run the command with sudo, or preview its changes with --print.',
   },
   'bad-path': {
     kind: 'bad-request',
-    say: 'The path {path} cannot stand in a systemd unit: it has a quote, a backslash, %, $ or a control character.',
-    mend: 'Choose a path without these.',
+    say: 'The path {path} cannot be used in a systemd unit: it contains a quote, a backslash, %, $ or a control character.',
+    mend: 'Choose a path without these characters.',
   },
   'bad-user': {
     kind: 'bad-request',
@@ -20,7 +20,7 @@ export const serviceErrors = defineErrors('service', {
   'foreign-unit': {
     kind: 'conflict',
     say: '{file} was not written by `{program} service install`; nothing was changed.',
-    mend: 'Move that file away if this command is to take care of the service.',
+    mend: 'Move that file elsewhere if you want this command to manage the service.',
   },
   'not-installed': {
     kind: 'not-found',
@@ -35,7 +35,7 @@ export const serviceErrors = defineErrors('service', {
   'out-of-reach': {
     kind: 'forbidden',
     say: '{folder} belongs to {user}, so the process runs as that user, who cannot read {path}.',
-    mend: 'Let that user read it and enter the folders above it, or move it.',
+    mend: 'Give that user read access to the path and its parent folders, or move it.',
   },
   'cannot-switch': {
     kind: 'forbidden',
@@ -79,12 +79,12 @@ export const serviceErrors = defineErrors('service', {
   },
   'not-started': {
     kind: 'unavailable',
-    say: 'The service {unit} did not take the new configuration: {reason}.',
+    say: 'The service {unit} failed to load the new configuration: {reason}.',
     mend: 'Correct what `journalctl -u {unit}` reports, and run the command again.',
   },
   failed: {
     kind: 'unavailable',
     say: '{what} failed: {reason}.',
-    mend: 'Mend that and run the command again; it goes on where it ended.',
+    mend: 'Fix the cause and run the command again; it resumes where it stopped.',
   },
 });

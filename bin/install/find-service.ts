@@ -1,18 +1,20 @@
 /**
- * Which folder the service of this machine runs on. Its unit is read, so there is no second place that could say something else, and a
- * unit that an administrator wrote counts too.
+ * Finds the installed service's data folder by reading its systemd unit. The unit is the single source of truth, so
+ * units written by an administrator work too.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import { placesOf, readUnit } from './service-files.js';
 
-/** Where the system is, when it is not `/`: an image that is being built, or a test. */
+/** Environment variable that overrides the system root `/`, for image builds and tests. */
 export const ROOT_VARIABLE = 'GALAXY_SERVICE_ROOT';
 
 export type FoundService = NonNullable<ReturnType<typeof readUnit>>;
 
-/** Its paths are as the unit has them, without `root`. */
+/**
+ * Returns the installed service's settings, or undefined if there is no unit. The paths are not prefixed with `root`.
+ */
 export function findService(kind: FolderKind, root: string): FoundService | undefined {
   const own = join(root, placesOf(kind, 'administrator').unit);
   const unit = textOf(own) ?? textOf(join(root, placesOf(kind, 'package').unit));
@@ -31,7 +33,7 @@ function dropIns(folder: string): string[] {
   }
 }
 
-/** A unit that cannot be read is no reason to refuse a command: it then has its usual folder. */
+/** Reads a text file, or returns undefined on any error. An unreadable unit must not prevent commands from running. */
 export function textOf(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');

@@ -1,11 +1,11 @@
 /**
- * Root never works in another user's data folder as root: the service could not open what it left there. Before a command begins, the
- * process becomes the folder's owner, with her groups.
+ * Switches a command started by root to the owner of the data folder, because the service could not open files that
+ * root created there.
  *
- * A command that was given nothing to read or write elsewhere is from then on hers entirely, and so says what the service would find.
- * Any other may name a place that only root reaches: a wrapper, an input, a backup. It is started anew as the owner with root's right
- * to pass the permissions of files (CAP_DAC_OVERRIDE), so that no command has to know of all this. `start` never keeps that right,
- * because jobs would inherit it. See docs/decisions/039-installing.md for what was rejected.
+ * A command without path arguments drops all privileges, so it sees what the service would see. Any other command may
+ * refer to a path that only root can access, such as a wrapper or backup. It is re-run as the owner with
+ * CAP_DAC_OVERRIDE, so individual commands need no special handling. `start` never keeps that capability, because jobs
+ * would inherit it. See docs/decisions/039-installing.md for the alternatives.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -18,30 +18,34 @@ import { type Account, attempt, findAccount, groupsOf, startInPlace } from './sy
 export interface Work {
   folder: string;
   owner: Account;
-  /** It runs the node or the coordinator itself. */
+  /** Whether the command is `start`, which runs the server itself. */
   isStart: boolean;
-  /** Its command line has a word that may be a path. */
+  /** Whether the command line has an argument that may be a path. */
   mayNamePlaces: boolean;
 }
 
-const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH'] as const;
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH'] as const;
 
-/** Undefined when it is root's, or not there. A mount point may be root's while all that is in it is somebody's. */
+/**
+ * Returns the folder's owner, or undefined if the folder is missing or belongs to root. Also checks folder.json,
+ * because a mount point may belong to root while its contents do not.
+ */
 export function ownerOf(folder: string, root: string): Account | undefined {
   for (const path of [folder, join(folder, 'folder.json')]) {
     try {
       const { uid, gid } = statSync(path);
       if (uid !== 0) return findAccount(uid, root) ?? { name: String(uid), uid, gid, home: '/nonexistent' };
     } catch {
-      // The command itself says what is wrong with its folder.
+      // The command itself reports any problem with the folder.
     }
   }
   return undefined;
 }
 
 /**
- * Undefined: this process is the owner's, and goes on. A number: the command has run in another one, and ended with this code.
- * Errors: `service/out-of-reach`, `service/cannot-switch`.
+ * Switches this process to the folder's owner, or re-runs the command as that user in a child process.
+ * @returns the child's exit code, or undefined if this process should continue
+ * @throws `service/out-of-reach`, `service/cannot-switch`
  */
 export async function becomeOwner({ folder, owner, isStart, mayNamePlaces }: Work): Promise<number | undefined> {
   const groups = groupsOf(owner);
@@ -52,9 +56,9 @@ export async function becomeOwner({ folder, owner, isStart, mayNamePlaces }: Wor
       throw serviceErrors('cannot-switch', { folder, user: owner.name, reason: describeError(cause) }, { cause });
     }
   };
-  // Most of the program is loaded when it is needed, and a node starts Node.js again for its jobs.
+  // The owner needs access to the program and Node.js too: modules load lazily, and jobs start new Node.js processes.
   const needed = [folder, fileURLToPath(import.meta.url), process.execPath];
-  const closed = switching(() => {
+  const unreadablePath = switching(() => {
     process.setgroups?.(groups);
     process.setgid?.(owner.gid);
     process.seteuid?.(owner.uid);
@@ -62,13 +66,14 @@ export async function becomeOwner({ folder, owner, isStart, mayNamePlaces }: Wor
     process.seteuid?.(0);
     return found;
   });
-  takeEnvironment(owner);
-  if (!isStart && (mayNamePlaces || closed !== undefined)) {
-    const launcher = keepingFileAccess(owner);
-    // Without setpriv, or where a container withholds the right, the command has what the owner has.
+  useOwnerEnvironment(owner);
+  if (!isStart && (mayNamePlaces || unreadablePath !== undefined)) {
+    const launcher = buildSetprivCommand(owner);
+    // If setpriv is missing or a container denies the capability, fall back to the owner's plain permissions.
     if (attempt([...launcher, 'true']).problem === undefined) return runAgain(launcher);
   }
-  if (closed !== undefined) throw serviceErrors('out-of-reach', { folder, user: owner.name, path: closed });
+  if (unreadablePath !== undefined)
+    throw serviceErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
   switching(() => process.setuid?.(owner.uid));
   return undefined;
 }
@@ -82,28 +87,30 @@ function canRead(path: string): boolean {
   }
 }
 
-/** Programs that a command starts would put her files into root's home. */
-function takeEnvironment({ name, home }: Account): void {
+/** Switches HOME and related variables to the owner's, so that child programs do not write to root's home folder. */
+function useOwnerEnvironment({ name, home }: Account): void {
   for (const variable of Object.keys(process.env)) {
     if (/^(XDG_\w+_HOME|XDG_RUNTIME_DIR|npm_config_(cache|userconfig))$/.test(variable)) delete process.env[variable];
   }
   Object.assign(process.env, { HOME: home, USER: name, LOGNAME: name });
 }
 
-function keepingFileAccess({ uid }: Account): string[] {
+function buildSetprivCommand({ uid }: Account): string[] {
   return [
     'setpriv',
     ...['--reuid', String(uid), '--inh-caps', '+dac_override', '--ambient-caps', '+dac_override'],
-    // Without this bit access(2), which `existsSync` asks, would answer as if the right were not there.
+    // Without this bit, access(2), which `existsSync` uses, would ignore the capability.
     ...['--securebits', '+no_setuid_fixup'],
     ...['--pdeathsig', 'KILL', '--'],
   ];
 }
 
-/** It lasts as long as the command, which has deadlines of its own. */
+/**
+ * Re-runs this command through the launcher and returns its exit code. There is no timeout, as commands have their own.
+ */
 function runAgain(launcher: readonly string[]): Promise<number> {
   const child = startInPlace([...launcher, process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
-  for (const signal of PASSED_ON) process.on(signal, () => child.kill(signal));
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code, signal) => resolve(signal === null ? (code ?? 1) : 128 + constants.signals[signal]));

@@ -1,4 +1,4 @@
-/** Runs `service install --domain`, and reports the result with the commands that remain. */
+/** Runs `service install --domain`, and reports the result and the next steps. */
 import { join } from 'node:path';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -49,7 +49,7 @@ export async function setUpHttps(
   const text = [
     `The service ${name} ${started ? 'runs' : 'will run'} as ${user} on ${folder}, behind Caddy at ${url}`,
     ...record.changes.map(({ option, after }) => `  ${option}: ${JSON.stringify(after)}`),
-    `A firewall must admit the TCP ports ${ports.join(', ')}.`,
+    `Open these TCP ports in the firewall: ${ports.join(', ')}.`,
     ...warnings.map((warning) => `Warning: ${warning}`),
     ...(started
       ? nextSteps(service)
@@ -71,11 +71,11 @@ function nextSteps({ kind, root, folder }: Plan): string[] {
   if (DataFolder.open(join(root, folder), kind).info.enrolment) return ['Next: sudo galaxy-coordinator status'];
   return [
     'Invite a node:            sudo galaxy-coordinator invite --name "INSTITUTION"',
-    "Open the operator's page: sudo galaxy-coordinator dashboard",
+    'Open the dashboard:       sudo galaxy-coordinator dashboard',
   ];
 }
 
-/** The preview follows the unit as comments, so the whole output can still be saved as a unit. */
+/** Formats the HTTPS part of --print as comments, so that the whole output can still be saved as a unit file. */
 function previewText({ kind }: Plan, { record, options, site }: HttpsPlan): string[] {
   return [
     `${record.configFile} would have these options:`,

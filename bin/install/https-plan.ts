@@ -1,4 +1,4 @@
-/** What `service install --domain` will do. Planning reads the machine and changes nothing. */
+/** Plans `service install --domain`. Planning only reads the machine's state. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -26,7 +26,10 @@ import { placesOf, programOf } from './service-files.js';
 
 export interface HttpsFlags {
   domain: string;
-  /** For this flag and the next, undefined keeps the value of the last installation, and false drops it. */
+  /**
+   * The network's shared DNS name. As with `tlsCert`, undefined keeps the previous installation's value and false
+   * removes it.
+   */
   networkDomain?: string | false;
   tlsCert?: string | false;
   tlsKey?: string;
@@ -49,14 +52,18 @@ const recordSchema = z.object({
   changes: z.array(z.object({ option: z.string(), before: z.unknown(), after: z.unknown() })),
 });
 
-/** What an installation changed, for the next one and for `uninstall`. Its paths are without `--root`. */
+/**
+ * The changes made by an HTTPS installation, read by the next one and by `uninstall`. Paths omit the `--root` prefix.
+ */
 export type HttpsRecord = z.infer<typeof recordSchema>;
 
 export interface HttpsPlan {
   record: HttpsRecord;
-  /** The options that must be in force afterwards. */
+  /** The option values that must be in effect after installation. */
   options: Values;
-  /** Those among them that describe a new node or coordinator. They stay when HTTPS is removed. */
+  /**
+   * The subset of `options` that configures a new node or coordinator. These are not reverted when HTTPS is removed.
+   */
   initial: Values;
   site: string;
   standby: StandbySeed | undefined;
@@ -92,7 +99,10 @@ export function optionsInFile(source: OptionSource<OptionSpecs>, file: string, f
   });
 }
 
-/** Errors: `service/bad-domain`, `bad-certificate`, `option-conflict`, `shared-domain`, `folder/…` and `config/…`. */
+/**
+ * Computes the options and Caddy site for an HTTPS installation.
+ * @throws `service/bad-domain`, `bad-certificate`, `option-conflict`, `shared-domain`, `folder/…`, `config/…`
+ */
 export function planHttps(
   { kind, root, folder }: Pick<Plan, 'kind' | 'root' | 'folder'>,
   source: OptionSource<OptionSpecs>,
@@ -149,7 +159,9 @@ function conflict(option: string, value: unknown, reason: string): Error {
   return serviceErrors('option-conflict', { option, value: JSON.stringify(value), reason });
 }
 
-/** The service's environment wins over its configuration file, and could keep the plain port public. */
+/**
+ * Throws if the service's environment file overrides a planned option, which could leave the plain HTTP port public.
+ */
 function refuseOverrides(file: string, prefix: string, options: Values): void {
   const environment = parseEnv(textOf(file) ?? '');
   for (const [option, value] of Object.entries(options)) {
@@ -165,22 +177,24 @@ function certificateFor(
   root: string,
 ): Certificate | undefined {
   const certFile = tlsCert ?? last?.cert ?? false;
-  const refusal = (reason: string) => serviceErrors('bad-certificate', { reason });
-  if (tlsKey !== undefined && !tlsCert) throw refusal('--tls-key needs --tls-cert');
+  const certificateError = (reason: string) => serviceErrors('bad-certificate', { reason });
+  if (tlsKey !== undefined && !tlsCert) throw certificateError('--tls-key needs --tls-cert');
   if (certFile === false) return undefined;
   const [cert, key] = [resolve(certFile), resolve((tlsCert ? tlsKey : last?.key) ?? certFile)];
   const read = <T>(file: string, what: string, parse: (pem: string) => T): T => {
-    if (/["\\{}\p{Cc}]/u.test(file)) throw refusal('a path has a quote, a backslash, a brace or a control character');
+    if (/["\\{}\p{Cc}]/u.test(file))
+      throw certificateError('a path has a quote, a backslash, a brace or a control character');
     try {
       return parse(readFileSync(join(root, file), 'utf8'));
     } catch (cause) {
-      throw refusal(`no ${what} could be read from ${file} (${reasonText(cause)})`);
+      throw certificateError(`no ${what} could be read from ${file} (${reasonText(cause)})`);
     }
   };
   const parsed = read(cert, 'certificate', (pem) => new X509Certificate(pem));
-  if (!parsed.checkPrivateKey(read(key, 'key', createPrivateKey))) throw refusal(`${key} is not the key of ${cert}`);
-  if (new Date(parsed.validTo) < new Date()) throw refusal(`${cert} expired on ${parsed.validTo}`);
+  if (!parsed.checkPrivateKey(read(key, 'key', createPrivateKey)))
+    throw certificateError(`${key} is not the key of ${cert}`);
+  if (new Date(parsed.validTo) < new Date()) throw certificateError(`${cert} expired on ${parsed.validTo}`);
   const domains = domainsOf(names).filter((domain) => parsed.checkHost(hostOf(domain), { subject: 'never' }));
-  if (domains.length === 0) throw refusal(`${cert} is not valid for ${domainsOf(names).join(' or ')}`);
+  if (domains.length === 0) throw certificateError(`${cert} is not valid for ${domainsOf(names).join(' or ')}`);
   return { cert, key, domains };
 }

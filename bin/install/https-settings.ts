@@ -1,4 +1,4 @@
-/** What a host name implies: the options of a program behind Caddy, and Caddy's site for it. Pure. */
+/** Pure functions that derive a program's options and its Caddy site from its host names. */
 import { domainToASCII } from 'node:url';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
@@ -9,16 +9,16 @@ import { programOf } from './service-files.js';
 export type Values = Record<string, unknown>;
 
 export interface Names {
-  /** The name that points at this machine alone. Both names may end with a port. */
+  /** The DNS name that points only to this machine, optionally with a port. */
   domain: string;
-  /** The network's name, which may point at other machines too. */
+  /** The network's DNS name, which may also point to other machines. It may include a port. */
   networkDomain?: string | undefined;
 }
 
 export interface Certificate {
   cert: string;
   key: string;
-  /** The names of this machine that it is valid for. */
+  /** The host names of this machine that the certificate covers. */
   domains: string[];
 }
 
@@ -31,7 +31,10 @@ const PEER_PORTS: Record<FolderKind, Record<string, number>> = {
 };
 const HOST_NAME = /^(?=.{1,253}$)((?!-)[a-z0-9-]{1,63}(?<!-)\.)+[a-z][a-z0-9-]{0,62}(?<!-)$/;
 
-/** Returns the name as browsers send it: in lower-case ASCII, without port 443. Error: `service/bad-domain`. */
+/**
+ * Normalises a host name to the form that browsers send: lower-case ASCII, without port 443.
+ * @throws `service/bad-domain`
+ */
 export function parseDomain(text: string): string {
   const [, name = '', port = '443'] = /^([\p{L}\p{M}\p{N}.-]+)(?::([1-9]\d{0,4}))?$/u.exec(text) ?? [];
   const host = domainToASCII(name).replace(/\.$/, '');
@@ -79,7 +82,10 @@ export function publicPorts(kind: FolderKind, names: Names, options: Values): nu
   return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
 }
 
-/** Caddy's defaults already stream bodies, pass WebSockets, and replace a visitor's X-Forwarded headers. */
+/**
+ * Renders the Caddy site. Caddy's defaults already stream bodies, proxy WebSockets and replace a client's X-Forwarded
+ * headers.
+ */
 export function siteText(kind: FolderKind, names: Names, listen: string, certificate?: Certificate): string {
   const tls = (domain: string) => {
     if (certificate?.domains.includes(domain)) return `\ttls "${certificate.cert}" "${certificate.key}"\n`;
@@ -87,7 +93,7 @@ export function siteText(kind: FolderKind, names: Names, listen: string, certifi
     return '\t# This name may point elsewhere now, so its certificate is requested when the first visitor arrives.\n\ttls {\n\t\ton_demand\n\t}\n';
   };
   const failure = JSON.stringify({
-    err_msg: `The Galaxy ${kind} does not answer. Try again shortly.`,
+    err_msg: `The Galaxy ${kind} is not responding. Try again shortly.`,
     err_code: 502001,
   });
   const sites = domainsOf(names).map(

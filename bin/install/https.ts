@@ -1,6 +1,7 @@
 /**
- * Carries out and undoes the plan of `service install --domain`. Caddy gets its site last, when the program runs with the new options.
- * Before that it could publish a node that treats visitors as local users, or some other program that has the port.
+ * Applies and reverts the plan of `service install --domain`. The Caddy site is added last, once the program runs with
+ * the new options. Any earlier, Caddy could expose a node that treats remote clients as local, or another program on
+ * that port.
  */
 import { existsSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -21,7 +22,10 @@ import { isActive, isSystemdAt, run } from './system.js';
 
 type Source = OptionSource<OptionSpecs>;
 
-/** After a failure, the options and Caddy's files are as before. A new unit and a new data folder stay for the next attempt. */
+/**
+ * Installs the service behind Caddy. On failure, restores the options and Caddy's files, but leaves a new unit and data
+ * folder for the next attempt.
+ */
 export async function installHttps(service: Plan, source: Source, plan: HttpsPlan): Promise<{ isAdminOpen: boolean }> {
   const { kind, root } = service;
   refuseOthers(kind, root);
@@ -57,7 +61,7 @@ export async function installHttps(service: Plan, source: Source, plan: HttpsPla
     writing(() => publishSite(service, plan.site, draft().caddyfile));
   } catch (error) {
     await rollBack().catch((cause: unknown) => {
-      process.stderr.write(`Warning: while restoring the former state: ${describeError(cause)}\n`);
+      process.stderr.write(`Warning: could not restore the previous state: ${describeError(cause)}\n`);
     });
     throw error;
   }
@@ -65,7 +69,7 @@ export async function installHttps(service: Plan, source: Source, plan: HttpsPla
   return { isAdminOpen };
 }
 
-/** If Caddy rejects the new files, it gets the former ones back. */
+/** Writes the site and reloads Caddy. Restores the previous files if Caddy rejects the new ones. */
 function publishSite({ kind, root }: Plan, site: string, caddyfile: string): void {
   const before = { site: textOf(join(root, sitePath(kind))), caddyfile: readCaddyfile(root) };
   const wasActive = isSystemdAt(root) && isActive('caddy');
@@ -83,7 +87,7 @@ export function httpsFiles(kind: FolderKind): string[] {
   return [sitePath(kind), recordPath(kind)];
 }
 
-/** Returns the names of the options that got their former values back. */
+/** Reverts an HTTPS installation, and returns the names of the options that were restored. */
 export async function uninstallHttps(
   { kind, root, folder }: Pick<Plan, 'kind' | 'root' | 'folder'>,
   source: Source,
@@ -93,7 +97,7 @@ export async function uninstallHttps(
   refuseOthers(kind, root);
   const configFile = join(root, record.configFile);
   const former = existsSync(configFile) ? formerOptions(record, optionsInFile(source, configFile)) : {};
-  // A node hands its users over while Caddy still serves them.
+  // Stop the service first, so that a node can hand over its users while Caddy still serves them.
   if (isSystemdAt(root)) await stopService({ kind, folder });
   writing(() => {
     const before = readCaddyfile(root);
@@ -114,7 +118,10 @@ async function writeOptions(source: Source, file: string, options: Values): Prom
   }
 }
 
-/** Root must neither follow a link that the service put into its folder, nor leave files there that the service cannot open. */
+/**
+ * Runs `work` with the folder owner's effective ids. As root it could follow a link planted by the service, or create
+ * files that the service cannot open.
+ */
 async function asOwnerOf(folder: string, work: () => Promise<unknown>): Promise<void> {
   const { uid, gid } = statSync(folder);
   const groups = process.getgroups?.() ?? [];

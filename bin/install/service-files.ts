@@ -1,4 +1,4 @@
-/** The files that make a program a service of systemd, and where they go: the same for `service install` and the Debian package. Pure. */
+/** The contents and paths of the systemd service files, shared by `service install` and the Debian package. No I/O. */
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
 import type { Shell } from '../cli/help/completion.js';
 import { serviceErrors } from './errors.js';
@@ -7,9 +7,9 @@ export interface Service {
   kind: FolderKind;
   user: string;
   folder: string;
-  /** What runs the program, before its own arguments. */
+  /** The command that runs the program, without the program's own arguments. */
   command: readonly string[];
-  /** Where npm is, when that is not on the PATH of services. */
+  /** The folder that contains npm, if it is not on systemd's default PATH. */
   programsFolder?: string | undefined;
 }
 
@@ -19,12 +19,12 @@ export interface ServiceFile {
   mode: number;
 }
 
-/** A package puts its files below /usr; what an administrator adds is in /etc and /usr/local. */
+/** Who installed the service files: the Debian package (under /usr) or an administrator (under /etc and /usr/local). */
 export type Origin = 'package' | 'administrator';
 
 export const UNIT_MARK =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
-/** An older systemd warns of DelegateSubgroup, and has no use for Delegate without it. */
+/** First systemd version that supports DelegateSubgroup. Older ones warn about it, and Delegate alone is of no use. */
 export const JOB_GROUPS_FROM_SYSTEMD = 254;
 export const JOB_GROUPS = '# A control group for each job.\n[Service]\nDelegate=yes\nDelegateSubgroup=node\n';
 export const SERVICE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -33,7 +33,10 @@ export function programOf(kind: FolderKind): string {
   return `galaxy-${kind}`;
 }
 
-/** Each program has a user of its own: the jobs of a node must not read the coordinator's key. */
+/**
+ * Returns a service's default user and data folder. The programs have separate users, so that jobs cannot read the
+ * coordinator's key.
+ */
 export function usualService(kind: FolderKind): Pick<Service, 'kind' | 'user' | 'folder'> {
   return { kind, user: programOf(kind), folder: `/var/lib/${programOf(kind)}` };
 }
@@ -58,54 +61,61 @@ export function placesOf(kind: FolderKind, origin: Origin) {
   };
 }
 
-/** Errors: `service/bad-path`. */
+/**
+ * Renders the systemd unit.
+ * @throws `service/bad-path`
+ */
 export function unitText({ kind, user, folder, command, programsFolder }: Service): string {
   const program = programOf(kind);
-  const path = programsFolder === undefined ? [] : [`Environment=${word(`PATH=${programsFolder}:${SERVICE_PATH}`)}`];
+  const path =
+    programsFolder === undefined ? [] : [`Environment=${quoteUnitWord(`PATH=${programsFolder}:${SERVICE_PATH}`)}`];
   return `${UNIT_MARK} ${program}
 [Unit]
 Description=Galaxy ${kind}
 After=network-online.target time-sync.target
 Wants=network-online.target
-RequiresMountsFor=${word(folder)}
-# What no restart mends (a wrong option, a restored data folder) ends as "failed".
+RequiresMountsFor=${quoteUnitWord(folder)}
+# Give up on errors that a restart cannot fix, such as an invalid option or a restored data folder.
 StartLimitIntervalSec=600
 StartLimitBurst=10
 
 [Service]
 ${[`User=${user}`, ...path].join('\n')}
 EnvironmentFile=-${placesOf(kind, 'administrator').environment}
-ExecStart=${[...command, 'start', '--data', folder].map(word).join(' ')}
+ExecStart=${[...command, 'start', '--data', folder].map(quoteUnitWord).join(' ')}
 ExecReload=/bin/sh -c "kill -HUP $MAINPID"
-# After a crash it starts again; after a command that ends it with code 0 it stays off.
+# Restart after a crash, but not after a command stopped the program with exit code 0.
 Restart=on-failure
 RestartSec=5
 LimitNOFILE=65536
 NoNewPrivileges=yes
 ProtectSystem=strict
-ReadWritePaths=${word(folder)} /tmp
-${OWN_LINES[kind]}
+ReadWritePaths=${quoteUnitWord(folder)} /tmp
+${PROGRAM_UNIT_LINES[kind]}
 
 [Install]
 WantedBy=multi-user.target
 `;
 }
 
-const OWN_LINES: Record<FolderKind, string> = {
-  node: `# SIGTERM means "for a while": people at work go on at other nodes, and the node ends by itself within two minutes.
+const PROGRAM_UNIT_LINES: Record<FolderKind, string> = {
+  node: `# SIGTERM is a temporary stop: active users move to other nodes, and the node exits within two minutes.
 KillSignal=SIGTERM
 TimeoutStopSec=150
-# Jobs run on while the node is restarted or upgraded.
+# Jobs keep running while the node is restarted or upgraded.
 KillMode=process
 # A tool that runs out of memory must not take the node with it.
 OOMPolicy=continue
 # bubblewrap isolates jobs. RestrictNamespaces, SystemCallFilter and the settings that cover parts of /proc can prevent that.`,
   coordinator: `TimeoutStopSec=60
-# It may listen on ports 80 and 443.
+# Allow listening on ports 80 and 443.
 AmbientCapabilities=CAP_NET_BIND_SERVICE`,
 };
 
-/** For systemd-sysusers. The user has no home: all that she keeps is in the data folder. Errors: `service/bad-user`. */
+/**
+ * Renders the systemd-sysusers entry. The user has no home folder, because all state is in the data folder.
+ * @throws `service/bad-user`
+ */
 export function userText({ kind, user }: Pick<Service, 'kind' | 'user'>): string {
   if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw serviceErrors('bad-user', { user });
   return `u ${user} - "Galaxy ${kind}" /nonexistent\n`;
@@ -113,7 +123,7 @@ export function userText({ kind, user }: Pick<Service, 'kind' | 'user'>): string
 
 export function environmentText(kind: FolderKind): string {
   const program = programOf(kind);
-  return `# The environment of the service ${program}, as NAME=value. Only root reads this file, so secrets may stand here.
+  return `# The environment of the service ${program}, as NAME=value. Only root can read this file, so it may hold secrets.
 # The options are in ${program}.yml in the data folder; \`man ${program}\` names the variable that overrides each.
 # Run \`systemctl restart ${program}\` after a change.
 #HTTPS_PROXY=http://proxy.example.org:3128
@@ -121,12 +131,15 @@ export function environmentText(kind: FolderKind): string {
 `;
 }
 
-function word(text: string): string {
+function quoteUnitWord(text: string): string {
   if (/["'\\%$\p{Cc}]/u.test(text)) throw serviceErrors('bad-path', { path: text });
   return /\s/.test(text) ? `"${text}"` : text;
 }
 
-/** What a unit and its drop-ins say, in that order, of user and data. Undefined when they name no data folder. */
+/**
+ * Parses the user, data folder and configuration file from a unit followed by its drop-ins. Returns undefined if no
+ * data folder is set.
+ */
 export function readUnit(texts: readonly string[]): { user?: string; folder: string; config?: string } | undefined {
   const lines = texts
     .join('\n')
@@ -138,7 +151,7 @@ export function readUnit(texts: readonly string[]): { user?: string; folder: str
   const pathAfter = (flag: string) => {
     const joined = words.find((one) => one.startsWith(`${flag}=`))?.slice(flag.length + 1);
     const path = joined ?? (words.includes(flag) ? words[words.indexOf(flag) + 1] : undefined);
-    // Only systemd knows what its specifiers and variables stand for.
+    // Ignore paths with specifiers or variables, which only systemd can expand.
     return path?.startsWith('/') && !/[%$]/.test(path) ? path : undefined;
   };
   const [user, folder, config] = [last('User'), pathAfter('--data'), pathAfter('--config')];

@@ -1,4 +1,7 @@
-/** Starts and stops the service on the running system, and waits for the result, so that the administrator's next command finds it. */
+/**
+ * Starts and stops the systemd service, and waits until the change has taken effect so that the next command can rely
+ * on it.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import type { InForce } from '../../protocol/runtime/config/live-options.js';
@@ -14,52 +17,57 @@ import { isActive, run } from './system.js';
 type Target = Pick<Service, 'kind' | 'folder'>;
 
 const STOP_MS = 180_000;
-/** A start may upgrade the data folder first. */
+/** Startup timeout. It is long because the program may have to upgrade its data folder first. */
 const START_MS = 600_000;
 const CERTIFICATE_MS = 30_000;
 const REQUEST_MS = 5000;
 const POLL_MS = 250;
 
-/** Makes the service run with these options, and restarts it only if it has others. Errors: `service/not-started`, `option-conflict`. */
+/**
+ * Ensures that the service is running with these options, restarting it only if they differ.
+ * @throws `service/not-started`, `service/option-conflict`
+ */
 export async function runService(service: Target, options: Values): Promise<void> {
   const unit = programOf(service.kind);
-  const ask = () => askControl(service.folder, 'options').catch(() => undefined) as Promise<InForce | undefined>;
-  const differing = (inForce: InForce | undefined) =>
-    Object.keys(options).find((option) => !isDeepStrictEqual(inForce?.options[option]?.value, options[option]));
-  if (isActive(unit) && differing(await ask()) === undefined) return;
+  const queryOptions = () =>
+    askControl(service.folder, 'options').catch(() => undefined) as Promise<InForce | undefined>;
+  const differing = (effective: InForce | undefined) =>
+    Object.keys(options).find((option) => !isDeepStrictEqual(effective?.options[option]?.value, options[option]));
+  if (isActive(unit) && differing(await queryOptions()) === undefined) return;
 
   await stopService(service);
   run(['systemctl', 'start', `${unit}.service`], { timeout: START_MS });
-  let inForce: InForce | undefined;
+  let effective: InForce | undefined;
   await poll(START_MS, async () => {
-    inForce = await ask();
-    return inForce !== undefined || !isActive(unit);
+    effective = await queryOptions();
+    return effective !== undefined || !isActive(unit);
   });
-  if (inForce === undefined) {
-    const reason = isActive(unit) ? 'it does not answer' : 'it exited. Another program may have one of its ports';
+  if (effective === undefined) {
+    const reason = isActive(unit) ? 'it is not responding' : 'it exited. Another program may be using one of its ports';
     throw serviceErrors('not-started', { unit, reason });
   }
-  const option = differing(inForce);
+  const option = differing(effective);
   if (option !== undefined) {
     const reason = `the unit overrides it (see \`systemctl cat ${unit}\`)`;
     throw serviceErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
   }
 }
 
-/** The program is ended by a command, because systemd's signal makes some nodes drain. */
+/** Stops the service through its control socket, because systemd's SIGTERM makes some nodes drain. */
 export async function stopService({ kind, folder }: Target): Promise<void> {
-  const hasEnded = async () => DataFolder.running(folder) === undefined;
+  const hasExited = async () => DataFolder.running(folder) === undefined;
   const send = (command: string) =>
     within(systemClock, STOP_MS, undefined, (limit) => callControl(folder, command, {}, undefined, limit));
-  if (!(await hasEnded())) {
+  if (!(await hasExited())) {
     await (kind === 'node' ? send('away').catch(() => send('stop')) : send('stop'));
-    await poll(STOP_MS, hasEnded);
-    if (!(await hasEnded())) throw serviceErrors('failed', { what: `Stopping the ${kind}`, reason: 'it still runs' });
+    await poll(STOP_MS, hasExited);
+    if (!(await hasExited()))
+      throw serviceErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
   }
   run(['systemctl', 'stop', `${programOf(kind)}.service`], { timeout: STOP_MS });
 }
 
-/** Why the address does not work from this machine, or null if it does. It waits while Caddy has no certificate. */
+/** Returns why the URL does not work from this machine, or null if it works. Retries while Caddy has no certificate. */
 export async function problemOfAddress(url: string): Promise<string | null> {
   let problem: string | null = null;
   await poll(CERTIFICATE_MS, async () => {
@@ -67,7 +75,7 @@ export async function problemOfAddress(url: string): Promise<string | null> {
       const { ok, status } = await within(systemClock, REQUEST_MS, undefined, (signal) =>
         fetch(`${url}/healthz`, { signal, redirect: 'manual' }),
       );
-      problem = ok ? null : `it answers with status ${status}`;
+      problem = ok ? null : `it responds with status ${status}`;
       return true;
     } catch (error) {
       const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;

@@ -1,6 +1,6 @@
 /**
- * `service install` and `uninstall`: first a plan, which `--print` shows, then the plan carried out. Everything that can be refused is
- * refused before anything is written, and both may be run again.
+ * Implements `service install` and `uninstall` as a plan (shown by `--print`) and its execution. All validation happens
+ * before the first write, and both commands can be re-run.
  */
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -40,42 +40,45 @@ export interface Plan extends Service {
   files: ServiceFile[];
 }
 
-/** The user of a service that has none yet can do what this one can. */
+/** Uid of `nobody`, used to test file access for a service user that does not exist yet. */
 const NOBODY = 65_534;
-/** Longer than the unit's own TimeoutStopSec. */
+/** Timeout for stopping the service, longer than the unit's TimeoutStopSec. */
 const STOP_MS = 180_000;
 const CHOWN_MS = 3_600_000;
 
-/** What is not wished for stays as an installed service has it. Errors: `service/bad-path`, `service/bad-user`. */
-export function planService(wishes: Wishes, help: { manual: string; completion(shell: Shell): string }): Plan {
-  const { kind, root } = wishes;
+/**
+ * Plans the installation. Settings that the request omits keep the values of the installed service.
+ * @throws `service/bad-path`, `service/bad-user`
+ */
+export function planService(request: Wishes, help: { manual: string; completion(shell: Shell): string }): Plan {
+  const { kind, root } = request;
   const before = findService(kind, root);
-  const usual = usualService(kind);
-  const folder = resolve(wishes.data ?? before?.folder ?? usual.folder);
+  const defaults = usualService(kind);
+  const folder = resolve(request.data ?? before?.folder ?? defaults.folder);
   const programs = dirname(process.execPath);
   const service: Service = {
     kind,
     folder,
-    user: wishes.user ?? ownerOf(join(root, folder), root) ?? before?.user ?? usual.user,
-    // The link that npm made, not its target: it stays where it is from one version to the next.
+    user: request.user ?? ownerOf(join(root, folder), root) ?? before?.user ?? defaults.user,
+    // Use npm's symbolic link rather than its target, because the link's path is stable across versions.
     command: [process.execPath, resolve(process.argv[1] ?? '')],
     programsFolder: SERVICE_PATH.split(':').includes(programs) ? undefined : programs,
   };
   // A copy of the package's unit would hide the units of later packages.
   const isUnitUnchanged = folder === before?.folder && service.user === before.user;
-  if (wishes.domain !== undefined && isPackaged(kind, root) && isUnitUnchanged) return { ...service, root, files: [] };
-  const places = placesOf(kind, 'administrator');
+  if (request.domain !== undefined && isPackaged(kind, root) && isUnitUnchanged) return { ...service, root, files: [] };
+  const paths = placesOf(kind, 'administrator');
   const file = (path: string, text: string, mode = 0o644): ServiceFile => ({ path, text, mode });
   const hasJobGroups = kind === 'node' && (systemdVersion() ?? 0) >= JOB_GROUPS_FROM_SYSTEMD;
   const user = userText(service);
   const isUserNew = findAccount(service.user, root) === undefined;
   const files = [
-    file(places.unit, unitText(service)),
-    ...(hasJobGroups ? [file(places.jobGroups, JOB_GROUPS)] : []),
-    ...(isUserNew ? [file(places.user, user)] : []),
-    ...(existsSync(join(root, places.environment)) ? [] : [file(places.environment, environmentText(kind), 0o600)]),
-    file(places.manual, help.manual),
-    ...SHELLS.map((shell) => file(places.completion[shell], help.completion(shell))),
+    file(paths.unit, unitText(service)),
+    ...(hasJobGroups ? [file(paths.jobGroups, JOB_GROUPS)] : []),
+    ...(isUserNew ? [file(paths.user, user)] : []),
+    ...(existsSync(join(root, paths.environment)) ? [] : [file(paths.environment, environmentText(kind), 0o600)]),
+    file(paths.manual, help.manual),
+    ...SHELLS.map((shell) => file(paths.completion[shell], help.completion(shell))),
   ];
   return { ...service, root, files };
 }
@@ -91,15 +94,18 @@ function ownerOf(folder: string, root: string): string | undefined {
   return uid === 0 ? undefined : findAccount(uid, root)?.name;
 }
 
-/** Errors: `service/…`, and `folder/…` for a folder that holds something else or is in use. */
+/**
+ * Creates the system user, the data folder and the files of the plan.
+ * @throws `service/…`, or `folder/…` if the folder has other content or is in use
+ */
 export function installService(plan: Plan): void {
   const { kind, root, user, command, files } = plan;
-  const places = placesOf(kind, 'administrator');
+  const paths = placesOf(kind, 'administrator');
   const folder = join(root, plan.folder);
   refuseOthers(kind, root);
   const known = findAccount(user, root);
   if (known?.uid === 0) throw serviceErrors('bad-user', { user });
-  // All that is in the folder is given away, so a mistyped one must not be taken.
+  // The folder is chowned recursively, so reject one with unrelated content: the path may be mistyped.
   if (DataFolder.exists(folder)) DataFolder.open(folder, kind);
   else refuseForeign(folder, [KEY_FILES[kind], `${programOf(kind)}.yml`], kind);
   const running = DataFolder.running(folder);
@@ -114,14 +120,14 @@ export function installService(plan: Plan): void {
   if (problem !== undefined) throw serviceErrors('unusable', { user, path: command.join(' '), reason: problem });
 
   writing(() => {
-    // Whatever root's own mask is, systemd, man and the shells of all users must get through the folders.
+    // New folders must be accessible to systemd, man and all users' shells, whatever root's umask is.
     process.umask(0o022);
-    for (const file of files) if (file.path === places.user) writeFile(root, file);
+    for (const file of files) if (file.path === paths.user) writeFile(root, file);
     if (known === undefined)
-      run(['systemd-sysusers', ...(root === '/' ? [] : [`--root=${root}`]), join(root, places.user)]);
+      run(['systemd-sysusers', ...(root === '/' ? [] : [`--root=${root}`]), join(root, paths.user)]);
     const account = findAccount(user, root);
     if (account === undefined)
-      throw serviceErrors('failed', { what: `Making the user ${user}`, reason: 'it is not there' });
+      throw serviceErrors('failed', { what: `Creating the user ${user}`, reason: 'the user still does not exist' });
     mkdirSync(dirname(folder), { recursive: true });
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     // The folder itself may be a link to another disk; links in it are not followed.
@@ -131,11 +137,14 @@ export function installService(plan: Plan): void {
   if (isSystemdAt(root)) run(['systemctl', 'daemon-reload']);
 }
 
-/** What `uninstall` removes, as far as it is there. The data, the user and the file with the environment stay. */
+/**
+ * Lists the existing files that `uninstall` removes. The data, the system user and the environment file are not
+ * removed.
+ */
 export function installedFiles(kind: FolderKind, root: string): string[] {
   const { unit, jobGroups, user, manual, completion } = placesOf(kind, 'administrator');
   if (!existsSync(join(root, unit))) throw serviceErrors('not-installed', { file: join(root, unit) });
-  // The unit goes last: as long as it is there, the command can be run again.
+  // Remove the unit last, so that an interrupted uninstall can be re-run.
   return [jobGroups, user, manual, ...Object.values(completion), unit].filter((path) => existsSync(join(root, path)));
 }
 
@@ -150,7 +159,10 @@ export function uninstallService(kind: FolderKind, root: string, paths: readonly
   if (isSystemdAt(root)) run(['systemctl', 'daemon-reload']);
 }
 
-/** Errors: `service/not-root`, `service/foreign-unit`. */
+/**
+ * Requires root, and a unit that is missing or was written by `service install`.
+ * @throws `service/not-root`, `service/foreign-unit`
+ */
 export function refuseOthers(kind: FolderKind, root: string): void {
   if (process.getuid?.() !== 0) throw serviceErrors('not-root');
   const file = join(root, placesOf(kind, 'administrator').unit);

@@ -1,4 +1,4 @@
-/** The programs of the system that installing needs, and what they say of users. */
+/** Runs the system commands that installation needs, and looks up system users. */
 import { type ChildProcess, type SpawnSyncOptions, spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,26 +16,29 @@ export type Outcome = { output: string; problem?: undefined } | { problem: strin
 const DEADLINE_MS = 30_000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 
-/** Runs a program to its end. */
+/** Runs a command to completion. Returns its standard output, or a description of the failure. */
 export function attempt([program = '', ...args]: readonly string[], options: SpawnSyncOptions = {}): Outcome {
-  const ended = spawnSync(program, args, {
+  const result = spawnSync(program, args, {
     timeout: DEADLINE_MS,
     maxBuffer: OUTPUT_BYTES_MAX,
     ...options,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  if (ended.error) {
-    const isMissing = (ended.error as NodeJS.ErrnoException).code === 'ENOENT';
-    return { problem: isMissing ? `${program} is not installed` : ended.error.message };
+  if (result.error) {
+    const isMissing = (result.error as NodeJS.ErrnoException).code === 'ENOENT';
+    return { problem: isMissing ? `${program} is not installed` : result.error.message };
   }
-  if (ended.status === 0) return { output: ended.stdout };
-  const lines = ended.stderr.trim().split('\n');
-  const said = lines.find((line) => /^\w*Error\b/.test(line)) ?? lines.at(-1);
-  return { problem: said?.replace(/\.$/, '') || `it ended with ${ended.status ?? ended.signal}` };
+  if (result.status === 0) return { output: result.stdout };
+  const lines = result.stderr.trim().split('\n');
+  const message = lines.find((line) => /^\w*Error\b/.test(line)) ?? lines.at(-1);
+  return { problem: message?.replace(/\.$/, '') || `it exited with ${result.status ?? result.signal}` };
 }
 
-/** Its standard output. Error: `service/failed`. */
+/**
+ * Runs a command and returns its standard output.
+ * @throws `service/failed`
+ */
 export function run(command: readonly string[], options: SpawnSyncOptions = {}): string {
   const outcome = attempt(command, options);
   if (outcome.problem !== undefined)
@@ -43,35 +46,40 @@ export function run(command: readonly string[], options: SpawnSyncOptions = {}):
   return outcome.output;
 }
 
-/** On this process's own input and output, in a session of its own: a Ctrl+C reaches it only when it is passed on. */
+/**
+ * Spawns a command on this process's standard streams but in its own session, so Ctrl+C reaches it only if forwarded.
+ */
 export function startInPlace([program = '', ...args]: readonly string[]): ChildProcess {
   return spawn(program, args, { stdio: 'inherit', detached: true });
 }
 
-/** By name or number. The running system is asked, because its users may be in a directory; below another root its file is read. */
-export function findAccount(who: string | number, root = '/'): Account | undefined {
+/**
+ * Looks up a system user by name or uid. Uses `getent`, which covers directory services, or etc/passwd under another
+ * `root`.
+ */
+export function findAccount(nameOrUid: string | number, root = '/'): Account | undefined {
   const file = join(root, 'etc/passwd');
-  const asked = root === '/' ? attempt(['getent', 'passwd', String(who)]) : undefined;
-  const isAnswered = asked !== undefined && asked.problem === undefined;
-  const text = isAnswered ? asked.output : existsSync(file) ? readFileSync(file, 'utf8') : '';
+  const result = root === '/' ? attempt(['getent', 'passwd', String(nameOrUid)]) : undefined;
+  const isAnswered = result !== undefined && result.problem === undefined;
+  const text = isAnswered ? result.output : existsSync(file) ? readFileSync(file, 'utf8') : '';
   for (const line of text.split('\n')) {
     const [name = '', , uid, gid, , home = '/'] = line.split(':');
-    if (gid === undefined || (name !== who && Number(uid) !== who)) continue;
+    if (gid === undefined || (name !== nameOrUid && Number(uid) !== nameOrUid)) continue;
     return { name, uid: Number(uid), gid: Number(gid), home };
   }
   return undefined;
 }
 
-/** Every group of a user, by number. */
+/** Returns the ids of all groups of a user. */
 export function groupsOf({ name, gid }: Account): number[] {
-  const asked = attempt(['id', '-G', '--', name]);
-  return asked.problem === undefined ? asked.output.trim().split(' ').map(Number) : [gid];
+  const result = attempt(['id', '-G', '--', name]);
+  return result.problem === undefined ? result.output.trim().split(' ').map(Number) : [gid];
 }
 
-/** Undefined where there is no systemd. */
+/** Returns the systemd version, or undefined if systemd is not installed. */
 export function systemdVersion(): number | undefined {
-  const asked = attempt(['systemctl', '--version']);
-  const found = asked.problem === undefined ? /^systemd (\d+)/.exec(asked.output) : null;
+  const result = attempt(['systemctl', '--version']);
+  const found = result.problem === undefined ? /^systemd (\d+)/.exec(result.output) : null;
   return found ? Number(found[1]) : undefined;
 }
 

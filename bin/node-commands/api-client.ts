@@ -1,6 +1,6 @@
 /**
- * A client of Galaxy's API for programs: keeps cookies per host, follows redirects as browsers do, uploads as the web
- * client does. The hands of `galaxy-node workflow`, and of the demo's biologist (demo/visitor.ts).
+ * A Galaxy API client that stores cookies per host, follows redirects like a browser and uploads like the web client.
+ * Used by `galaxy-node workflow` and by the demo's simulated user.
  */
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
@@ -14,7 +14,7 @@ export interface Answer {
   status: number;
   headers: IncomingMessage['headers'];
   body: Buffer;
-  /** Where the last redirect led. */
+  /** The final URL, after redirects. */
   url: string;
   json<T = Record<string, unknown>>(): T;
 }
@@ -39,7 +39,7 @@ export interface RequestOptions {
   timeoutMs?: number;
 }
 
-const LOOK_MS = 150;
+const POLL_INTERVAL_MS = 150;
 const TERMINAL = new Set(['ok', 'empty', 'error', 'discarded', 'failed_metadata', 'paused']);
 
 export class RequestFailed extends Error {
@@ -53,23 +53,23 @@ export class RequestFailed extends Error {
 
 export class ApiClient {
   private readonly cookies = new Map<string, Map<string, string>>();
-  /** Sends this instead of a cookie when set: a script's user. */
+  /** If set, requests are authenticated with this API key. */
   apiKey: string | undefined;
 
   constructor(
-    /** Where requests go. That of a visitor changes when a page sends her on. */
+    /** Base URL of requests. The demo's simulated user changes it after a redirect to another node. */
     public base: string,
     protected readonly options: { from?: string; timeoutMs?: number; agent?: Agent } = {},
   ) {}
 
-  /** With a sign-in that somebody else made. */
+  /** Authenticates with an existing session token. */
   useSession(token: string): void {
     this.useCookie('galaxysession', token);
   }
 
-  /** As if the server had set it. */
+  /** Stores a cookie for the base URL's host, as if the server had set it. */
   useCookie(name: string, value: string): void {
-    this.keep(new URL(this.base), `${name}=${value}`);
+    this.storeCookie(new URL(this.base), `${name}=${value}`);
   }
 
   async fetch(path: string, options: RequestOptions = {}): Promise<Answer> {
@@ -102,7 +102,7 @@ export class ApiClient {
     return this.api(`/api/datasets/${id}`);
   }
 
-  /** By TUS 1.0.0, in pieces, as the web client uploads. `progress` is told bytes sent. */
+  /** Uploads a file in chunks with TUS 1.0.0, as the web client does. `progress` receives the number of bytes sent. */
   async uploadFile(
     history: string,
     file: string,
@@ -151,7 +151,7 @@ export class ApiClient {
       space_to_tab: false,
       to_posix_lines: false,
     };
-    const made = await this.api<{ outputs: DatasetSummary[] }>('/api/tools/fetch', {
+    const response = await this.api<{ outputs: DatasetSummary[] }>('/api/tools/fetch', {
       method: 'POST',
       json: {
         history_id: history,
@@ -161,10 +161,10 @@ export class ApiClient {
       },
       headers: this.originHeader(),
     });
-    return made.outputs[0] as DatasetSummary;
+    return response.outputs[0] as DatasetSummary;
   }
 
-  /** Until the dataset has ended, one way or the other. Asks again; each answer is an event of the server's clock. */
+  /** Polls until the dataset reaches a terminal state, whether successful or not. */
   async waitForDataset(
     id: string,
     deadlineMs = 60_000,
@@ -174,11 +174,11 @@ export class ApiClient {
       const dataset = await this.dataset(id);
       if (TERMINAL.has(dataset.state)) return dataset;
       if (performance.now() > until) throw new Error(`dataset ${id} is still ${dataset.state} after ${deadlineMs} ms`);
-      await sleep(systemClock, LOOK_MS);
+      await sleep(systemClock, POLL_INTERVAL_MS);
     }
   }
 
-  /** The bytes of a dataset in a new file, which is not there before. */
+  /** Downloads a dataset's content to a file, which must not exist yet. */
   async save(id: string, file: string, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const url = new URL(`/api/datasets/${id}/display?to_ext=data`, this.base);
     const message = await this.stream(url, 'GET', {}, undefined, timeoutMs);
@@ -242,7 +242,7 @@ export class ApiClient {
           ...(this.options.agent ? { agent: this.options.agent } : {}),
         },
         (message) => {
-          for (const cookie of message.headers['set-cookie'] ?? []) this.keep(url, cookie);
+          for (const cookie of message.headers['set-cookie'] ?? []) this.storeCookie(url, cookie);
           resolve(message);
         },
       );
@@ -252,21 +252,21 @@ export class ApiClient {
     });
   }
 
-  /** Cookies ignore ports (RFC 6265). */
+  /** Returns the cookie jar of the URL's host. Cookies are not separated by port (RFC 6265). */
   private jar(url: URL): Map<string, string> {
     const jar = this.cookies.get(url.hostname) ?? new Map<string, string>();
     this.cookies.set(url.hostname, jar);
     return jar;
   }
 
-  private keep(url: URL, header: string): void {
+  private storeCookie(url: URL, header: string): void {
     const [pair, ...attributes] = header.split(';').map((part) => part.trim());
     const at = (pair as string).indexOf('=');
     const name = (pair as string).slice(0, at);
     const value = (pair as string).slice(at + 1);
-    const gone =
+    const isExpired =
       value === '' || attributes.some((part) => /^max-age=0$/i.test(part) || /^expires=thu, 01 jan 1970/i.test(part));
-    if (gone) this.jar(url).delete(name);
+    if (isExpired) this.jar(url).delete(name);
     else this.jar(url).set(name, value);
   }
 }

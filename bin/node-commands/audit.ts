@@ -37,7 +37,7 @@ export function addAuditCommand(program: Command, optionsOf: OptionsOf<NodeOptio
 
 function parseTime(text: string): number {
   const time = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(time)) throw new InvalidArgumentError('Write it like 2026-03-01 or 2026-03-01T14:00Z.');
+  if (Number.isNaN(time)) throw new InvalidArgumentError('Use a format such as 2026-03-01 or 2026-03-01T14:00Z.');
   return time;
 }
 

@@ -41,7 +41,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
   dataFlags(bundle.command('publish'))
     .description('Sign tools or reference data, and let every member fetch them. The files stay where they are.')
     .argument('[names...]', 'tool:ID[@VERSION], repository:OWNER/NAME[@REVISION] or data:TABLE/KEY')
-    .option('--all', 'every tool and table line that is not built in and did not come in a bundle')
+    .option('--all', 'all tools and data table rows that are not built in or installed from a bundle')
     .option('--dry-run', 'only list the files that would be published')
     .addHelpText(
       'after',
@@ -52,7 +52,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
     );
 
   dataFlags(bundle.command('list'))
-    .description('The bundles of this node and of the members that are up, and the subscriptions.')
+    .description("List the bundles of this node and of reachable members, and this node's subscriptions.")
     .addHelpText('after', example('list --json'))
     .action((flags: Flags) => run('list', flags, {}, listingText));
 
@@ -62,7 +62,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
     .option('--from <institution>', 'only bundles that this institution has signed')
     .option('--all', 'every bundle of the institution that --from names')
     .option('--allow-code', ALLOW_CODE)
-    .option('--allow-shadowing', 'install a tool even if requests for a local tool could then get it')
+    .option('--allow-shadowing', 'install a tool even if it could be selected in place of a local tool')
     .option('--programs', PROGRAMS)
     .addHelpText('after', example('install data:bwa_mem_indexes/hg38', 'install repository:devteam/bwa --allow-code'))
     .action((names: string[], flags: Flags) => {
@@ -72,10 +72,10 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
 
   dataFlags(bundle.command('subscribe'))
     .description(
-      "Install an institution's present and future bundles, within a disk budget. Repeat it to change the terms.",
+      "Install an institution's current and future bundles, within a disk budget. Run it again to change the subscription.",
     )
-    .argument('<institution>', 'its name in the network')
-    .requiredOption('--budget <size>', 'the most disk space that its bundles may take, such as 200GB', bytesOf)
+    .argument('<institution>', "the institution's name in the network")
+    .requiredOption('--budget <size>', "maximum disk space for the institution's bundles, such as 200GB", parseSize)
     .option('--allow-code', ALLOW_CODE)
     .option('--programs', PROGRAMS)
     .addHelpText('after', example('subscribe "Uppsala University" --budget 200GB --allow-code'))
@@ -84,14 +84,14 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
       const text = (status: SubscriptionStatus & { silent: string[] }) => [
         ...resultsText(status),
         subscriptionText(status),
-        ...silentText(status.silent),
+        ...formatUnreachable(status.silent),
       ];
       return run('subscribe', flags, { institution, budgetBytes, allowCode, programs }, text);
     });
 
   dataFlags(bundle.command('unsubscribe'))
-    .description('End a subscription. The bundles that it installed stay.')
-    .argument('<institution>', 'its name in the network')
+    .description('Cancel a subscription. Its bundles stay installed.')
+    .argument('<institution>', "the institution's name in the network")
     .addHelpText('after', example('unsubscribe "Uppsala University"'))
     .action((institution: string, flags: Flags) =>
       run('unsubscribe', flags, { institution }, () => [
@@ -106,7 +106,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOpt
     .action((names: string[], flags: Flags) => run('remove', flags, { names }, resultsText));
 }
 
-/** Each bundle gets its own bar. */
+/** Sends a command to the running node, and shows a progress bar for each bundle. */
 function withProgress(folder: string, command: string, args: Record<string, unknown>): Promise<unknown> {
   let shown = { name: '', bar: progressBar('') };
   return callControl(folder, command, args, ({ name, doneBytes, totalBytes }) => {
@@ -118,8 +118,8 @@ function withProgress(folder: string, command: string, args: Record<string, unkn
   }).finally(() => shown.bar.end());
 }
 
-/** GB is 1000³ bytes, as in the commands' output, and GiB is 1024³. */
-function bytesOf(text: string): number {
+/** Parses a size into bytes. GB is 1000³ bytes, as in the commands' output, and GiB is 1024³. */
+function parseSize(text: string): number {
   const [, number, prefix = ' ', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/.exec(text.toLowerCase()) ?? [];
   const bytes = Math.round(Number(number) * (binary ? 1024 : 1000) ** ' kmgt'.indexOf(prefix));
   if (!Number.isSafeInteger(bytes) || bytes < 1) throw new InvalidArgumentError('Give a size such as 500MB or 2TB.');
@@ -151,7 +151,7 @@ function listingText({ bundles, subscriptions, silent }: BundleListing): string[
       : ['There are no bundles.']),
     ...bundles.flatMap(({ name, notes }) => notes.map((note) => (note.startsWith(name) ? note : `${name}: ${note}`))),
     ...subscriptions.map(subscriptionText),
-    ...silentText(silent),
+    ...formatUnreachable(silent),
   ];
 }
 
@@ -160,6 +160,6 @@ function subscriptionText({ institution, allowCode, usedBytes, budgetBytes }: Su
   return `Subscribed to the ${what} of ${institution}: ${inBytes(usedBytes)} of ${inBytes(budgetBytes)} used.`;
 }
 
-function silentText(silent: readonly string[]): string[] {
+function formatUnreachable(silent: readonly string[]): string[] {
   return silent.length > 0 ? [`No response from ${silent.join(', ')}, so bundles may be missing.`] : [];
 }

@@ -1,4 +1,4 @@
-/** `galaxy-node config validate`: the options, and the files that say where jobs go. It needs no running node. */
+/** `galaxy-node config validate`: validates the options and the job routing files. The node need not be running. */
 import type { Command } from 'commander';
 import { problemText, type RoutingProblem } from '../../node/jobs/routing/problems.js';
 import type { NodeOptions } from '../../node/options.js';
@@ -11,7 +11,7 @@ const LEVELS = ['note', 'waits', 'error'] as const;
 export function addValidateCommand(config: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(config.command('validate'))
     .description(
-      'Check the options, job_conf and the TPV files. Exit code 1 for errors, and for rules that make jobs wait.',
+      'Validate the options, job_conf and the TPV files. Exits with 1 on errors, and on unsupported rules that make jobs wait.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node config validate --set jobs.conf=/srv/galaxy/job_conf.yml\n')
     .action((flags: CommonFlags) =>
@@ -19,24 +19,26 @@ export function addValidateCommand(config: Command, optionsOf: OptionsOf<NodeOpt
         const { options } = optionsOf(flags);
         const { loadRouting } = await import('../../node/jobs/routing/load.js');
         const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
-        // No problem depends on the figures that a job has by default.
+        // The default job resources do not affect validation, so placeholders are enough.
         const { problems, isEmpty } = await loadRouting(files, { cores: 1, memoryMb: null, walltimeMs: null });
         const valid = problems.every(({ level }) => level === 'note');
         printResult(flags, { valid, problems }, () =>
-          isEmpty ? ['The options are valid. No file says where jobs go: all run on this machine.'] : lines(problems),
+          isEmpty
+            ? ['The options are valid. No job routing is configured, so all jobs run on this machine.']
+            : lines(problems),
         );
         return valid ? 0 : 1;
       }, flags),
     );
 }
 
-/** The worst comes last, where it stays on the screen. */
+/** Formats the problems with the most severe last, so that they stay on screen. */
 function lines(problems: readonly RoutingProblem[]): string[] {
   const [notes = [], waits = [], errors = []] = LEVELS.map((level) => problems.filter((one) => one.level === level));
   return [
     ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${problemText(problem)}`),
     errors.length + waits.length === 0
-      ? 'The options and the files that say where jobs go are valid.'
-      : `${counted(errors.length, 'error')}, and ${counted(waits.length, 'rule')} that cannot be followed here. Jobs that they would decide wait.`,
+      ? 'The options and the job routing files are valid.'
+      : `${counted(errors.length, 'error')}, and ${counted(waits.length, 'rule')} that this node cannot apply. Affected jobs will wait.`,
   ];
 }

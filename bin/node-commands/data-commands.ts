@@ -1,6 +1,6 @@
 /**
- * `galaxy-node data …`: the tables from which tools choose genomes, indexes and databases. They are files in the data
- * folder, read again when they change: it makes no difference whether the node runs.
+ * `galaxy-node data …`: manages the data tables from which tools select genomes, indexes and databases. The tables are
+ * files in the data folder that the node reloads on change, so it need not be running.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -17,27 +17,27 @@ import { runCommand } from '../cli/run.js';
 const dataCommandErrors = defineErrors('data-command', {
   'bad-column': {
     kind: 'bad-request',
-    say: '"{text}" does not say what a column holds.',
+    say: '--column expects name=value, but got "{text}".',
     mend: 'For example: --column value=hg38',
   },
   'twice-column': { kind: 'bad-request', say: 'The column {name} was given twice.', mend: 'Give each column once.' },
 });
 
-/** Lines of one table that are printed for people. */
+/** Maximum number of table rows printed without --json. */
 const SHOWN_MAX = 1000;
 
 export function addDataCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   const data = program
     .command('data')
-    .description('The genomes, indexes and databases that tools of this node can choose from.')
+    .description("Manage reference data: the genomes, indexes and databases available to this node's tools.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n');
 
   dataFlags(data.command('add'))
-    .description('Add one line to a data table. The files stay where they are; a running node offers them at once.')
-    .argument('<table>', 'its name, as `data list` prints it')
+    .description('Add a row to a data table. The files are not copied, and a running node offers them immediately.')
+    .argument('<table>', "the table's name, from `data list`")
     .option(
       '--column <name=value>',
-      'what a column holds; may be repeated (value is needed, name is the value and dbkey "?" when not given)',
+      'set a column; may be repeated (value is required; name defaults to the value, and dbkey to "?")',
       collected,
       [],
     )
@@ -51,14 +51,14 @@ Example:
     )
     .action((table: string, flags: CommonFlags & { column: string[] }) =>
       runCommand(async () => {
-        const { folder, adopted } = tablesPlace(optionsOf(flags));
-        const row = columnsOf(flags.column);
+        const { folder, adopted } = getTableLocations(optionsOf(flags));
+        const row = parseColumns(flags.column);
         const { addDataTableRow } = await import('../../node/toolbox/data-tables/data-table-row.js');
         const added = await addDataTableRow(folder, table, row, adopted);
         const path = row.path;
-        const isMissing = path?.startsWith('/') === true && !isThere(path);
+        const isMissing = path?.startsWith('/') === true && !existsAsFileOrPrefix(path);
         printResult(flags, { table, ...added, pathMissing: isMissing }, () => [
-          `${table} has ${row.value} now (${added.file}).`,
+          `Added ${row.value} to ${table} (${added.file}).`,
           ...(isMissing ? [`There is no file ${path} on this machine; tools that use it would fail.`] : []),
         ]);
         return 0;
@@ -66,12 +66,12 @@ Example:
     );
 
   dataFlags(data.command('list'))
-    .description('Every data table with its columns; of one table every line.')
+    .description('List all data tables with their columns, or the rows of one table.')
     .argument('[table]', 'the name of a table')
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n  $ galaxy-node data list bwa_mem_indexes --json\n')
     .action((table: string | undefined, flags: CommonFlags) =>
       runCommand(async () => {
-        const { folder, adopted } = tablesPlace(optionsOf(flags));
+        const { folder, adopted } = getTableLocations(optionsOf(flags));
         const { listTable, listTables } = await import('../../node/toolbox/data-tables/data-table-list.js');
         if (table !== undefined) {
           const listed = listTable(folder, table, adopted);
@@ -80,9 +80,7 @@ Example:
         }
         const listed = listTables(folder, adopted);
         printResult(flags, listed, () => [
-          ...listed.tables.map(
-            ({ name, rows, columns }) => `${name}: ${counted(rows, 'line')} (${columns.join(', ')})`,
-          ),
+          ...listed.tables.map(({ name, rows, columns }) => `${name}: ${counted(rows, 'row')} (${columns.join(', ')})`),
           ...problemsText(listed.problems),
         ]);
         return 0;
@@ -90,20 +88,23 @@ Example:
     );
 }
 
-/** Itself, or files that begin with it: the path of an index is what all of its files begin with. */
-function isThere(path: string): boolean {
+/** Whether the path exists as a file or as a file name prefix. An index's path is the common prefix of its files. */
+function existsAsFileOrPrefix(path: string): boolean {
   if (existsSync(path)) return true;
   const folder = dirname(path);
   return existsSync(folder) && readdirSync(folder).some((name) => name.startsWith(`${basename(path)}.`));
 }
 
-/** The folder must be a node's: else a mistyped one would be a new place for tables that nobody reads. */
-function tablesPlace({ folder, options }: { folder: string; options: NodeOptions }) {
+/**
+ * Returns the data table locations. Requires a node's data folder, so that a mistyped path does not create unused
+ * tables.
+ */
+function getTableLocations({ folder, options }: { folder: string; options: NodeOptions }) {
   DataFolder.open(folder, 'node');
   return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
-function columnsOf(given: readonly string[]): Record<string, string> {
+function parseColumns(given: readonly string[]): Record<string, string> {
   const row = new Map<string, string>();
   for (const text of given) {
     const cut = text.indexOf('=');
@@ -125,5 +126,5 @@ function rowsText({ name, columns, rows }: { name: string; columns: string[]; ro
 }
 
 function problemsText(problems: readonly { file: string; line: number | undefined; message: string }[]): string[] {
-  return problems.map(({ file, line, message }) => `Left out: ${file}${line ? `:${line}` : ''}: ${message}`);
+  return problems.map(({ file, line, message }) => `Skipped: ${file}${line ? `:${line}` : ''}: ${message}`);
 }

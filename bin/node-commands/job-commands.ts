@@ -1,4 +1,4 @@
-/** `galaxy-node job …`: what the running node knows of a job. */
+/** `galaxy-node job …`: queries the running node about a job. */
 import type { Command } from 'commander';
 import type { JobExplanation } from '../../node/commands/jobs.js';
 import type { NodeOptions } from '../../node/options.js';
@@ -10,10 +10,10 @@ import { runCommand } from '../cli/run.js';
 const EXAMPLE = '\nExample:\n  $ galaxy-node job explain 0a1b2c3d4e5f6071\n';
 
 export function addJobCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
-  const job = program.command('job').description('Ask the running node about a job.').addHelpText('after', EXAMPLE);
+  const job = program.command('job').description('Inspect jobs on the running node.').addHelpText('after', EXAMPLE);
 
   dataFlags(job.command('explain'))
-    .description('Say where a job goes and by which rules, and why it waits.')
+    .description("Show a job's destination, the routing rules that chose it, and why the job is waiting.")
     .argument('<id>', "the job's id, as the API and a dataset's details show it")
     .addHelpText('after', EXAMPLE)
     .action((id: string, flags: CommonFlags) =>

@@ -1,3 +1,4 @@
+/** `galaxy-node join` and `rejoin`: join a network, or resume membership from a restored data folder. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -9,7 +10,7 @@ import { progressBar } from '../cli/progress.js';
 import { runCommand } from '../cli/run.js';
 import { loadNode } from './load-node.js';
 
-interface Joined {
+interface JoinResponse {
   network: string;
   name: string;
   nodeNumber: number;
@@ -19,9 +20,7 @@ interface Joined {
 
 export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('join'))
-    .description(
-      'Join a network with the line that its coordinator gave you. Works while the node runs, and before its first start.',
-    )
+    .description('Join a network with an invitation from its coordinator. The node may be running or stopped.')
     .argument('<line>', 'the invitation, galaxy-invite:…')
     .addHelpText('after', "\nExample:\n  $ galaxy-node join 'galaxy-invite:eyJhbGciOi…'\n")
     .action((line: string, flags: CommonFlags) =>
@@ -31,12 +30,12 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
         let steps = 0;
         const onProgress = (progress: Record<string, unknown>) => {
           steps = Number(progress.steps ?? 0);
-          // A step is named when it begins.
+          // Progress is reported when a step starts, so that step is not yet complete.
           bar.update(Number(progress.step ?? 1) - 1, steps, String(progress.doing ?? 'joining'));
         };
         try {
           const joined = DataFolder.running(folder)
-            ? ((await callControl(folder, 'join', { line }, onProgress)) as Joined)
+            ? ((await callControl(folder, 'join', { line }, onProgress)) as JoinResponse)
             : await joinStopped(options, folder, line, onProgress);
           bar.update(steps, steps, 'joined');
           bar.end();
@@ -54,7 +53,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
 
   dataFlags(program.command('rejoin'))
     .description(
-      'Let a data folder that was restored from a backup go on in place of the lost one. What it lacks comes from the other nodes.',
+      'Let a data folder restored from a backup replace the lost original. Missing data is fetched from the other nodes.',
     )
     .addHelpText(
       'after',
@@ -67,7 +66,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptio
         try {
           const { peerId, storeId } = data.beginAnew(randomHex(systemRandom, 16), systemClock.now());
           printResult(flags, { folder, peerId, storeId }, () => [
-            `${folder} goes on as ${peerId} at its next start. No other copy of it may be started from now on.`,
+            `${folder} will resume as ${peerId} at its next start. Never start another copy of this folder.`,
             `Next: ${commandName('galaxy-node')} start --data ${folder}`,
           ]);
         } finally {
@@ -83,7 +82,7 @@ async function joinStopped(
   folder: string,
   line: string,
   onProgress: (progress: Record<string, unknown>) => void,
-): Promise<Joined> {
+): Promise<JoinResponse> {
   const { openCore } = await loadNode();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {

@@ -1,4 +1,4 @@
-/** `galaxy-node drain`, `away`, `can-stop` and `stop`: the ways in which a running node ends. */
+/** `galaxy-node drain`, `away`, `can-stop` and `stop`: the ways to shut down a running node. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
@@ -18,19 +18,24 @@ interface DrainFlags extends CommonFlags {
 
 export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('drain'))
-    .description('Hand everything over to the other nodes, then exit 0 with a receipt.')
-    .option('--dry-run', 'only say what would be handed over, and whether it can be')
-    .option('--accept-copies <n>', 'be content with fewer verified holders than the network wants', wholeNumber)
-    .option('--now', 'copy at full speed and at any hour, whatever caps and hours are set; also for a drain under way')
-    .option('--cancel', 'call a drain off that is under way; the node serves again')
-    .option('--abandon', 'exit at the deadline even when something is not safe (exit code 1)')
+    .description(
+      'Leave the network permanently: hand over all users and data to other nodes, then exit with a receipt.',
+    )
+    .option('--dry-run', 'only show what would be handed over, and whether the drain is possible')
+    .option('--accept-copies <n>', 'accept fewer verified holders than the network requires', wholeNumber)
+    .option(
+      '--now',
+      'replicate at full speed, ignoring bandwidth limits and hours; also applies to a drain in progress',
+    )
+    .option('--cancel', 'cancel a drain in progress, and resume serving')
+    .option('--abandon', 'exit at the deadline even if some data is not safe (exit code 1)')
     .addHelpText('after', '\nExample:\n  $ galaxy-node drain --dry-run\n  $ galaxy-node drain\n')
     .action((flags: DrainFlags) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
         const bar = progressBar('draining');
         let step = '';
-        const answer = (await callControl(
+        const response = (await callControl(
           folder,
           'drain',
           {
@@ -41,7 +46,7 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
             cancel: flags.cancel ?? false,
           },
           (progress) => {
-            // After its last step a drain has no step again, as before its first.
+            // A drain reports `begin` whenever no step is active, including after the last one.
             const isAfterLast = progress.step === 'begin' && step !== '';
             if (progress.step !== step && !isAfterLast && !flags.json)
               process.stderr.write(`${String(progress.say ?? progress.step)}\n`);
@@ -51,54 +56,56 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
           },
         )) as { text: string[]; safe: boolean };
         bar.end();
-        printResult(flags, answer, () => answer.text);
-        return answer.safe ? 0 : 1;
+        printResult(flags, response, () => response.text);
+        return response.safe ? 0 : 1;
       }, flags),
     );
 
   dataFlags(program.command('away'))
     .description(
-      'Stop the node for a while: people at work go on at other nodes, and it is expected back. At most two minutes.',
+      'Stop the node temporarily. Active users move to other nodes, and the network expects it back. Takes at most two minutes.',
     )
     .option(
       '--for <time>',
-      'how long it will be away, at most 24h: 20m, 2h (default: network.awayMinutes)',
+      'expected downtime, such as 20m or 2h, up to 24h (default: network.awayMinutes)',
       lengthOfTime,
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node away --for 20m\n')
     .action((flags: CommonFlags & { for?: number }) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
-        let said = '';
-        const answer = (await callControl(
+        let lastMessage = '';
+        const response = (await callControl(
           folder,
           'away',
           flags.for === undefined ? {} : { forMs: flags.for },
           (progress) => {
-            const say = progressText(progress);
-            if (say !== said && !flags.json) process.stderr.write(`${say}\n`);
-            said = say;
+            const message = progressText(progress);
+            if (message !== lastMessage && !flags.json) process.stderr.write(`${message}\n`);
+            lastMessage = message;
           },
         )) as { text: string[] };
-        printResult(flags, answer, () => answer.text);
+        printResult(flags, response, () => response.text);
         return 0;
       }, flags),
     );
 
   dataFlags(program.command('can-stop'))
-    .description('Whether this machine may be switched off now, what is only here, and how long leaving would take.')
+    .description(
+      'Check whether this machine can be switched off now, which data exists only on it, and how long leaving would take.',
+    )
     .addHelpText('after', '\nExample:\n  $ galaxy-node can-stop && systemctl poweroff\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
-        const answer = (await callControl(folder, 'can-stop', {})) as { text: string[]; may: boolean };
-        printResult(flags, answer, () => answer.text);
-        return answer.may ? 0 : 1;
+        const response = (await callControl(folder, 'can-stop', {})) as { text: string[]; may: boolean };
+        printResult(flags, response, () => response.text);
+        return response.may ? 0 : 1;
       }, flags),
     );
 
   dataFlags(program.command('stop'))
-    .description('Stop the node without draining: its data stays here and it goes on at the next start.')
+    .description('Stop the node without draining. It keeps its data and resumes at the next start.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node stop\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {

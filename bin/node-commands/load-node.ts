@@ -1,4 +1,4 @@
-/** The node is loaded by the commands that need it: help and questions to a running node stay quick. */
+/** Imports the node's code on demand, so that help and commands to a running node start quickly. */
 export function loadNode() {
   return import('../../node/node.js');
 }

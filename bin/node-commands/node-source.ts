@@ -1,4 +1,4 @@
-/** Where the options of a node come from, for every command that has some. */
+/** The node's option specs, environment variable prefix and configuration file name, shared by all commands. */
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../node/options.js';
 
 export const NODE_SOURCE = {

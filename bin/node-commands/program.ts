@@ -1,4 +1,7 @@
-/** The command tree of `galaxy-node`. Each group of commands is one file and one line below; the help lists them in that order. */
+/**
+ * This folder holds the commands of `galaxy-node`, one file per group. This file builds the command tree; the help
+ * lists the groups in the order in which they are added.
+ */
 
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
@@ -34,7 +37,7 @@ export function optionsOf(flags: CommonFlags): {
 
 export function createNodeProgram(): Command {
   const program = oneLineErrors(new Command('galaxy-node'))
-    .description('A whole Galaxy on your own machine, alone or in a network of trusted institutions.')
+    .description('A complete Galaxy server on your own machine, standalone or in a network of trusted institutions.')
     .version(packageVersion())
     .addHelpText(
       'after',
@@ -42,7 +45,7 @@ export function createNodeProgram(): Command {
 Example:
   $ galaxy-node init --name "Uppsala University"
   $ galaxy-node start
-  $ galaxy-node join 'galaxy-invite:…'      # the line that the network's coordinator gave you
+  $ galaxy-node join 'galaxy-invite:…'      # the invitation from the network's coordinator
 `,
     );
 

@@ -1,4 +1,7 @@
-/** `galaxy-node tool install` by name, `update`, `remove` and `repositories`. They work beside a running node and without one. */
+/**
+ * The Tool Shed commands: `galaxy-node tool install` by name, `update`, `remove` and `repositories`. The node may be
+ * running or stopped.
+ */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,40 +41,49 @@ export interface InstallFlags extends CommonFlags {
   dependencies: boolean;
 }
 
-/** The name of the list that comes with the product. */
+/** Argument that selects the bundled list of tutorial tools. */
 const TUTORIALS = 'tutorials';
 const PROGRESS_MS = 3000;
-export const INTERRUPTED = 'Interrupted. What was installed whole stays; run the command again for the rest.';
+export const INTERRUPTED = 'Interrupted. Completed installations are kept; run the command again to install the rest.';
 const loadAdmin = () => import('../../node/commands/tool-admin/shed-offline.js');
 
-/** A mistyped path such as `tools/seqk` has the form of a name too, so a folder `tools` here makes it a path. */
-export function isFromShed(what: string, flags: InstallFlags): boolean {
+/**
+ * Whether the argument refers to a Tool Shed rather than a local path. A mistyped path such as `tools/seqk` looks like
+ * OWNER/NAME, so it counts as a path if `tools` exists.
+ */
+export function isFromShed(target: string, flags: InstallFlags): boolean {
   if (flags.list || flags.shed !== undefined) return true;
-  if (existsSync(what)) return false;
-  if (what === TUTORIALS) return true;
-  if (readToolId(what) !== undefined || /^[^/]+\/[^/]+@/.test(what)) return true;
-  return readName(what) !== undefined && !/\.(?:xml|ya?ml|lock)$/.test(what) && !existsSync(what.split('/')[0] ?? '');
+  if (existsSync(target)) return false;
+  if (target === TUTORIALS) return true;
+  if (readToolId(target) !== undefined || /^[^/]+\/[^/]+@/.test(target)) return true;
+  return (
+    readName(target) !== undefined && !/\.(?:xml|ya?ml|lock)$/.test(target) && !existsSync(target.split('/')[0] ?? '')
+  );
 }
 
-export function installFromShed(what: string, flags: InstallFlags, optionsOf: OptionsOf<NodeOptions>): Promise<never> {
+export function installFromShed(
+  target: string,
+  flags: InstallFlags,
+  optionsOf: OptionsOf<NodeOptions>,
+): Promise<never> {
   return runInterruptible(
     async (signal) => {
       const { place, installer } = await open(optionsOf(flags));
       const sheds = [...(flags.shed === undefined ? [] : [flags.shed]), ...place.options['tools.sheds'], MAIN_SHED];
       const section = flags.section === undefined ? undefined : { label: flags.section.trim().slice(0, 255) };
       const defaults = { shed: shedOf(sheds[0] ?? MAIN_SHED), section, withDependencies: flags.dependencies };
-      if (what === TUTORIALS && !(flags.list && existsSync(what))) {
-        const entries = await listIn(join(packageRoot(), 'node/toolbox/tools/tutorials.yml'), defaults);
+      if (target === TUTORIALS && !(flags.list && existsSync(target))) {
+        const entries = await readListFile(join(packageRoot(), 'node/toolbox/tools/tutorials.yml'), defaults);
         return installAll(installer, entries, { place, flags: { programs: true, ...flags }, signal });
       }
-      if (flags.list) return installAll(installer, await listIn(what, defaults), { place, flags, signal });
-      const byId = readToolId(what);
-      // The id may come from a stranger's workflow, so it does not choose the Tool Shed by itself.
-      const named = byId ? { ...byId, shed: listedShed(byId.shed, sheds) } : readName(what);
-      if (named === undefined) throw shedErrors('bad-name', { text: what });
+      if (flags.list) return installAll(installer, await readListFile(target, defaults), { place, flags, signal });
+      const byId = readToolId(target);
+      // The tool id may come from an untrusted workflow, so its Tool Shed must be one of the configured ones.
+      const named = byId ? { ...byId, shed: listedShed(byId.shed, sheds) } : readName(target);
+      if (named === undefined) throw shedErrors('bad-name', { text: target });
       const { wanted, added } = await installer.install({ ...defaults, ...named }, fetching(signal));
       const state = added.length > 0 ? 'installed' : 'already-installed';
-      return tell([{ repository: labelOf(wanted), state, added }], place, flags, signal);
+      return finishAndReport([{ repository: labelOf(wanted), state, added }], place, flags, signal);
     },
     { ...flags, interrupted: INTERRUPTED },
   );
@@ -79,11 +91,11 @@ export function installFromShed(what: string, flags: InstallFlags, optionsOf: Op
 
 export function addShedCommands(tool: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(tool.command('update'))
-    .description('Install the newest revision of repositories from Tool Sheds. Older revisions stay.')
+    .description('Install the newest revision of Tool Shed repositories. Older revisions stay installed.')
     .argument('[repository...]', 'OWNER/NAME; by default all that are installed')
     .option('--shed <url>', 'only repositories of this Tool Shed')
-    .option('--check', 'only say which have a newer revision')
-    .option('--no-dependencies', 'leave out the repositories that they need')
+    .option('--check', 'only list the repositories that have a newer revision')
+    .option('--no-dependencies', 'do not install repository dependencies')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool update devteam/fastqc\n')
     .action((names: string[], flags: InstallFlags & { check?: boolean }) =>
       runInterruptible(
@@ -93,9 +105,9 @@ export function addShedCommands(tool: Command, optionsOf: OptionsOf<NodeOptions>
           const host = flags.shed === undefined ? undefined : shedHost(shedOf(flags.shed));
           const all = (await installer.folder.all()).filter(({ shed }) => (host ?? shedHost(shed)) === shedHost(shed));
           const chosen = names.length === 0 ? all : names.flatMap((name) => installedAs(all, name, undefined));
-          const wishes = updatesOf(chosen, flags.dependencies);
-          if (flags.check) return checkUpdates(installer, wishes, flags, signal);
-          const entries = wishes.map((wish) => ({ wish }));
+          const requests = updatesOf(chosen, flags.dependencies);
+          if (flags.check) return checkUpdates(installer, requests, flags, signal);
+          const entries = requests.map((request) => ({ wish: request }));
           return installAll(installer, entries, { place, flags, signal });
         },
         { ...flags, interrupted: INTERRUPTED },
@@ -103,10 +115,10 @@ export function addShedCommands(tool: Command, optionsOf: OptionsOf<NodeOptions>
     );
 
   dataFlags(tool.command('remove'))
-    .description('Remove a repository that came from a Tool Shed. Its data tables and what it needed stay.')
+    .description('Remove a Tool Shed repository. Its data tables and dependencies stay installed.')
     .argument('<repository>', 'OWNER/NAME, or OWNER/NAME@REVISION')
-    .option('--shed <url>', 'the Tool Shed that it came from')
-    .option('--all', 'every revision of it')
+    .option('--shed <url>', 'the Tool Shed that the repository came from')
+    .option('--all', 'remove all revisions of the repository')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool remove devteam/fastqc --all\n')
     .action((name: string, flags: CommonFlags & { shed?: string; all?: boolean }) =>
       runCommand(async () => {
@@ -125,24 +137,28 @@ export function addShedCommands(tool: Command, optionsOf: OptionsOf<NodeOptions>
         const neededBy = left.filter(({ needs }) => needs.some((one) => gone.has(keyOf(one)))).map(labelOf);
         printResult(flags, { removed, neededBy, reloaded }, () => [
           ...removed.map((one) => `Removed ${labelOf(one)}.`),
-          ...neededBy.map((one) => `${one} names it as a dependency, and installing or updating that brings it back.`),
+          ...neededBy.map(
+            (one) => `${one} depends on the removed repository, and will reinstall it when installed or updated.`,
+          ),
         ]);
         return 0;
       }, flags),
     );
 
   dataFlags(tool.command('repositories'))
-    .description('Every revision that was installed from a Tool Shed.')
-    .option('--yaml', 'print them as a list for `tool install --list` and for Ephemeris')
+    .description('List all installed Tool Shed repositories and revisions.')
+    .option('--yaml', 'print a tool list for `tool install --list` and Ephemeris')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool repositories --yaml > tool_list.yaml.lock\n')
     .action((flags: CommonFlags & { yaml?: boolean }) =>
       runCommand(async () => {
         const { installer } = await open(optionsOf(flags));
-        const repositories = await installer.folder.all((file, error) => say(`${file}: ${describeError(error)}`));
+        const repositories = await installer.folder.all((file, error) =>
+          printProgress(`${file}: ${describeError(error)}`),
+        );
         const { toolListText } = await import('../../node/toolbox/shed/tool-list-file.js');
         printResult(flags, { repositories }, () => {
           if (flags.yaml) return [toolListText(repositories).trimEnd()];
-          if (repositories.length === 0) return ['No repository of a Tool Shed is installed.'];
+          if (repositories.length === 0) return ['No Tool Shed repositories are installed.'];
           const rows = repositories.map((one) => [labelOf(one), shedHost(one.shed), inDate(one.installedAt)]);
           return columns([['REPOSITORY', 'TOOL SHED', 'INSTALLED'], ...rows]);
         });
@@ -156,8 +172,14 @@ export async function open(place: NodeFolder): Promise<{ place: NodeFolder; inst
   return { place, installer: (await loadAdmin()).installerOf(systemClock, place) };
 }
 
-/** Errors: `shed/bad-list`. */
-async function listIn(file: string, defaults: Pick<Wish, 'shed' | 'section' | 'withDependencies'>): Promise<Listed[]> {
+/**
+ * Reads a YAML tool list.
+ * @throws `shed/bad-list`
+ */
+async function readListFile(
+  file: string,
+  defaults: Pick<Wish, 'shed' | 'section' | 'withDependencies'>,
+): Promise<Listed[]> {
   const { readToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
   const { decodeSource } = await import('../../node/toolbox/wrapper/xml-bytes.js');
   let bytes: Buffer;
@@ -169,7 +191,7 @@ async function listIn(file: string, defaults: Pick<Wish, 'shed' | 'section' | 'w
     throw shedErrors('bad-list', { file, reason }, { cause });
   }
   const { entries, notes } = readToolList(decodeSource(bytes, file), file, defaults);
-  for (const note of notes) say(note);
+  for (const note of notes) printProgress(note);
   return entries;
 }
 
@@ -183,19 +205,26 @@ async function installAll(
     await reload(place.folder);
     throw error;
   });
-  return tell(outcomes, place, flags, signal);
+  return finishAndReport(outcomes, place, flags, signal);
 }
 
-async function tell(outcomes: Outcome[], place: NodeFolder, flags: InstallFlags, signal: AbortSignal): Promise<number> {
+async function finishAndReport(
+  outcomes: Outcome[],
+  place: NodeFolder,
+  flags: InstallFlags,
+  signal: AbortSignal,
+): Promise<number> {
   const { environmentsText, installPrograms, reportOf, reportText } = await loadAdmin();
   const labels = new Set(outcomes.flatMap(({ repository, added }) => [repository, ...added.map(labelOf)]));
   const chosen = (toolbox: Toolbox) =>
     toolbox.tools().filter(({ repository }) => repository && labels.has(labelOf(repository)));
   const environments = flags.programs ? await installPrograms(systemClock, place, chosen, fetching(signal)) : [];
-  // Also when nothing is new: an earlier command may have ended before it told the node.
+  // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reload(place.folder);
   const report = await reportOf(outcomes, place);
-  const when = reloaded ? 'The running node has the new tools.' : 'The node has the new tools at its next start.';
+  const when = reloaded
+    ? 'The running node has loaded the new tools.'
+    : 'The node will load the new tools at its next start.';
   printResult(flags, { ...report, environments, reloaded }, () => [
     ...(outcomes.length === 0 ? ['There is nothing to install.'] : reportText(report).map(withoutControlCharacters)),
     ...environmentsText(environments).map(withoutControlCharacters),
@@ -206,31 +235,31 @@ async function tell(outcomes: Outcome[], place: NodeFolder, flags: InstallFlags,
 
 async function checkUpdates(
   installer: Installer,
-  wishes: readonly Wish[],
+  requests: readonly Wish[],
   flags: CommonFlags,
   signal: AbortSignal,
 ): Promise<number> {
   const newer: string[] = [];
   const failed: string[] = [];
-  for (const wish of wishes) {
+  for (const request of requests) {
     try {
-      const revision = await installer.client.choose(wish, signal);
-      const held = await installer.folder.revisionsOf(wish);
-      if (!held.some((one) => one.revision === revision)) newer.push(labelOf({ ...wish, revision }));
+      const revision = await installer.client.choose(request, signal);
+      const held = await installer.folder.revisionsOf(request);
+      if (!held.some((one) => one.revision === revision)) newer.push(labelOf({ ...request, revision }));
     } catch (error) {
       signal.throwIfAborted();
-      failed.push(`${labelOf(wish)}: ${describeError(error)}`);
+      failed.push(`${labelOf(request)}: ${describeError(error)}`);
     }
   }
   printResult(flags, { newer, failed }, () => [
-    ...newer.map((one) => `${one} is newer than what is installed.`),
+    ...newer.map((one) => `${one} is newer than the installed revision.`),
     ...failed.map((one) => `Failed: ${one}`),
     ...(newer.length + failed.length === 0 ? ['There are no newer revisions.'] : []),
   ]);
   return failed.length > 0 ? 1 : 0;
 }
 
-/** Whether a node runs, and has read its tools again. */
+/** Makes a running node reload its tools. Returns false if the node is stopped. */
 export async function reload(folder: string): Promise<boolean> {
   if (DataFolder.running(folder) === undefined) return false;
   await callControl(folder, 'reload-tools', {});
@@ -238,19 +267,19 @@ export async function reload(folder: string): Promise<boolean> {
 }
 
 /** Progress goes to standard error, so that the result can be piped. */
-function say(line: string): void {
+function printProgress(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }
 
 export function fetching(signal: AbortSignal) {
-  let saidAt = systemClock.monotonic();
-  const sayNow = (line: string) => {
-    saidAt = systemClock.monotonic();
-    say(line);
+  let printedAt = systemClock.monotonic();
+  const printNow = (line: string) => {
+    printedAt = systemClock.monotonic();
+    printProgress(line);
   };
   const onBytes = (arrived: number, size: number | undefined) => {
-    if (systemClock.monotonic() - saidAt < PROGRESS_MS) return;
-    sayNow(`  ${inBytes(arrived)}${size === undefined ? '' : ` of ${inBytes(size)}`}`);
+    if (systemClock.monotonic() - printedAt < PROGRESS_MS) return;
+    printNow(`  ${inBytes(arrived)}${size === undefined ? '' : ` of ${inBytes(size)}`}`);
   };
-  return { signal, say: sayNow, onBytes };
+  return { signal, say: printNow, onBytes };
 }

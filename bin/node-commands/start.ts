@@ -1,4 +1,4 @@
-/** `galaxy-node init` and `start`: making a node, and running it. */
+/** `galaxy-node init` and `start`: create and run a node. */
 import { type Command, Option } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -19,16 +19,16 @@ import { NODE_SOURCE } from './node-source.js';
 
 export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('init'))
-    .description('Make a new node: its data folder, its key and a configuration file with every option explained.')
+    .description('Create a node: its data folder, its key and a configuration file that explains every option.')
     .option('--name <name>', "the institution's name")
     .option('--listen <host:port>', 'where the web interface listens')
     .addHelpText('after', '\nExample:\n  $ galaxy-node init --name "Uppsala University" --data /srv/galaxy\n')
     .action((flags: CommonFlags & { name?: string; listen?: string }) =>
       runCommand(async () => {
         const { folder } = optionsOf({ ...flags, overrides: { name: flags.name, listen: flags.listen } });
-        const made = await init(folder, flags, { name: flags.name, listen: flags.listen });
-        printResult(flags, { folder, peerId: made.peerId, config: made.configFile }, () => [
-          `A new node is in ${folder}. Its options are in ${made.configFile}.`,
+        const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
+        printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
+          `Created a node in ${folder}. Its options are in ${created.configFile}.`,
           `Next: ${commandName('galaxy-node')} start --data ${folder}`,
         ]);
         return 0;
@@ -37,20 +37,18 @@ export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOpti
 
   dataFlags(program.command('start'))
     .description('Run the node until it is stopped.')
-    .option('--init', 'make the node first when there is none yet')
+    .option('--init', 'create the node first if it does not exist')
     .option('--name <name>', "the institution's name")
     .option('--listen <host:port>', 'where the web interface listens')
     .option('--public-url <url>', 'the URL under which browsers reach this node')
-    .addOption(
-      new Option('--log-level <level>', 'how much is logged').choices(['silent', 'error', 'warn', 'info', 'debug']),
-    )
+    .addOption(new Option('--log-level <level>', 'the log level').choices(['silent', 'error', 'warn', 'info', 'debug']))
     .addHelpText(
       'after',
       `
-Ctrl+C stops the node; its data stays and it goes on where it was at the next start. SIGTERM does what \`galaxy-node away\`
-does when it is in a network: people at work go on at other nodes, and the node is expected back. It drains instead where
-network.onTerminate says so, or is not set in a data folder that was made before there was this choice. SIGHUP does what
-\`galaxy-node config reload\` does.
+Ctrl+C stops the node; it keeps its data and resumes at the next start. In a network, SIGTERM acts like \`galaxy-node away\`
+(active users move to other nodes, and the node is expected back). SIGTERM drains the node instead if
+network.onTerminate is "drain", or is unset and the data folder predates that option. SIGHUP acts like
+\`galaxy-node config reload\`.
 
 Example:
   $ galaxy-node start --data /srv/galaxy --listen 0.0.0.0:8080
@@ -85,9 +83,9 @@ Example:
           if (flags.json)
             process.stdout.write(`${JSON.stringify({ ready: true, pid: process.pid, ...node.describe() })}\n`);
           else {
-            const about = node.describe();
-            const lines = [`Galaxy is at ${about.url}`];
-            if (about.network) lines.push(`It belongs to the network "${about.network}" as ${about.name}.`);
+            const info = node.describe();
+            const lines = [`Galaxy is at ${info.url}`];
+            if (info.network) lines.push(`It belongs to the network "${info.network}" as ${info.name}.`);
             if (first) {
               lines.push(
                 `Back up this folder: ${folder}`,
@@ -95,10 +93,10 @@ Example:
                 'Stop it:             Ctrl+C',
               );
             }
-            if (about.isolationWarning) lines.push(about.isolationWarning);
-            if (about.toolProblems > 0)
+            if (info.isolationWarning) lines.push(info.isolationWarning);
+            if (info.toolProblems > 0)
               lines.push(
-                `${counted(about.toolProblems, 'tool wrapper')} ${about.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,
+                `${counted(info.toolProblems, 'tool wrapper')} ${info.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,
               );
             process.stdout.write(`${lines.join('\n')}\n`);
           }

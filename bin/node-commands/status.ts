@@ -1,4 +1,4 @@
-/** `galaxy-node status`: what the running node says of itself. */
+/** `galaxy-node status`: prints the running node's status report. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import type { OverviewReport } from '../../node/status/overview.js';
@@ -14,8 +14,8 @@ interface NodeStatusText {
 
 export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('status'))
-    .description('What the node does: users, jobs, what is safe and what is at risk, and a drain under way.')
-    .option('--watch', 'show it again each second, under whether all is well, until Ctrl+C')
+    .description("Show the node's status: users, jobs, safe and at-risk data, and any drain in progress.")
+    .option('--watch', 'add a health summary, and refresh every second until Ctrl+C')
     .addHelpText('after', '\nExample:\n  $ galaxy-node status --json\n')
     .action((flags: CommonFlags & { watch?: boolean }) =>
       runCommand(async () => {
@@ -38,7 +38,7 @@ function overviewText({ health, stop, jobs }: OverviewReport): string[] {
   return [
     health.say,
     ...health.concerns.map(({ level, what, mend }) => `  ${level}: ${what} ${mend}`),
-    `May the machine be switched off? ${stop.say}`,
+    `Safe to switch off the machine? ${stop.say}`,
     `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${jobs.waiting} waiting, ${jobs.paused} paused; since the start ${jobs.ok} done, ${jobs.error} failed`,
   ].map(withoutControlCharacters);
 }

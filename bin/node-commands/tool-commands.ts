@@ -1,4 +1,4 @@
-/** `galaxy-node tool …`: what is in the toolbox, installing, testing and linting wrappers. Works without a running node. */
+/** `galaxy-node tool …`: lists, installs, tests and lints tool wrappers. The node need not be running. */
 
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -18,20 +18,20 @@ import { addShedCommands, type InstallFlags, installFromShed, isFromShed } from 
 const toolCommandErrors = defineErrors('tool-command', {
   'no-tool': {
     kind: 'not-found',
-    say: 'There is no tool "{id}" here.',
+    say: 'The tool "{id}" is not installed on this node.',
     mend: 'See `galaxy-node tool list`.',
   },
-  'no-file': { kind: 'not-found', say: 'There is no file or folder {path}.', mend: 'Check the name.' },
+  'no-file': { kind: 'not-found', say: 'There is no file or folder {path}.', mend: 'Check the path.' },
 });
 
 export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   const tool = program
     .command('tool')
-    .description('The tools of this node: list, show, install, update, remove, test and lint them.')
+    .description("List, show, install, update, remove, test and lint this node's tools.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool test tools/seqtk\n');
 
   dataFlags(tool.command('list'))
-    .description('Every tool: the bundled ones, those of tools.folders and those installed.')
+    .description('List all tools: bundled, installed, and from tools.folders.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool list\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -46,9 +46,9 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     );
 
   dataFlags(tool.command('show'))
-    .description('One tool: its parameters, outputs, packages and where they come from.')
+    .description("Show a tool's parameters, outputs, required packages and their sources.")
     .argument('<id>', 'the id of the tool, as `tool list` prints it')
-    .option('--tool-version <version>', 'another version than the newest')
+    .option('--tool-version <version>', 'the version to show (default: the newest)')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool show samtools_sort\n')
     .action((id: string, flags: CommonFlags & { toolVersion?: string }) =>
       runCommand(async () => {
@@ -70,8 +70,8 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
     .option('--programs', 'also create the conda environments of tools from a Tool Shed')
     .option('--no-programs', "create no environments for `tutorials`, the tools of Galaxy's first tutorials")
-    .option('--no-dependencies', 'leave out the repositories that it needs')
-    .option('--section <name>', 'the section of the tool panel in which it stands')
+    .option('--no-dependencies', 'do not install repository dependencies')
+    .option('--section <name>', 'the tool panel section to add the tools to')
     .addHelpText(
       'after',
       `
@@ -101,12 +101,16 @@ Example:
         if (reloaded) await callControl(folder, 'reload-tools', {});
         printResult(flags, { ...installed, reloaded }, () => [
           ...installed.tools.map(
-            ({ id, version, section }) => `${id} ${version} stands in the section "${section}" of the tool panel.`,
+            ({ id, version, section }) => `${id} ${version} is in the section "${section}" of the tool panel.`,
           ),
-          installed.replaced ? `It replaced what was in ${installed.folder}.` : `It is in ${installed.folder}.`,
-          reloaded ? 'The running node has it now.' : 'It is there at the next start.',
+          installed.replaced
+            ? `Replaced the previous installation in ${installed.folder}.`
+            : `Installed in ${installed.folder}.`,
+          reloaded
+            ? 'The running node has loaded the new tools.'
+            : 'The node will load the new tools at its next start.',
           ...installed.tables.map((table) => `The data table ${table} is defined now.`),
-          ...installed.refused.map(({ message }) => `Left out: ${message}`),
+          ...installed.refused.map(({ message }) => `Skipped: ${message}`),
           ...installed.lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
         ]);
         return 0;
@@ -117,17 +121,17 @@ Example:
 
   tool
     .command('test')
-    .description("Run wrappers' own tests on a throw-away node, and compare what comes out.")
+    .description('Run the tests of tool wrappers on a temporary node, and check their outputs.')
     .argument('<path...>', 'wrappers (XML), or folders of them')
     .option('--json', 'print one JSON object for scripts')
-    .option('--test <n>', 'only the test of this number', wholeNumber)
-    .option('--timeout <seconds>', "for each test (by default the test's own maxseconds, else 300)", wholeNumber)
-    .option('--parallel <n>', 'wrappers tested at the same time (by default one a core)', wholeNumber)
-    .option('--set <option=value>', 'set an option of the throw-away node; may be repeated', collected, [])
+    .option('--test <n>', 'run only the test with this number', wholeNumber)
+    .option('--timeout <seconds>', "time limit per test (default: the test's maxseconds, or 300)", wholeNumber)
+    .option('--parallel <n>', 'number of wrappers to test in parallel (default: one per core)', wholeNumber)
+    .option('--set <option=value>', 'set an option of the temporary node; may be repeated', collected, [])
     .addHelpText(
       'after',
       `
-Exit codes: 0 all that could be run passed, 1 one did not, 2 nothing was run.
+Exit codes: 0 all runnable tests passed, 1 a test failed, 2 no test was run.
 
 Example:
   $ galaxy-node tool test tools/seqtk
@@ -136,7 +140,7 @@ Example:
     )
     .action((paths: string[], flags: TestFlags) =>
       runInterruptible(async (signal) => {
-        refuseAbsent(paths);
+        assertPathsExist(paths);
         const { runToolTests } = await import('./tool-test.js');
         const { results, exitCode, seconds } = await runToolTests(
           paths.map((path) => resolve(path)),
@@ -145,7 +149,7 @@ Example:
             only: flags.test,
             parallel: flags.parallel ?? availableParallelism(),
             timeoutMs: flags.timeout === undefined ? undefined : flags.timeout * 1000,
-            // Whoever reads the object sees progress on the other channel.
+            // With --json, progress goes to standard error so that standard output stays valid JSON.
             print: (line) => (flags.json ? process.stderr : process.stdout).write(`${line}\n`),
           },
           signal,
@@ -159,7 +163,7 @@ Example:
 
   tool
     .command('lint')
-    .description('Say everything that is wrong with wrappers, with the place and the mend.')
+    .description('Lint tool wrappers; print each problem with its location and a suggested fix.')
     .argument('<path...>', 'wrappers (XML), or folders of them')
     .option('--json', 'print one JSON object for scripts')
     .addHelpText(
@@ -168,7 +172,7 @@ Example:
     )
     .action((paths: string[], flags: { json?: boolean }) =>
       runCommand(async () => {
-        refuseAbsent(paths);
+        assertPathsExist(paths);
         const { lintPaths, lintText } = await import('../../node/commands/tool-admin/lint-report.js');
         const report = await lintPaths(paths);
         printResult(flags, { ...report.counts, findings: report.findings }, () => lintText(report, process.cwd()));
@@ -185,8 +189,11 @@ interface TestFlags {
   set?: string[];
 }
 
-/** Errors: `tool-command/no-file`. */
-function refuseAbsent(paths: readonly string[]): void {
+/**
+ * Checks that all paths exist.
+ * @throws `tool-command/no-file`
+ */
+function assertPathsExist(paths: readonly string[]): void {
   const path = paths.find((one) => !existsSync(one));
   if (path !== undefined) throw toolCommandErrors('no-file', { path });
 }

@@ -1,6 +1,6 @@
 /**
- * A throw-away node in this process, for `tool test`: a data folder under the system's temporary one, on loopback, gone at
- * the end however it ends.
+ * Runs `tool test` on a temporary in-process node that listens on loopback. Its data folder is always removed
+ * afterwards.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ import { NODE_SOURCE } from './node-source.js';
 
 export interface ToolTestWish {
   set: string[];
-  /** Only the tests of this number. */
+  /** If set, only the test with this number is run for each wrapper. */
   only: number | undefined;
   parallel: number;
   timeoutMs: number | undefined;
@@ -35,46 +35,46 @@ export interface ToolTestEnd {
 
 const CHEAP_PASSWORDS = { memoryKiB: 64, iterations: 1, parallelism: 1 };
 
-/** `paths`: absolute; wrappers or folders. Rejects with the signal's reason. */
+/** Tests the wrappers at `paths` (absolute files or folders). Rejects with the signal's reason if aborted. */
 export async function runToolTests(
   paths: readonly string[],
-  wish: ToolTestWish,
+  request: ToolTestWish,
   signal: AbortSignal,
 ): Promise<ToolTestEnd> {
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-tool-test-'));
   try {
-    const options = optionsFor(folder, paths, wish);
+    const options = optionsFor(folder, paths, request);
     await initFolder('node', folder, { name: NODE_SOURCE.configName, text: '' }, new Date());
     placeTestTables(paths, join(folder, TOOL_FOLDERS.tables));
     signal.throwIfAborted();
     return await whileRunning(await createNode(options, DataFolder.open(folder, 'node')), (node) => {
       signal.throwIfAborted();
-      return testOn(node, folder, paths, wish, signal);
+      return testOn(node, folder, paths, request, signal);
     });
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-/** Rejects with the first thing that went wrong: a node that cannot stop after that would hide it. */
+/** Starts the node, runs `work` and stops the node. A failure to stop never hides an earlier error. */
 async function whileRunning<T>(node: GalaxyNode, work: (node: GalaxyNode) => Promise<T>): Promise<T> {
-  let made: T;
+  let result: T;
   try {
     await node.start();
-    made = await work(node);
+    result = await work(node);
   } catch (error) {
     await node.stop().catch(() => {});
     throw error;
   }
   await node.stop();
-  return made;
+  return result;
 }
 
 async function testOn(
   { parts }: GalaxyNode,
   folder: string,
   paths: readonly string[],
-  wish: ToolTestWish,
+  request: ToolTestWish,
   signal: AbortSignal,
 ): Promise<ToolTestEnd> {
   const { accounts, histories, toolbox, clock } = parts;
@@ -91,50 +91,50 @@ async function testOn(
     const root = rootOf(resolve(one.file));
     if (root === undefined) return [];
     const tool = loaded(one);
-    const tests = tool.tests.filter(({ number }) => wish.only === undefined || number === wish.only);
+    const tests = tool.tests.filter(({ number }) => request.only === undefined || number === request.only);
     return [{ tool, root, tests }];
   });
   const total = candidates.reduce((sum, { tests }) => sum + tests.length, 0);
   const results: TestResult[] = [];
   let done = 0;
   const startedAt = clock.monotonic();
-  const tell = (result: TestResult, progress: string) => {
+  const report = (result: TestResult, progress: string) => {
     results.push(result);
-    for (const line of resultLines(result, progress)) wish.print(line);
+    for (const line of resultLines(result, progress)) request.print(line);
   };
   for (const problem of toolbox.problems()) {
     if (rootOf(resolve(problem.file)) === undefined) continue;
     const base = { tool: problem.file, version: '', file: problem.file, number: 0, seconds: 0, notRun: [] };
-    tell({ ...base, status: 'error', problems: [problem.message] }, '[not loaded]');
+    report({ ...base, status: 'error', problems: [problem.message] }, '[not loaded]');
   }
   for (const { tool } of candidates.filter(({ tests }) => tests.length === 0)) {
     const why =
-      tool.action === 'internal' ? ': the node itself carries it out, and no wrapper can say how to test it' : '';
-    wish.print(`[no tests] ${tool.id} (${tool.file})${why}`);
+      tool.action === 'internal' ? ': this tool is built into the node, so its wrapper cannot define tests' : '';
+    request.print(`[no tests] ${tool.id} (${tool.file})${why}`);
   }
   const runner = new ToolTestRunner(parts, {
     account,
     history: history.id,
     folder,
-    parallel: wish.parallel,
-    timeoutMs: wish.timeoutMs,
+    parallel: request.parallel,
+    timeoutMs: request.timeoutMs,
     signal,
   });
-  await runner.run(candidates, (result) => tell(result, `[${++done}/${total}]`));
+  await runner.run(candidates, (result) => report(result, `[${++done}/${total}]`));
   results.sort((a, b) => (a.file === b.file ? a.number - b.number : a.file < b.file ? -1 : 1));
   return { results, exitCode: exitCodeOf(results), seconds: (clock.monotonic() - startedAt) / 1000 };
 }
 
-function optionsFor(folder: string, paths: readonly string[], wish: ToolTestWish): NodeOptions {
+function optionsFor(folder: string, paths: readonly string[], request: ToolTestWish): NodeOptions {
   const { options } = readOptions(NODE_SOURCE, {
     data: folder,
-    set: wish.set,
+    set: request.set,
     overrides: {
       name: 'Tool tests',
       listen: '127.0.0.1:0',
       logLevel: 'silent',
       passwordHashing: CHEAP_PASSWORDS,
-      'jobs.slots': wish.parallel,
+      'jobs.slots': request.parallel,
       'tools.folders': [...paths],
     },
   });

@@ -1,4 +1,6 @@
-/** `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`: who uses what, and what they may. */
+/**
+ * `galaxy-node user list`, `show`, `disable`, `enable`, `delete`, `quota` and related commands for administering users.
+ */
 import type { Command } from 'commander';
 import type { UserSummary } from '../../node/accounts/user-summary.js';
 import type { UserAdminCommands, UserDetails } from '../../node/commands/user-admin.js';
@@ -8,35 +10,39 @@ import { columns } from '../cli/columns.js';
 import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
 import { runCommand } from '../cli/run.js';
 
-type Answer<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
-type Ask = (flags: CommonFlags, command: keyof UserAdminCommands, args: Record<string, unknown>) => Promise<unknown>;
+type CommandResult<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
+type SendCommand = (
+  flags: CommonFlags,
+  command: keyof UserAdminCommands,
+  args: Record<string, unknown>,
+) => Promise<unknown>;
 
 const LOGIN = 'e-mail address or public name';
 
-export function addUserAdminCommands(user: Command, ask: Ask): void {
+export function addUserAdminCommands(user: Command, send: SendCommand): void {
   const run = <K extends keyof UserAdminCommands>(
     flags: CommonFlags,
     command: K,
     args: Record<string, unknown>,
-    text: (answer: Answer<K>) => string[],
+    text: (response: CommandResult<K>) => string[],
   ) =>
     runCommand(async () => {
-      const answer = (await ask(flags, command, args)) as Answer<K>;
-      printResult(flags, answer, () => text(answer));
+      const response = (await send(flags, command, args)) as CommandResult<K>;
+      printResult(flags, response, () => text(response));
       return 0;
     }, flags);
 
   dataFlags(user.command('list'))
-    .description('The users of this institution, the guests on this node, and what each keeps; the largest first.')
-    .argument('[search]', 'only those whose address or name holds this')
-    .option('--all', 'also those that were deleted')
+    .description("List this institution's users and other users hosted on this node, largest disk usage first.")
+    .argument('[search]', 'only users whose e-mail address or name contains this text')
+    .option('--all', 'include deleted users')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user list\n')
     .action((search: string | undefined, flags: CommonFlags & { all?: boolean }) =>
       run(flags, 'user-list', { search: search ?? null, all: flags.all ?? false }, listText),
     );
 
   dataFlags(user.command('show'))
-    .description('One user: state, disk space, quota, histories, jobs, roles and groups.')
+    .description("Show a user's state, disk usage, quota, histories, jobs, roles and groups.")
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user show ada@example.org\n')
     .action((login: string, flags: CommonFlags) => run(flags, 'user-show', { login }, detailsText));
@@ -69,19 +75,19 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     );
 
   dataFlags(user.command('disable'))
-    .description('Shut a user out: sign-ins and API keys stop working at once. All data is kept.')
+    .description('Disable a user: sign-ins and API keys stop working immediately. All data is kept.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user disable ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
       run(flags, 'user-disable', { login, disabled: true }, ({ email, state }) => [
         state === 'deleted'
-          ? `${printable(email)} was deleted before.`
-          : `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` lets the user in again.`,
+          ? `${printable(email)} has already been deleted.`
+          : `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` restores access.`,
       ]),
     );
 
   dataFlags(user.command('enable'))
-    .description('Let a disabled user in again.')
+    .description('Re-enable a disabled user.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user enable ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
@@ -89,24 +95,24 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     );
 
   dataFlags(user.command('delete'))
-    .description('Delete a user with all histories and keys, for good. Without --yes it says what would be lost.')
+    .description('Permanently delete a user with all histories and keys. Without --yes, only show what would be lost.')
     .argument('<email>', LOGIN)
-    .option('--yes', 'really do it')
+    .option('--yes', 'confirm the deletion')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user delete ada@example.org --yes\n')
     .action((login: string, flags: CommonFlags & { yes?: boolean }) =>
       run(flags, 'user-delete', { login, yes: flags.yes ?? false }, ({ email }) => [
-        `${printable(email)} is deleted. The files leave the disks after storage.graceDays.`,
+        `${printable(email)} is deleted. The files are removed from disk after storage.graceDays.`,
       ]),
     );
 
   dataFlags(user.command('quota'))
-    .description('Show or set how much disk space a user may keep on this node.')
+    .description("Show or set a user's disk quota.")
     .argument('<email>', LOGIN)
-    .argument('[amount]', '50GB, 2TB, "unlimited", or "default" for what others have')
+    .argument('[amount]', 'a size such as 50GB or 2TB, "unlimited", or "default" for the default quota')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user quota ada@example.org 50GB\n')
     .action((login: string, amount: string | undefined, flags: CommonFlags) =>
       run(flags, 'user-quota', { login, amount: amount ?? null }, ({ email, bytes, quotaBytes }) => [
-        `${printable(email)} keeps ${niceSize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
+        `${printable(email)} uses ${niceSize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
       ]),
     );
 
@@ -121,15 +127,15 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     );
 }
 
-function listText({ users, total }: Answer<'user-list'>): string[] {
+function listText({ users, total }: CommandResult<'user-list'>): string[] {
   if (total === 0)
-    return ['No such user is at home on this node or belongs to its institution. `galaxy-node user create` makes one.'];
+    return ['No matching users on this node or in its institution. Create one with `galaxy-node user create`.'];
   const rows = users.map((user) => [
     ...[user.email, user.username, stateText(user), niceSize(user.bytes), quotaText(user.quotaBytes)],
     ...[String(user.histories), String(user.openJobs)],
   ]);
   const shown = total > users.length ? `; these are the ${users.length} largest` : '';
-  const header = ['E-MAIL', 'NAME', 'STATE', 'KEEPS', 'QUOTA', 'HISTORIES', 'OPEN JOBS'];
+  const header = ['E-MAIL', 'NAME', 'STATE', 'USAGE', 'QUOTA', 'HISTORIES', 'OPEN JOBS'];
   return [...columns([header, ...rows]), '', `${counted(total, 'user')}${shown}`];
 }
 
@@ -140,11 +146,11 @@ function detailsText(user: UserDetails): string[] {
     ['Id', user.id],
     ['State', stateText(user)],
     ['Since', inDate(user.createdAt)],
-    ['Keeps', niceSize(user.bytes)],
+    ['Usage', niceSize(user.bytes)],
     ['Quota', quotaText(user.quotaBytes)],
     ['Histories', String(user.histories)],
     ['Workflows', String(user.workflows)],
-    ['Jobs', `${user.jobs}, ${user.openJobs} of them open`],
+    ['Jobs', `${user.jobs}, of which ${user.openJobs} unfinished`],
     ['Roles', user.roles.join(', ') || '-'],
     ['Groups', user.groups.join(', ') || '-'],
   ]);

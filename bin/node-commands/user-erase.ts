@@ -1,4 +1,7 @@
-/** `galaxy-node user erase`: orders the erasure, waits a while for confirmations, and lists them. */
+/**
+ * `galaxy-node user erase`: requests an account's erasure, waits briefly for holders to confirm, and lists their
+ * states.
+ */
 import type { Command } from 'commander';
 import type { ErasureReport } from '../../node/commands/user-erase.js';
 import type { HolderStatus } from '../../protocol/calls/erasure.js';
@@ -14,9 +17,9 @@ const STATE_TEXT: Record<HolderStatus['state'], string> = {
   erased: 'confirmed',
   'records-erased': 'records erased; files wait for other holders or for running jobs',
   pending: 'not confirmed yet',
-  unreachable: 'not erased: it is out of reach, and erases when it returns',
-  'older-version': 'not erased: it runs an older version, and erases when it is upgraded',
-  left: 'not erased: it has left the network; ask its operator to delete its data folder',
+  unreachable: 'not erased: the holder is unreachable, and will erase the data when it returns',
+  'older-version': 'not erased: the holder runs an older version, and will erase the data once upgraded',
+  left: 'not erased: the holder has left the network; ask its operator to delete its data folder',
 };
 
 export function addUserEraseCommand(
@@ -26,7 +29,7 @@ export function addUserEraseCommand(
   dataFlags(user.command('erase'))
     .description("Erase a user's account and data at every holder. Run it again with the id to see who has confirmed.")
     .argument('<user>', 'e-mail address, public name or id')
-    .option('--yes', 'really do it; it cannot be undone')
+    .option('--yes', 'confirm the erasure, which cannot be undone')
     .option('--libraries-to <user>', "the new owner of the user's data libraries")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user erase ada@example.org --yes\n')
     .action((login: string, flags: Flags) =>

@@ -11,9 +11,9 @@ import { runCommand } from '../cli/run.js';
 const STATE_TEXT: Record<OutsideHolder['state'], string> = {
   erased: 'erased',
   pending: 'being erased',
-  unreachable: 'may remain: it is out of reach, and erases them when it returns',
-  'older-version': 'may remain: it runs an older version, and erases them when it is upgraded',
-  left: 'may remain: it has left the network; ask its operator to delete its data folder',
+  unreachable: 'may remain: the holder is unreachable, and will erase its copies when it returns',
+  'older-version': 'may remain: the holder runs an older version, and will erase its copies once upgraded',
+  left: 'may remain: the holder has left the network; ask its operator to delete its data folder',
 };
 
 export function addLocalOnlyCommand(
@@ -23,7 +23,7 @@ export function addLocalOnlyCommand(
   dataFlags(user.command('local-only'))
     .description("Keep a user's data inside this institution, and erase its copies elsewhere.")
     .argument('<user>', 'e-mail address or public name')
-    .addArgument(new Argument('[state]', 'without it, the present state is shown').choices(['on', 'off']))
+    .addArgument(new Argument('[state]', 'omit to show the current state').choices(['on', 'off']))
     .addHelpText('after', '\nExample:\n  $ galaxy-node user local-only ada@example.org on\n')
     .action((login: string, state: string | undefined, flags: CommonFlags) =>
       runCommand(async () => {
@@ -35,10 +35,14 @@ export function addLocalOnlyCommand(
 }
 
 function reportText(login: string, { localOnly, explanation, outside }: PlacementReport): string[] {
-  const lines = [`${login} is ${localOnly ? '' : 'not '}local-only. She is told:`];
+  const lines = [`${login} is ${localOnly ? '' : 'not '}local-only. The user sees:`];
   lines.push(...explanation.split(/(?<=\.) /).map((sentence) => `  ${printable(sentence)}`));
   if (outside === null)
-    return [...lines, '', 'Another node lists the copies outside. Add "on" to check them from here.'];
+    return [
+      ...lines,
+      '',
+      'Another node tracks the copies outside the institution. Add "on" to check them from this node.',
+    ];
   if (outside.length === 0) return lines;
   lines.push('', ...columns([['HOLDER', 'COPIES'], ...outside.map((holder) => [holder.name, holderText(holder)])]));
   lines.push('', "The holders' earlier backups are not erased.");

@@ -1,4 +1,4 @@
-/** `galaxy-node user …`: a node's users, whether it runs or not. */
+/** `galaxy-node user …`: manages the users of a running or stopped node. */
 import type { Command } from 'commander';
 import type { OpenCore } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
@@ -26,9 +26,9 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n');
 
   dataFlags(user.command('create'))
-    .description('Create a user; with --admin one who administers this node.')
+    .description('Create a user, or with --admin an administrator of this node.')
     .requiredOption('--email <email>', 'e-mail address')
-    .option('--username <name>', 'public name; by default made from the address')
+    .option('--username <name>', 'public name (default: derived from the e-mail address)')
     .option('--admin', 'give admin rights on this node (also to a user who exists already)')
     .option('--password-stdin', 'read the password from standard input instead of asking')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
@@ -36,22 +36,22 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
       runCommand(async () => {
         const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
-        const made = (await beside(optionsOf(flags), 'user-create', args)) as CreatedUser;
-        printResult(flags, made, () => createdText(made, flags.email, flags.admin ?? false));
+        const result = (await beside(optionsOf(flags), 'user-create', args)) as CreatedUser;
+        printResult(flags, result, () => createdText(result, flags.email, flags.admin ?? false));
         return 0;
       }, flags),
     );
 
   dataFlags(user.command('link'))
-    .description('Make a link with which a user who forgot her password chooses a new one. It works once, for a day.')
+    .description('Create a password reset link for a user. It can be used once, within a day.')
     .argument('<email>', 'e-mail address or public name')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user link ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
       runCommand(async () => {
-        const made = (await beside(optionsOf(flags), 'user-link', { login })) as { url: string; hours: number };
-        printResult(flags, made, () => [
-          made.url,
-          `Give it to ${login} alone: within ${made.hours} hours whoever has it may use it once.`,
+        const result = (await beside(optionsOf(flags), 'user-link', { login })) as { url: string; hours: number };
+        printResult(flags, result, () => [
+          result.url,
+          `Send this link only to ${login}. Anyone who has it can use it once within ${result.hours} hours.`,
         ]);
         return 0;
       }, flags),
@@ -67,7 +67,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
         const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         await beside(optionsOf(flags), 'user-passwd', { login, password });
         printResult(flags, { changed: true }, () => [
-          `The password of ${login} was changed; whoever was signed in with the old one is signed out.`,
+          `The password of ${login} was changed, and existing sessions were signed out.`,
         ]);
         return 0;
       }, flags),
@@ -79,14 +79,17 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {
-  if (created) return [`Created ${username} (${email}).`, ...(admin ? ['They administer this node.'] : [])];
+  if (created)
+    return [`Created ${username} (${email}).`, ...(admin ? ['The user is an administrator of this node.'] : [])];
   return [
-    `${username} (${email}) existed already; the password was not changed (\`galaxy-node user passwd ${email}\` does that).`,
-    wasAdmin ? 'They administered this node before.' : 'They administer this node from now on.',
+    `${username} (${email}) already exists. The password was not changed; to change it, run \`galaxy-node user passwd ${email}\`.`,
+    wasAdmin ? 'The user was already an administrator of this node.' : 'The user is now an administrator of this node.',
   ];
 }
 
-/** The same command on a running node and on a stopped one. */
+/**
+ * Runs a command through the control socket if the node is running, or directly on the data folder if it is stopped.
+ */
 export async function beside(
   { options, folder }: { options: NodeOptions; folder: string },
   command: keyof OpenCore['commands'],

@@ -1,4 +1,4 @@
-/** `galaxy-node workflow …`: a file of a workflow, run on the running node or only looked at. */
+/** `galaxy-node workflow …`: runs or checks a workflow file, and installs its tools. */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
@@ -39,18 +39,18 @@ export function addWorkflowCommands(program: Command, optionsOf: OptionsOf<NodeO
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
     .option(
       '--input <name=value>',
-      'a file, or the value of a parameter; repeated, or a folder, for a collection',
+      'a file or parameter value; for a collection, repeat the flag or give a folder',
       collected,
       [],
     )
     .option('--datatype <name=type>', "the datatype of an input's files (by default it is detected)", collected, [])
-    .option('--output <folder>', 'where its outputs are written: a new folder, or an empty one')
-    .option('--user <email>', 'whose history it runs in; not needed when there is one user')
+    .option('--output <folder>', "a new or empty folder for the workflow's outputs")
+    .option('--user <email>', 'the user to run the workflow as; optional if there is only one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
     .addHelpText(
       'after',
       `
-Ctrl+C cancels it. Exit codes: 0 every job ended well, 1 one did not, or the workflow could not be run.
+Ctrl+C cancels the run. Exit codes: 0 all jobs succeeded, 1 a job failed or the workflow could not be run.
 
 Example:
   $ galaxy-node workflow run variants.ga --input reads=sample.fastq.gz --input genome=phage.fa --output results
@@ -63,21 +63,24 @@ Example:
           const definition = await read(file, signal);
           const { planInputs } = await import('./workflow/inputs.js');
           const inputs = planInputs(definition, flags.input, disk, flags.datatype);
-          const say = (line: string) => process.stderr.write(`${printable(line)}\n`);
-          const { missing, changes } = await toolsThere(folder, definition);
+          const print = (line: string) => process.stderr.write(`${printable(line)}\n`);
+          const { missing, changes } = await queryToolAvailability(folder, definition);
           if (missing.length > 0)
             throw workflowCommandErrors('tools-missing', { tools: missing.join(', '), install: installHint(missing) });
-          for (const change of changes) say(change);
+          for (const change of changes) print(change);
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history } = flags;
-          const telling = { say, bar: (title: string, unit: 'bytes' | 'steps') => progressBar(printable(title), unit) };
-          const run = await runWorkflow(folder, { definition, inputs, output, user, history }, telling, signal);
+          const reporter = {
+            say: print,
+            bar: (title: string, unit: 'bytes' | 'steps') => progressBar(printable(title), unit),
+          };
+          const run = await runWorkflow(folder, { definition, inputs, output, user, history }, reporter, signal);
           printResult(flags, run, () => runText(run));
           return run.ok ? 0 : 1;
         },
         {
           json: flags.json ?? false,
-          interrupted: 'Interrupted; what had begun is cancelled, and what it made is in its history.',
+          interrupted: 'Interrupted. The workflow run was cancelled; any outputs so far are in its history.',
         },
       ),
     );
@@ -126,7 +129,7 @@ Example:
 
   dataFlags(workflow.command('check'))
     .description(
-      'What a workflow takes and gives, and which tools, programs and reference data the running node lacks.',
+      "Show a workflow's inputs and outputs, and the tools, programs and reference data that the running node lacks for it.",
     )
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
     .addHelpText(
@@ -138,7 +141,7 @@ Example:
         const place = optionsOf(flags);
         const definition = await read(file);
         const { needsOf, needsText } = await import('./workflow/needs.js');
-        const found = await toolsThere(place.folder, definition);
+        const found = await queryToolAvailability(place.folder, definition);
         const { missingText, readinessOf } = await import('../../node/commands/tool-admin/workflow-install.js');
         const { missingData } = await readinessOf(definition, place);
         const needs = { ...needsOf(definition), ...found, missingData };
@@ -156,7 +159,10 @@ export const disk: Disk = {
   list: (folder) => readdirSync(folder).sort(),
 };
 
-/** Errors: `workflow-command/no-file`, `workflow-command/too-large`, and those of `readWorkflow`. */
+/**
+ * Reads a workflow from a file or URL.
+ * @throws `workflow-command/no-file`, `workflow-command/too-large`, and the errors of `readWorkflow`
+ */
 async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
   if (/^(https?|ftp):\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
   if (disk.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
@@ -168,18 +174,25 @@ async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinit
   return readWorkflow(readFileSync(path, 'utf8'));
 }
 
-/** Tools that a user wrote are hers, and found out about when it runs. */
-async function toolsThere(folder: string, definition: WorkflowDefinition): Promise<ToolsFound> {
+/**
+ * Queries the running node for the workflow's missing tools. User-defined tools are checked only when the workflow
+ * runs.
+ */
+async function queryToolAvailability(folder: string, definition: WorkflowDefinition): Promise<ToolsFound> {
   const [{ toolsIn }, { TOOLS_ASKED_MAX }] = await Promise.all([
     import('./workflow/needs.js'),
     import('../../node/commands/workflows.js'),
   ]);
   const tools = toolsIn(definition);
   const all: Required<ToolsFound> = { missing: [], changes: [], missingPrograms: [] };
-  // Also without any: that the node runs is known before anything else is done.
+  // Send at least one request, even without tools, to fail early if the node is not running.
   for (let at = 0; at === 0 || at < tools.length; at += TOOLS_ASKED_MAX) {
-    const asked = { tools: tools.slice(at, at + TOOLS_ASKED_MAX) };
-    const { missing, changes, missingPrograms = [] } = (await callControl(folder, 'tools-there', asked)) as ToolsFound;
+    const request = { tools: tools.slice(at, at + TOOLS_ASKED_MAX) };
+    const {
+      missing,
+      changes,
+      missingPrograms = [],
+    } = (await callControl(folder, 'tools-there', request)) as ToolsFound;
     all.missing.push(...missing);
     all.changes.push(...changes);
     all.missingPrograms.push(...missingPrograms);
@@ -188,12 +201,14 @@ async function toolsThere(folder: string, definition: WorkflowDefinition): Promi
 }
 
 function runText({ ok, url, outputs, values, problems, state }: WorkflowRun): string[] {
-  const files = outputs.map(({ output, file, bytes, state: made }) =>
-    file === undefined ? `${output}: not written, it is ${made}` : `${file} (${inBytes(bytes ?? 0)})`,
+  const files = outputs.map(({ output, file, bytes, state: outputState }) =>
+    file === undefined
+      ? `${output}: not written, because its state is ${outputState}`
+      : `${file} (${inBytes(bytes ?? 0)})`,
   );
-  const words = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
-  const end = ok ? 'All steps ended well' : `It did not end well (${state})`;
-  const lines = [`${end}: ${url}`, ...problems, ...files, ...words];
+  const valueLines = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
+  const end = ok ? 'All steps succeeded' : `The workflow did not succeed (${state})`;
+  const lines = [`${end}: ${url}`, ...problems, ...files, ...valueLines];
   if (ok && outputs.length > 0) lines.push(`${counted(outputs.length, 'file')} written.`);
   return lines.map(printableList);
 }

@@ -1,4 +1,6 @@
-/** `backup` and `restore`, which are the same for both programs. The work is in protocol/ops/backup, loaded when it is asked for. */
+/**
+ * The `backup` and `restore` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
+ */
 import type { Command } from 'commander';
 import type { Bucket } from '../../protocol/blobs/offsite.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
@@ -23,7 +25,7 @@ import {
 export interface BackupProgram<T> {
   kind: FolderKind;
   optionsOf: (flags: CommonFlags) => { options: T; folder: string; configFile: string | undefined };
-  /** Only a coordinator has one. */
+  /** Opens the repository's S3 bucket. Only the coordinator provides this. */
   openBucket?: (options: T) => Promise<Bucket | undefined>;
 }
 
@@ -47,122 +49,127 @@ export function addBackupCommands<T>(program: Command, { kind, optionsOf, openBu
     .addHelpText('after', example(`backup /backups/${kind} --keep 14`, `backup verify /backups/${kind}`));
 
   const create = dataFlags(backup.command('create', { isDefault: true }))
-    .description(
-      'Make a backup; the word "create" may be left out. Only what has changed since the last one is copied.',
-    )
-    .argument('<target>', `${TARGET}; it is made when it is not there`)
-    .option('--keep <count>', 'afterwards remove all but so many of the newest snapshots', wholeNumber)
+    .description('Create a backup; the word "create" is optional. Only changes since the last backup are copied.')
+    .argument('<target>', `${TARGET}; created if it does not exist`)
+    .option('--keep <count>', 'after the backup, keep only this many of the newest snapshots', wholeNumber)
     .addHelpText('after', example(`backup /backups/${kind} --keep 14 --data /srv/galaxy`))
     .action((target: string, flags: Flags) =>
-      run(flags, 'Interrupted. Earlier backups are whole.', async (deps, say) => {
+      run(flags, 'Interrupted. Earlier backups are intact.', async (deps, print) => {
         const { options, folder, configFile } = optionsOf(flags);
         const { takeBackup } = await import('../../protocol/ops/backup/take.js');
-        const made = await takeBackup(deps, {
+        const result = await takeBackup(deps, {
           ...{ target, folder: DataFolder.open(folder, kind), keep: flags.keep, skipBucket: flags.skipBucket },
           config: configFile === undefined ? undefined : { file: configFile, name: `${name}.yml` },
           openBucket: openBucket && (() => openBucket(options)),
         });
-        say(madeResult(made), () => madeText(made));
-        return made.isGood ? 0 : 1;
+        print(madeResult(result), () => madeText(result));
+        return result.isGood ? 0 : 1;
       }),
     );
-  if (openBucket) create.option('--skip-bucket', "leave out users' files, which the repository's bucket has");
+  if (openBucket) create.option('--skip-bucket', "do not back up the user files stored in the repository's bucket");
 
   backup
     .command('list')
-    .description('The snapshots in a target: when each was taken, and how large it is.')
+    .description('List the snapshots in a backup folder with their time and size.')
     .argument('<target>', TARGET)
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup list /backups/${kind}`))
     .action((path: string, flags: Flags) =>
-      run(flags, 'Interrupted.', async (deps, say) => {
+      run(flags, 'Interrupted.', async (deps, print) => {
         const { Target, targetError } = await import('../../protocol/ops/backup/target.js');
         const { listSnapshots } = await import('../../protocol/ops/backup/verify.js');
-        // It takes no lock, so that it answers while a backup is under way.
+        // Listing takes no lock, so that it works while a backup is in progress.
         const target = await Target.open(deps, path, kind);
         const ids = await target.ids().catch((error: unknown) => Promise.reject(targetError(path, error)));
         const listed = await listSnapshots(target, ids);
-        say({ target: target.path, ...target.info, snapshots: listed.map(listResult) }, () => listText(listed));
+        print({ target: target.path, ...target.info, snapshots: listed.map(listResult) }, () => listText(listed));
         return 0;
       }),
     );
 
   backup
     .command('verify')
-    .description(
-      'Read every byte of the backups and hold it against its hash. Ends with code 1 when something is damaged.',
-    )
+    .description('Read all backed-up data and verify its checksums. Exits with 1 if anything is damaged.')
     .argument('<target>', TARGET)
-    .option('--snapshot <id>', 'only this snapshot', wholeNumber)
+    .option('--snapshot <id>', 'verify only this snapshot', wholeNumber)
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup verify /backups/${kind}`))
     .action((path: string, flags: Flags) =>
-      run(flags, 'Interrupted.', async (deps, say) => {
+      run(flags, 'Interrupted.', async (deps, print) => {
         const { withTarget } = await import('../../protocol/ops/backup/target.js');
         const { verify } = await import('../../protocol/ops/backup/verify.js');
         const verified = await withTarget(deps, { path, kind, use: 'read' }, async (target) => {
           const id = await target.choose(flags.snapshot);
           return verify(deps, target, flags.snapshot === undefined ? await target.ids() : [id]);
         });
-        say(verified, () => verifiedText(verified));
+        print(verified, () => verifiedText(verified));
         return verified.damaged.length === 0 ? 0 : 1;
       }),
     );
 
   backup
     .command('prune')
-    .description('Remove all but the newest snapshots, and every file that only the others needed.')
+    .description('Remove all but the newest snapshots, and the files that no remaining snapshot needs.')
     .argument('<target>', TARGET)
-    .requiredOption('--keep <count>', 'how many snapshots stay', wholeNumber)
+    .requiredOption('--keep <count>', 'number of snapshots to keep', wholeNumber)
     .option(...JSON_FLAG)
     .addHelpText('after', example(`backup prune /backups/${kind} --keep 7`))
     .action((path: string, flags: Flags & { keep: number }) =>
-      run(flags, 'Interrupted. The snapshots that were to stay are whole.', async (deps, say) => {
+      run(flags, 'Interrupted. The snapshots to be kept are intact.', async (deps, print) => {
         const { withTarget } = await import('../../protocol/ops/backup/target.js');
         const { prune } = await import('../../protocol/ops/backup/prune.js');
         const pruned = await withTarget(deps, { path, kind, use: 'write' }, (target) =>
           prune(deps, target, flags.keep),
         );
-        say(pruned, () => [prunedText(pruned)]);
+        print(pruned, () => [prunedText(pruned)]);
         return 0;
       }),
     );
 
   const restoring = program
     .command('restore')
-    .description(`Make a data folder from a backup. It goes on in place of the ${kind} that was lost.`)
+    .description(`Restore a data folder from a backup, to replace a lost ${kind}.`)
     .argument('<target>', TARGET)
-    .requiredOption('--data <folder>', 'the new data folder; it is empty, or not there yet')
-    .option('--snapshot <id>', 'this snapshot instead of the newest', wholeNumber)
-    .option('--skip-damaged', 'leave out files that are damaged in the backup, and name them')
+    .requiredOption('--data <folder>', 'the data folder to create; it must be empty or not exist')
+    .option('--snapshot <id>', 'the snapshot to restore (default: the newest)', wholeNumber)
+    .option('--skip-damaged', 'skip and list files that are damaged in the backup')
     .option(...JSON_FLAG)
     .addHelpText('after', example(`restore /backups/${kind} --data /srv/galaxy`))
     .action((path: string, flags: Flags & { data: string }) =>
-      run(flags, 'Interrupted. Nothing was restored.', async (deps, say) => {
+      run(flags, 'Interrupted. Nothing was restored.', async (deps, print) => {
         const { withTarget } = await import('../../protocol/ops/backup/target.js');
         const { restore } = await import('../../protocol/ops/backup/restore.js');
         const { snapshot: id, sharedFolder, skipBucket, skipDamaged } = flags;
         const restored = await withTarget(deps, { path, kind, use: 'read' }, (target) =>
           restore(deps, target, { folder: flags.data, snapshot: id, sharedFolder, skipBucket, skipDamaged }),
         );
-        say({ ...restored, snapshot: summaryOf(restored.snapshot) }, () => [
+        print({ ...restored, snapshot: summaryOf(restored.snapshot) }, () => [
           ...restoredText(restored, kind),
           `Next: ${commandName(name)} start --data ${restored.folder}`,
         ]);
         return 0;
       }),
     );
-  if (openBucket) restoring.option('--skip-bucket', "leave out users' files, which the repository's bucket still has");
-  else restoring.option('--shared-folder <folder>', "put users' files there, as storage.sharedFolder does");
+  if (openBucket)
+    restoring.option('--skip-bucket', "do not restore user files, because the repository's bucket still has them");
+  else
+    restoring.option(
+      '--shared-folder <folder>',
+      'restore user files to this folder, for use with storage.sharedFolder',
+    );
 }
 
-type Say = (result: object, text: () => string[]) => void;
+type PrintResult = (result: object, text: () => string[]) => void;
 
-function run(flags: Flags, interrupted: string, work: (deps: BackupDeps, say: Say) => Promise<number>): Promise<never> {
+function run(
+  flags: Flags,
+  interrupted: string,
+  work: (deps: BackupDeps, print: PrintResult) => Promise<number>,
+): Promise<never> {
   return runInterruptible(
     async (signal) => {
       const { systemDisk } = await import('../../protocol/blobs/disk.js');
-      // Each phase has a bar of its own, because rate and estimate begin anew.
+      // Each phase gets a new progress bar, so that the rate and time estimate are reset.
       let phase: { doing: string; bar: ReturnType<typeof progressBar> } | undefined;
       const progress: BackupDeps['progress'] = (doing, done, total) => {
         if (done === 0 && total === 0) return;
@@ -172,12 +179,12 @@ function run(flags: Flags, interrupted: string, work: (deps: BackupDeps, say: Sa
         }
         phase.bar.update(done, total);
       };
-      const say: Say = (result, text) => {
+      const print: PrintResult = (result, text) => {
         phase?.bar.end();
         printResult(flags, result, text);
       };
       const deps = { clock: systemClock, random: systemRandom, disk: systemDisk, signal, progress };
-      return work(deps, say).finally(() => phase?.bar.end());
+      return work(deps, print).finally(() => phase?.bar.end());
     },
     { json: flags.json ?? false, interrupted },
   );

@@ -1,4 +1,4 @@
-/** What the commands for backups print, for people and for scripts. */
+/** Formats the results of the backup commands as text and JSON. */
 import type { Damage } from '../../protocol/ops/backup/copying.js';
 import type { Pruned } from '../../protocol/ops/backup/prune.js';
 import type { Restored } from '../../protocol/ops/backup/restore.js';
@@ -10,7 +10,7 @@ import { printable } from '../../protocol/runtime/errors.js';
 import { counted, inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
 import { columns } from '../cli/columns.js';
 
-/** People are shown so many damaged files; --json has all. */
+/** Maximum number of damaged files listed as text. --json lists all of them. */
 const SHOWN_MAX = 20;
 
 /** A snapshot without its lists of hashes. */
@@ -20,17 +20,19 @@ export function summaryOf({ id, takenAt, version, wasRunning, bucket, tables, bl
   return { id, takenAt, version, wasRunning, bucket, bytes, store, blobs, files, copied, lacking: tables.lacking.rows };
 }
 
-export function madeResult(made: Made) {
-  return { ...made, snapshot: summaryOf(made.snapshot) };
+export function madeResult(result: Made) {
+  return { ...result, snapshot: summaryOf(result.snapshot) };
 }
 
 export function madeText({ snapshot, lacking, isGood, pruned, notes }: Made): string[] {
   const { id, takenAt, bytes, blobs, copied, bucket } = summaryOf(snapshot);
-  const held = bucket === 'skipped' ? "without the bucket's files" : `with ${counted(blobs.files, 'file')} of users`;
+  const held = bucket === 'skipped' ? "without the bucket's files" : `with ${counted(blobs.files, 'user file')}`;
   return [
-    `Snapshot ${id} shows ${inDate(takenAt)}: ${inBytes(bytes)}, ${held}. ${inBytes(copied.bytes)} were new, and are verified.`,
+    `Created snapshot ${id} at ${inDate(takenAt)}: ${inBytes(bytes)}, ${held}. Copied and verified ${inBytes(copied.bytes)} of new data.`,
     ...damageText('Not in the backup, because it is damaged in the data folder', lacking),
-    ...(isGood ? [] : ['So this does not count as a good backup, and no older one was removed. See `status`.']),
+    ...(isGood
+      ? []
+      : ['This backup is incomplete, so no older snapshot was removed. Run the `status` command for details.']),
     ...(pruned === null ? [] : [prunedText(pruned)]),
     ...notes.map(printable),
   ];
@@ -53,13 +55,13 @@ export function listText(listed: readonly Listed[]): string[] {
 
 export function verifiedText({ whole, damaged, damage, checked }: Verified): string[] {
   if (damaged.length === 0) {
-    return [`${counted(whole.length, 'snapshot')}, ${inBytes(checked.bytes)}: every byte is as it was written.`];
+    return [`${counted(whole.length, 'snapshot')}, ${inBytes(checked.bytes)}: all data is intact.`];
   }
   const named = damage.map(({ what, reason, file }) => ({ what, reason: `${reason} (${file})` }));
   return [
     ...damageText('Damaged', named),
-    `Damaged snapshots: ${damaged.join(', ')}. Whole snapshots: ${whole.join(', ') || 'none'}.`,
-    'Check the disk, and make a new backup: it writes again whatever the data folder still has.',
+    `Damaged snapshots: ${damaged.join(', ')}. Intact snapshots: ${whole.join(', ') || 'none'}.`,
+    'Check the disk, then create a new backup. That replaces each damaged file that the data folder still has.',
   ];
 }
 
@@ -67,17 +69,17 @@ export function prunedText({ removed, kept, freed }: Pruned): string {
   return `Removed ${counted(removed.length, 'snapshot')} and freed ${inBytes(freed.bytes)}; ${kept.length} left.`;
 }
 
-const GOES_ON: Record<FolderKind, string> = {
-  node: 'In a network it takes back what is newer from the other nodes by itself. Never start the old folder again.',
+const AFTER_RESTORE_NOTES: Record<FolderKind, string> = {
+  node: 'In a network, the node fetches newer data from the other nodes automatically. Never start the old folder again.',
   coordinator:
-    'It begins a new term, and takes back what is newer from the nodes. Open invitations are withdrawn. Never start the old folder again.',
+    'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never start the old folder again.',
 };
 
 export function restoredText({ folder, snapshot, leftOut, notes }: Restored, kind: FolderKind): string[] {
   return [
-    `${folder} is the ${kind} as it was on ${inDate(snapshot.takenAt)} (snapshot ${snapshot.id}).`,
-    ...damageText('Left out', leftOut),
-    GOES_ON[kind],
+    `Restored the ${kind} to ${folder} as of ${inDate(snapshot.takenAt)} (snapshot ${snapshot.id}).`,
+    ...damageText('Skipped', leftOut),
+    AFTER_RESTORE_NOTES[kind],
     ...notes.map(printable),
   ];
 }
@@ -86,6 +88,6 @@ function damageText(title: string, damage: readonly Damage[]): string[] {
   const more = damage.length - SHOWN_MAX;
   return [
     ...damage.slice(0, SHOWN_MAX).map(({ what, reason }) => `${title}: ${printable(what)}: ${printable(reason)}`),
-    ...(more > 0 ? [`… and ${more} more; --json names all.`] : []),
+    ...(more > 0 ? [`… and ${more} more; --json lists all.`] : []),
   ];
 }

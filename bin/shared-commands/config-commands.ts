@@ -1,4 +1,4 @@
-/** `config show`, `set` and `reload`, which are the same for both programs. */
+/** This folder holds the commands that both programs share. This file defines `config show`, `set` and `reload`. */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { type OptionSpecs, readConfig, writeToConfig } from '../../protocol/runtime/config/config.js';
@@ -20,35 +20,37 @@ import { shownAsJson, shownAsYaml } from './config-text.js';
 export interface Configured {
   source: OptionSource<OptionSpecs>;
   kind: 'node' | 'coordinator';
-  /** An option and a value, for the help. */
+  /** An example option and value for the help text. */
   example: string;
 }
 
-/** Returns the group, for the program's own `validate`. */
+/** Adds the `config` command group and returns it, so that each program can add its own `validate`. */
 export function addCommonConfigCommands(program: Command, configured: Configured): Command {
   const { kind, example, source } = configured;
   const help = (line: string) => `\nExample:\n  $ galaxy-${kind} config ${line}\n`;
   const config = program
     .command('config')
-    .description('The configuration.')
+    .description('Show, change, reload and validate the configuration.')
     .addHelpText('after', help(`set ${example}`));
   dataFlags(config.command('show'))
-    .description(`Every option with its value and documentation, as YAML; for a running ${kind}, the values in force.`)
-    .option('--origins', 'say where each value comes from, also with --json and when nothing runs')
+    .description(
+      `Print every option with its value and documentation as YAML. For a running ${kind}, print the values in effect.`,
+    )
+    .option('--origins', 'always show where each value comes from, even with --json or while stopped')
     .addHelpText('after', help('show'))
     .action((flags: CommonFlags & { origins?: boolean }) => runCommand(() => show(configured, flags), flags));
 
   dataFlags(config.command('set'))
-    .description(`Set one option in the configuration file; a running ${kind} takes it at once where it can.`)
-    .argument('<option>', 'its name, as `config show` prints it')
-    .argument('<value>', 'its value, as YAML')
+    .description(`Set an option in the configuration file. A running ${kind} applies it immediately if possible.`)
+    .argument('<option>', "the option's name, from `config show`")
+    .argument('<value>', 'the new value, as YAML')
     .addHelpText('after', help(`set ${example}`))
     .action((name: string, text: string, flags: CommonFlags) =>
       runCommand(() => set(configured, name, text, flags), flags),
     );
 
   dataFlags(config.command('reload'))
-    .description(`Make the running ${kind} read its configuration again, as SIGHUP does, and say what changed.`)
+    .description(`Make the running ${kind} reload its configuration, as SIGHUP does, and show what changed.`)
     .addHelpText('after', help('reload'))
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -62,11 +64,11 @@ export function addCommonConfigCommands(program: Command, configured: Configured
 
 async function show({ source, kind }: Configured, flags: CommonFlags & { origins?: boolean }): Promise<number> {
   const found = findOptions(source, flags);
-  const asked = flags.set?.length ? undefined : await inForceAt(found.folder);
-  // With --set or another file, the question is what those would give.
-  const running = flags.config === undefined || resolve(flags.config) === asked?.file ? asked : undefined;
+  const effective = flags.set?.length ? undefined : await queryEffectiveOptions(found.folder);
+  // With --set or a different file, show the values that would result, not those of the running process.
+  const running = flags.config === undefined || resolve(flags.config) === effective?.file ? effective : undefined;
   const [problem] = running ? [] : found.problems;
-  // The message about a wrong option sends its reader here, so the options are listed all the same.
+  // List the options even if one is invalid, because the error's hint refers the user to this command.
   if (problem !== undefined && (flags.json || problem.code === 'config/unreadable')) throw problem;
   const state: InForce = running ?? {
     file: found.configFile ?? null,
@@ -87,58 +89,58 @@ async function show({ source, kind }: Configured, flags: CommonFlags & { origins
 async function set({ source, kind }: Configured, name: string, text: string, flags: CommonFlags): Promise<number> {
   const value = optionValue(source, name, text);
   const { folder, fileToWrite, sources, problems } = findOptions(source, flags);
-  // A wrong value may be the very thing that is mended here; a mistyped --config is not.
+  // Tolerate invalid values, which this command may be fixing, but not an unreadable file such as a mistyped --config.
   if (problems[0]?.code === 'config/unreadable') throw problems[0];
-  const ask = async (how: string) => (await callControl(folder, 'option', { name, value, how })) as Partial<OptionSet>;
-  const running = await inForceAt(folder);
+  const send = async (how: string) => (await callControl(folder, 'option', { name, value, how })) as Partial<OptionSet>;
+  const running = await queryEffectiveOptions(folder);
   let file = fileToWrite;
-  let answer: Partial<OptionSet> = {};
+  let response: Partial<OptionSet> = {};
   let wasEncoded: string | undefined;
   if (flags.config === undefined && running?.file && running.file !== resolve(file)) {
-    // The process writes its own file: root's command must not write wherever a service tells it to.
+    // Let the server write its own file: a command run as root must not write to a path that the service supplies.
     file = running.file;
-    answer = await ask('write');
+    response = await send('write');
   } else {
-    if (running) await ask('check');
+    if (running) await send('check');
     wasEncoded = writeToConfig(source.specs, file, name, value);
-    if (DataFolder.running(folder)) answer = await ask('take').catch(unlessOlder({}));
+    if (DataFolder.running(folder)) response = await send('take').catch(fallbackIfUnavailable({}));
   }
-  const { taken = false, overruledBy } = answer;
+  const { taken = false, overruledBy } = response;
   const [problem] = readConfig(source.specs, { ...sources, file }).problems;
   printResult(flags, { option: name, value, file, taken, ...(overruledBy ? { overruledBy } : {}) }, () => [
     `${name} is now ${JSON.stringify(value)} in ${file}.`,
-    taken ? `The running ${kind} has taken it.` : 'It takes effect at the next start.',
+    taken ? `The running ${kind} has applied the change.` : 'The change takes effect at the next start.',
     ...(overruledBy ? [overruledText(kind, overruledBy)] : []),
-    ...(wasEncoded && wasEncoded !== 'UTF-8' ? [`The file was in ${wasEncoded}, and is in UTF-8 from here on.`] : []),
-    ...(problem ? [`Something else is wrong: ${describeError(problem)}`] : []),
+    ...(wasEncoded && wasEncoded !== 'UTF-8' ? [`The file was converted from ${wasEncoded} to UTF-8.`] : []),
+    ...(problem ? [`The configuration has another problem: ${describeError(problem)}`] : []),
   ]);
   return 0;
 }
 
 function overruledText(kind: string, origin: string): string {
   const what = origin === 'flag' ? 'a flag' : 'an environment variable';
-  return `The ${kind} was started with ${what} for this option, which wins over the file at every reload and start.`;
+  return `The ${kind} was started with ${what} for this option, which overrides the file at every reload and start.`;
 }
 
 function reloadedText({ changed, needRestart, overruled }: Reloaded): string[] {
   const listed = (what: string, names: string[]) => (names.length === 0 ? [] : [`${what}: ${names.join(', ')}.`]);
   return [
-    `The configuration was reloaded.${changed.length === 0 ? ' No option in force has changed.' : ''}`,
+    `The configuration was reloaded.${changed.length === 0 ? ' No effective value changed.' : ''}`,
     ...listed('Changed', changed),
     ...listed('Waiting for a restart', needRestart),
-    ...listed('Overruled by a flag or the environment', overruled),
+    ...listed('Overridden by a flag or the environment', overruled),
   ];
 }
 
-/** Undefined when nothing runs there, or a process that is starting or too old to say. */
-async function inForceAt(folder: string): Promise<InForce | undefined> {
+/** Returns the running server's effective options, or undefined if it is not running or too old to report them. */
+async function queryEffectiveOptions(folder: string): Promise<InForce | undefined> {
   if (DataFolder.running(folder) === undefined) return undefined;
-  return (await callControl(folder, 'options', {}).catch(unlessOlder(undefined))) as InForce | undefined;
+  return (await callControl(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as InForce | undefined;
 }
 
-function unlessOlder<T>(instead: T): (error: unknown) => T {
+function fallbackIfUnavailable<T>(fallback: T): (error: unknown) => T {
   return (error) => {
-    if (isDomainError(error, 'control/unknown-command') || isDomainError(error, 'control/not-running')) return instead;
+    if (isDomainError(error, 'control/unknown-command') || isDomainError(error, 'control/not-running')) return fallback;
     throw error;
   };
 }

@@ -1,4 +1,7 @@
-/** What `config show` prints. Everything but the values is a YAML comment, so the output is a configuration file. Pure. */
+/**
+ * Formats the output of `config show`. Everything but the values is a YAML comment, so the output is a valid
+ * configuration file.
+ */
 import {
   describeOption,
   environmentName,
@@ -25,7 +28,8 @@ const ORIGINS: Record<Exclude<Origin, 'environment'>, string> = {
 
 export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigView, withOrigins: boolean): string {
   const lines: string[] = [];
-  if (isRunning) lines.push(`# In force in the running ${kind}. Its file: ${JSON.stringify(state.file)}`, '');
+  if (isRunning)
+    lines.push(`# Values in effect in the running ${kind}. Configuration file: ${JSON.stringify(state.file)}`, '');
   if (state.problem !== null) lines.push(`# REFUSED: ${state.problem}`, '');
   for (const [name, spec] of Object.entries(specs)) {
     const known = state.options[name];
@@ -35,7 +39,7 @@ export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigVie
     const text = (one: unknown) => (spec.secret && one !== null ? '(set, not shown)' : jsonOf(one));
     lines.push(...describeOption(spec).map((line) => `# ${line}`));
     if (next !== undefined) {
-      lines.push(`# DIFFERS: after a ${spec.live ? 'reload' : 'restart'} it is ${text(next.value)}`);
+      lines.push(`# DIFFERS: after a ${spec.live ? 'reload' : 'restart'} the value will be ${text(next.value)}`);
     }
     const from = origin === 'environment' ? `from ${environmentName(prefix, name)}` : ORIGINS[origin];
     const note = isRunning || withOrigins ? `  # ${from}${overruled ? '; the file has another value' : ''}` : '';
@@ -45,7 +49,7 @@ export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigVie
   return lines.join('\n');
 }
 
-/** Option → value; with `withOrigins`, all that is known of each. Secrets are left out of both. */
+/** Returns option values by name, or with `withOrigins` the full state of each option. Secrets are always omitted. */
 export function shownAsJson({ specs, isRunning, state }: ConfigView, withOrigins: boolean): object {
   const entries = Object.entries(state.options)
     .filter(([name]) => specs[name] !== undefined && !specs[name].secret)

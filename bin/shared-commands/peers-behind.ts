@@ -1,29 +1,29 @@
-/** Who in a network is behind, in words for the coordinator's operator. Pure. */
+/** Lists the members that run an older or newer version than the coordinator. */
 import { printable } from '../../protocol/runtime/errors.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 
 const NAMED_MAX = 10;
 
-interface Listed {
+interface PeerVersion {
   name: string;
-  /** Empty: it never registered. */
+  /** The node's software version, or an empty string if the node has never registered. */
   version: string;
   state: string;
   presence: string;
 }
 
-export function peersBehindText(coordinator: string, peers: readonly Listed[]): string[] {
+export function peersBehindText(coordinator: string, peers: readonly PeerVersion[]): string[] {
   const members = peers.filter((peer) => peer.version !== '' && peer.state !== 'revoked' && peer.presence !== 'left');
   const behind = members.filter(({ version }) => compareVersions(version, coordinator) < 0);
   const ahead = members.filter(({ version }) => compareVersions(version, coordinator) > 0);
   const own = printable(coordinator);
   return [
-    ...(behind.length > 0 ? [`Behind the coordinator (${own}): ${named(behind)}`] : []),
-    ...(ahead.length > 0 ? [`The coordinator (${own}) is behind: ${named(ahead)}`] : []),
+    ...(behind.length > 0 ? [`Nodes with an older version than the coordinator (${own}): ${formatPeers(behind)}`] : []),
+    ...(ahead.length > 0 ? [`Nodes with a newer version than the coordinator (${own}): ${formatPeers(ahead)}`] : []),
   ];
 }
 
-function named(peers: readonly Listed[]): string {
+function formatPeers(peers: readonly PeerVersion[]): string {
   const names = peers.slice(0, NAMED_MAX).map(({ name, version }) => printable(`${name} (${version})`));
   return `${names.join(', ')}${peers.length > NAMED_MAX ? ` and ${peers.length - NAMED_MAX} more` : ''}`;
 }

@@ -1,4 +1,7 @@
-/** `upgrade` of both programs: what a start does to an older data folder, done beforehand, looked at, or undone. */
+/**
+ * The `upgrade` command of both programs: previews, runs or undoes the data folder migration that startup would
+ * perform.
+ */
 import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { DataFolder, FOLDER_FORMAT, type FolderKind } from '../../protocol/runtime/data-folder.js';
@@ -19,12 +22,12 @@ interface UpgradeFlags extends CommonFlags {
   clean?: boolean;
 }
 
-interface Told {
+interface CommandOutput {
   result: object;
   lines: string[];
 }
 
-/** Loaded when the command runs: they bring the database with them, and help stays quick. */
+/** Imports the migration modules on demand. They load the database library, which would slow down other commands. */
 async function load() {
   return {
     ...(await import('../../protocol/runtime/store/migrations/upgrade.js')),
@@ -42,15 +45,21 @@ export function addUpgradeCommand<T>(
   migrationsOf: (options: T) => Promise<readonly Migration[]>,
 ): void {
   dataFlags(program.command('upgrade'))
-    .description(`Bring the data folder of a stopped ${kind} to the format of this version, as a start does, or back.`)
-    .addOption(new Option('--check', 'say what an upgrade would do, and change nothing').conflicts(['undo', 'clean']))
-    .addOption(new Option('--undo', 'go back to the format before, and keep what was stored since').conflicts('clean'))
-    .option('--from-copy', 'with --undo: go back to the store as it was before the upgrade')
-    .option('--clean', 'delete the copies of the store that upgrades have kept')
+    .description(
+      `Upgrade a stopped ${kind}'s data folder to this version's format (as starting does), or undo an upgrade.`,
+    )
+    .addOption(
+      new Option('--check', 'show what an upgrade would do without changing anything').conflicts(['undo', 'clean']),
+    )
+    .addOption(
+      new Option('--undo', 'return to the previous format, keeping data stored since the upgrade').conflicts('clean'),
+    )
+    .option('--from-copy', 'with --undo: restore the copy of the store from before the upgrade')
+    .option('--clean', 'delete the copies of the store saved by earlier upgrades')
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo\n`)
     .action((flags: UpgradeFlags) =>
       runCommand(async () => {
-        if (flags.fromCopy && !flags.undo) throw upgradeErrors('flags', { reason: '--from-copy goes with --undo' });
+        if (flags.fromCopy && !flags.undo) throw upgradeErrors('flags', { reason: '--from-copy requires --undo' });
         const { options, folder: path } = optionsOf(flags);
         const folder = DataFolder.open(path, kind);
         const migrations = await migrationsOf(options);
@@ -62,7 +71,7 @@ export function addUpgradeCommand<T>(
     );
 }
 
-async function check(folder: DataFolder, migrations: readonly Migration[]): Promise<Told> {
+async function check(folder: DataFolder, migrations: readonly Migration[]): Promise<CommandOutput> {
   const { pendingFor, keptCopies, storeBytes, STORE } = await load();
   const pending = pendingFor({ folder, migrations });
   const format = (pending[0]?.to ?? FOLDER_FORMAT + 1) - 1;
@@ -71,19 +80,19 @@ async function check(folder: DataFolder, migrations: readonly Migration[]): Prom
   const copies = keptCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
-    `${folder.path} has format ${format}. This version brings it to format ${FOLDER_FORMAT} at its next start:`,
+    `${folder.path} has format ${format}. This version will upgrade it to format ${FOLDER_FORMAT} at its next start:`,
     ...[`copying the store (${inBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
-    ...(pid === null ? [] : [`Process ${pid} runs on it. Nothing changes until that has stopped.`]),
+    ...(pid === null ? [] : [`Process ${pid} is using the folder. Nothing changes until it has stopped.`]),
   ];
-  const current = [`${folder.path} has format ${format}, which is that of this version.`];
+  const current = [`${folder.path} has format ${format}, which is up to date.`];
   return {
     result: { format, programFormat: FOLDER_FORMAT, isDue: pending.length > 0, steps, storeBytes: bytes, pid, copies },
     lines: [...(pending.length > 0 ? due : current), ...copies.map(copyText)],
   };
 }
 
-/** Works beside a running process, which needs no copy; a change of format that is not over does. */
-async function clean(folder: DataFolder): Promise<Told> {
+/** Deletes the pre-upgrade copies of the store. Works while the server runs, but not during an unfinished migration. */
+async function clean(folder: DataFolder): Promise<CommandOutput> {
   const { formatsOf, isPuttingBack, keptCopies, removeCopies } = await load();
   const formats = formatsOf(folder);
   const isRunning = DataFolder.running(folder.path) !== undefined;
@@ -93,10 +102,14 @@ async function clean(folder: DataFolder): Promise<Told> {
   const removed = keptCopies(folder);
   removeCopies(folder);
   const lines = removed.map(({ path, bytes }) => `Deleted ${path} (${inBytes(bytes)}).`);
-  return { result: { removed }, lines: lines.length > 0 ? lines : ['No copy of the store is kept.'] };
+  return { result: { removed }, lines: lines.length > 0 ? lines : ['There are no copies of the store to delete.'] };
 }
 
-async function change(folder: DataFolder, migrations: readonly Migration[], flags: UpgradeFlags): Promise<Told> {
+async function change(
+  folder: DataFolder,
+  migrations: readonly Migration[],
+  flags: UpgradeFlags,
+): Promise<CommandOutput> {
   const { upgradeFolder, undoUpgrade, undoFromCopy, keptCopy, levelStores, createLogger } = await load();
   const { kind } = folder.info;
   const bars = new Bars();
@@ -108,19 +121,21 @@ async function change(folder: DataFolder, migrations: readonly Migration[], flag
     const undo = () => (flags.fromCopy ? undoFromCopy(deps, randomHex(systemRandom, 16)) : undoUpgrade(deps));
     const done = { isRestored: false, ...(await (flags.undo ? undo() : upgradeFolder(deps))) };
     if (done.from === done.to) {
-      return { result: done, lines: [`${folder.path} has format ${done.to}, which is that of this version.`] };
+      return { result: done, lines: [`${folder.path} has format ${done.to}, which is up to date.`] };
     }
     const copy = keptCopy(folder, done.from);
     const older = migrations.find(({ to }) => to === done.from)?.versionBefore;
     const restored = [
-      'What was stored since the upgrade is no longer in the store.',
+      'Data written since the upgrade is no longer in the store.',
       'A node in a network gets its accounts back from the other nodes. Start it while the coordinator runs the newer version.',
     ];
     const lines = [
-      `${folder.path} went from format ${done.from} to format ${done.to}.`,
+      `Converted ${folder.path} from format ${done.from} to format ${done.to}.`,
       ...(copy === undefined ? [] : [copyText(copy)]),
       ...(done.isRestored ? restored : []),
-      ...(flags.undo ? [`Next: install version ${older} and start that. This version would upgrade it again.`] : []),
+      ...(flags.undo
+        ? [`Next: install and start version ${older}. Starting this version would upgrade the folder again.`]
+        : []),
     ];
     return { result: { ...done, copy: copy?.path ?? null }, lines };
   } finally {
@@ -130,10 +145,10 @@ async function change(folder: DataFolder, migrations: readonly Migration[], flag
 }
 
 function copyText({ format, takenAt, path, bytes }: KeptCopy): string {
-  return `A copy of the store in format ${format}, of ${inDate(takenAt)}, is in ${path} (${inBytes(bytes)}).`;
+  return `A copy of the store in format ${format}, from ${inDate(takenAt)}, is in ${path} (${inBytes(bytes)}).`;
 }
 
-/** A bar for each thing that is done: they count in different units. */
+/** Shows a separate progress bar for each migration step, because the steps use different units. */
 class Bars {
   private shown: { doing: string; bar: ProgressBar } | undefined;
 

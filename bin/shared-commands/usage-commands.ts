@@ -1,6 +1,6 @@
 /**
- * `query` and `report` of both programs. A running process is only asked to bring its files up to date. DuckDB runs below the
- * command, so a heavy query takes nothing from the service, and Ctrl+C ends it.
+ * The `query` and `report` commands of both programs. A running server only refreshes its usage files. DuckDB runs as a
+ * child of the command, so a heavy query does not block the server and Ctrl+C cancels it.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type Answer, answerOf } from '../../protocol/ops/usage/answers.js';
@@ -36,8 +36,8 @@ type Source = OptionsOf<{ 'usage.keepDays': number | null }>;
 
 export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: Source): void {
   const name = `galaxy-${kind}`;
-  const query = answerFlags(program.command('query'))
-    .description('Ask in SQL what was run and stored: one SELECT over the usage tables.')
+  const query = addQueryFlags(program.command('query'))
+    .description('Run one SQL SELECT on the usage tables, which record jobs and storage.')
     .argument('[sql]', "the statement, in DuckDB's SQL")
     .option('--schema', 'list the tables and their columns')
     .addHelpText(
@@ -50,15 +50,15 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
         if (sql === undefined) return print(flags, schema(), {}, schemaLines);
         const { options, folder } = optionsOf(flags);
         const from = firstDay(clock.now(), options['usage.keepDays']);
-        const { table, lacking } = await ask(DataFolder.open(folder, kind), { sql, from }, flags);
+        const { table, lacking } = await executeQuery(DataFolder.open(folder, kind), { sql, from }, flags);
         return print(flags, table, { lacking }, tableLines);
       }, flags);
     });
 
-  answerFlags(program.command('report'))
-    .description('Show a named report on what was run and stored. Without a name, list the reports.')
-    .argument('[name]', 'the report')
-    .option('--days <count>', 'cover so many days, today included', wholeNumber, REPORT_DAYS)
+  addQueryFlags(program.command('report'))
+    .description('Show a predefined usage report. Without a name, list the reports.')
+    .argument('[name]', 'the name of the report')
+    .option('--days <count>', 'number of days to cover, including today', wholeNumber, REPORT_DAYS)
     .addOption(new Option('--all', 'cover all days').conflicts('days'))
     .addHelpText('after', `\nExample:\n  $ ${name} report tools --days 90\n`)
     .action((report: string | undefined, flags: Flags & { days: number; all?: boolean }) =>
@@ -74,7 +74,7 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
           keepDays: options['usage.keepDays'],
           nowMs: clock.now(),
         });
-        const { table, lacking } = await ask(DataFolder.open(folder, kind), work, flags);
+        const { table, lacking } = await executeQuery(DataFolder.open(folder, kind), work, flags);
         const title = `${info.title}, ${days === null ? 'all days' : `last ${counted(days, 'day')}`}`;
         return print(flags, table, { report: info, days, lacking }, () => {
           if (flags.table) return tableLines(table);
@@ -84,7 +84,7 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
     );
 }
 
-function answerFlags(command: Command): Command {
+function addQueryFlags(command: Command): Command {
   const between = (least: number, most: number) => (text: string) => {
     const value = wholeNumber(text);
     if (value < least || value > most) throw new InvalidArgumentError(`It must be between ${least} and ${most}.`);
@@ -98,40 +98,40 @@ function answerFlags(command: Command): Command {
     .addOption(new Option('--csv', 'print comma-separated values').conflicts(['json', 'table']))
     .addOption(new Option('--table', 'print a plain table').conflicts('json'))
     .option('--timeout <time>', `stop the query after this time (default: ${QUERY_LIMITS.timeMs / 1000}s)`, timeout)
-    .option('--memory-mb <size>', 'the memory that the query may take', between(128, 2 ** 20), QUERY_LIMITS.memoryMb)
-    .option('--rows <count>', 'print at most so many rows', between(1, 1_000_000), QUERY_LIMITS.rowsMax);
+    .option('--memory-mb <size>', 'memory limit of the query', between(128, 2 ** 20), QUERY_LIMITS.memoryMb)
+    .option('--rows <count>', 'maximum number of rows to print', between(1, 1_000_000), QUERY_LIMITS.rowsMax);
 }
 
-/** `lacking` says why the answer may not cover everything up to this moment. */
-async function ask(folder: DataFolder, work: { sql: string; from: string }, flags: Flags) {
-  const told = DataFolder.running(folder.path) ? await refresh(folder) : undefined;
+/** Runs a query on the usage tables. The result's `lacking` explains why recent records may be missing. */
+async function executeQuery(folder: DataFolder, work: { sql: string; from: string }, flags: Flags) {
+  const refreshed = DataFolder.running(folder.path) ? await refresh(folder) : undefined;
   const limits = { timeMs: flags.timeout ?? QUERY_LIMITS.timeMs, memoryMb: flags.memoryMb, rowsMax: flags.rows };
-  const answer = await answerOf(new Engine(inChildProcess(clock)), {
+  const result = await answerOf(new Engine(inChildProcess(clock)), {
     ...work,
     folder: folder.file(USAGE_FOLDER),
     limits,
   });
-  const lacking = told === undefined ? lackingWhenStopped(folder, answer) : told;
-  return { table: answer.table, lacking: lacking ?? (answer.isBehind ? 'Records are still being merged.' : null) };
+  const lacking = refreshed === undefined ? lackingWhenStopped(folder, result) : refreshed;
+  return { table: result.table, lacking: lacking ?? (result.isBehind ? 'Records are still being merged.' : null) };
 }
 
 async function refresh(folder: DataFolder): Promise<string | null> {
   try {
-    const told = await within(clock, REFRESH_WITHIN_MS, undefined, (limit) =>
+    const refreshed = await within(clock, REFRESH_WITHIN_MS, undefined, (limit) =>
       orAborted(callControl(folder.path, 'usage-refresh', {}), limit),
     );
-    return (told as { lacking: string | null }).lacking;
+    return (refreshed as { lacking: string | null }).lacking;
   } catch (error) {
-    return `The running ${folder.info.kind} could not be asked for the latest records: ${describeError(error)}`;
+    return `Could not get the latest records from the running ${folder.info.kind}: ${describeError(error)}`;
   }
 }
 
 function lackingWhenStopped({ info }: DataFolder, { state }: Answer): string | null {
   if (info.boot === 0 || state?.wholeAtBoot === info.boot) return null;
-  return `The ${info.kind} is stopped, and ${state?.isFilled ? 'the end of its log is' : 'its log is'} read after its next start.`;
+  return `The ${info.kind} is stopped, and ${state?.isFilled ? 'its latest records' : 'its records'} will be added after its next start.`;
 }
 
-/** What is said about the answer goes to standard error, so that a file or a pipe gets the rows alone. */
+/** Prints a query result. Warnings go to standard error, so that a file or pipe receives only the rows. */
 function print(
   flags: Flags,
   table: Table,
@@ -141,10 +141,10 @@ function print(
   const lines = flags.json ? [jsonLine({ ...table, ...more })] : flags.csv ? csvLines(table) : text(table);
   process.stdout.write(`${lines.join('\n')}\n`);
   if (table.isCut) {
-    const mend = table.rows.length >= flags.rows ? '--rows allows more' : 'ask for fewer or shorter columns';
-    process.stderr.write(`The answer was cut after ${counted(table.rows.length, 'row')}; ${mend}.\n`);
+    const hint = table.rows.length >= flags.rows ? 'raise the limit with --rows' : 'select fewer or shorter columns';
+    process.stderr.write(`The result was truncated after ${counted(table.rows.length, 'row')}; ${hint}.\n`);
   }
-  if (more.lacking) process.stderr.write(`The answer may be incomplete. ${more.lacking}\n`);
+  if (more.lacking) process.stderr.write(`The result may be incomplete. ${more.lacking}\n`);
   return 0;
 }
 

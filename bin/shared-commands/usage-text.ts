@@ -1,4 +1,6 @@
-/** Answers of the usage tables as text. Whatever a cell holds stays text: it moves no cursor and is no formula. */
+/**
+ * Formats usage query results. Cells are sanitised against terminal control codes and spreadsheet formula injection.
+ */
 
 import type { Cell, ReportInfo, Table } from '../../protocol/ops/usage/report.js';
 import { inBytes } from '../../protocol/runtime/text/amounts.js';
@@ -7,21 +9,24 @@ import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 const CELL_CHARS_MAX = 200;
 const BAR_CHARS = 30;
 const EIGHTHS = ['', '▏', '▎', '▍', '▌', '▋', '▊', '▉'];
-/** They turn the direction of the text behind them, which would mix up the columns. */
-const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g;
+/** Unicode bidirectional controls, which would reorder the columns that follow them. */
+const BIDI_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
 
-function harmless(text: string, keep = ''): string {
-  return replaceControlCharacters(text, '\ufffd', keep).replace(DIRECTIONS, '\ufffd');
+function sanitize(text: string, keep = ''): string {
+  return replaceControlCharacters(text, '\ufffd', keep).replace(BIDI_CONTROLS, '\ufffd');
 }
 
-function shown(cell: Cell): string {
-  const text = harmless(cell === null ? 'NULL' : String(cell));
+function formatCell(cell: Cell): string {
+  const text = sanitize(cell === null ? 'NULL' : String(cell));
   return text.length > CELL_CHARS_MAX ? `${text.slice(0, CELL_CHARS_MAX - 1)}…` : text;
 }
 
-/** Columns of numbers stand to the right. `show` gives the text of a cell. */
-export function tableLines({ columns, rows }: Table, show: (cell: Cell, column: number) => string = shown): string[] {
-  const lines = [columns.map(shown), ...rows.map((row) => row.map(show))];
+/** Formats an aligned table with numeric columns right-aligned. `show` formats one cell. */
+export function tableLines(
+  { columns, rows }: Table,
+  show: (cell: Cell, column: number) => string = formatCell,
+): string[] {
+  const lines = [columns.map(formatCell), ...rows.map((row) => row.map(show))];
   const layout = columns.map((_, column) => ({
     width: lines.reduce((most, line) => Math.max(most, line[column]?.length ?? 0), 0),
     isNumber: rows.some((row) => typeof row[column] === 'number'),
@@ -34,34 +39,37 @@ export function tableLines({ columns, rows }: Table, show: (cell: Cell, column: 
   );
 }
 
-/** NULL is an empty field, and an empty text is two quotes. */
+/** Formats a table as CSV. NULL becomes an empty field, and an empty string becomes `""`. */
 export function csvLines({ columns, rows }: Table): string[] {
   return [columns, ...rows].map((row) => row.map(csvField).join(','));
 }
 
 function csvField(cell: Cell): string {
   if (typeof cell !== 'string') return cell === null ? '' : String(cell);
-  const clean = harmless(cell, '\n\t');
-  // A spreadsheet would compute it. A whole number that was too long for JSON is a text here, and no formula.
+  const clean = sanitize(cell, '\n\t');
+  // Escape text that a spreadsheet would run as a formula. Exempt negative integers, which are strings if too large for
+  // JSON.
   const text = /^(\s*[=+\-@]|[\t\n])/.test(clean) && !/^-\d+$/.test(clean) ? `'${clean}` : clean;
   return text === '' || /[",;\s]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** JSON itself escapes only the first 32 control characters. */
+/**
+ * Serialises to JSON, also escaping the control and bidirectional characters that `JSON.stringify` leaves as they are.
+ */
 export function jsonLine(value: object): string {
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return JSON.stringify(value)
     .replace(/[\u007f-\u009f\u2028\u2029]/g, escaped)
-    .replace(DIRECTIONS, escaped);
+    .replace(BIDI_CONTROLS, escaped);
 }
 
-/** The table of a report with sizes as people read them, and a bar for the first column that the report draws. */
+/** Formats a report's table with human-readable sizes and a bar chart of its first plotted column. */
 export function reportLines({ plot }: ReportInfo, table: Table): string[] {
   const drawn = table.columns.indexOf(plot.y[0] ?? '');
   const values = table.rows.map((row) => Math.max(0, Number(row[drawn] ?? 0)));
   const most = values.reduce((a, b) => Math.max(a, b), 0);
   const lines = tableLines(table, (cell, column) => {
-    if (typeof cell !== 'number' || !table.columns[column]?.endsWith('_bytes')) return shown(cell);
+    if (typeof cell !== 'number' || !table.columns[column]?.endsWith('_bytes')) return formatCell(cell);
     return `${cell < 0 ? '-' : ''}${inBytes(Math.abs(cell))}`;
   });
   const width = lines.reduce((longest, line) => Math.max(longest, line.length), 0);
@@ -69,7 +77,7 @@ export function reportLines({ plot }: ReportInfo, table: Table): string[] {
   return lines.map((line, index) => `${line.padEnd(width)}  ${ends[index]}`.trimEnd());
 }
 
-/** Whatever is above zero can be seen. */
+/** Draws a bar scaled to `most`. Any positive value gets a visible bar. */
 function bar(value: number, most: number): string {
   const eighths = value > 0 ? Math.max(1, Math.round((value / most) * BAR_CHARS * 8)) : 0;
   return '█'.repeat(Math.floor(eighths / 8)) + EIGHTHS[eighths % 8];

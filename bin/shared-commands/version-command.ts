@@ -1,6 +1,6 @@
 /**
- * `version` of both programs: which version is installed, which one runs, and who is behind. `--version` prints the number
- * alone, because scripts read it; only where a person looks does the rest follow, on standard error.
+ * The `version` command of both programs: the installed and running versions, and version differences in the network.
+ * `--version` prints only the number, for scripts; on a terminal the details follow on standard error.
  */
 import type { Command } from 'commander';
 import { z } from 'zod';
@@ -16,9 +16,9 @@ import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli
 import { runCommand } from '../cli/run.js';
 import { peersBehindText } from './peers-behind.js';
 
-const ANSWER_MS = 5000;
+const RESPONSE_TIMEOUT_MS = 5000;
 
-/** The running process may be of another version, so only what every version says is required. */
+/** The status fields that every version reports, since the running node may be a different version. */
 const nodeStatus = z.object({
   node: z.object({ version: z.string() }),
   network: z.object({ coordinatorVersion: z.string().optional() }).nullable(),
@@ -28,7 +28,7 @@ const listing = z.object({
   peers: z.array(z.object({ name: z.string(), version: z.string(), state: z.string(), presence: z.string() })),
 });
 
-interface Running {
+interface RunningVersion {
   version: string;
   coordinatorVersion?: string | undefined;
   lines: string[];
@@ -36,7 +36,7 @@ interface Running {
 
 export function addVersionCommand(program: Command, kind: FolderKind, optionsOf: OptionsOf<unknown>): void {
   dataFlags(program.command('version'))
-    .description('Which version is installed, which one runs, and who in the network is behind.')
+    .description('Show the installed and running versions, and version differences in the network.')
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} version --json\n`)
     .action((flags: CommonFlags) =>
       runCommand(async () => {
@@ -47,7 +47,7 @@ export function addVersionCommand(program: Command, kind: FolderKind, optionsOf:
     );
 }
 
-/** Before the command line is parsed. Ends the process when it has answered. */
+/** Handles `--version` on a terminal by printing the details and exiting. Call this before parsing the command line. */
 export async function answerVersionOnTerminal(kind: FolderKind, optionsOf: OptionsOf<unknown>): Promise<void> {
   const [flag, ...others] = process.argv.slice(2);
   const isAsked = (flag === '--version' || flag === '-V') && others.length === 0;
@@ -57,7 +57,7 @@ export async function answerVersionOnTerminal(kind: FolderKind, optionsOf: Optio
     try {
       process.stderr.write(`${(await versions(kind, optionsOf({}).folder)).lines.join('\n')}\n`);
     } catch (error) {
-      // The question was answered, whatever is wrong with the folder.
+      // The version was printed, so a problem with the data folder does not fail the command.
       process.stderr.write(`${describeError(error)}\n`);
     }
     return 0;
@@ -67,12 +67,19 @@ export async function answerVersionOnTerminal(kind: FolderKind, optionsOf: Optio
 async function versions(kind: FolderKind, folder: string): Promise<{ result: object; lines: string[] }> {
   const version = packageVersion();
   const format = DataFolder.exists(folder) ? DataFolder.open(folder, kind).info.format : null;
-  const running = DataFolder.running(folder)?.control === undefined ? undefined : await ask(kind, folder);
-  const lines = [`It writes data format ${FOLDER_FORMAT}, and works with versions from ${OLDEST_PEER_VERSION} on.`];
-  if (format === null) lines.push(`There is no ${kind} in ${folder}; \`galaxy-${kind} version --data\` asks another.`);
+  const running =
+    DataFolder.running(folder)?.control === undefined ? undefined : await queryRunningVersion(kind, folder);
+  const lines = [
+    `This version writes data format ${FOLDER_FORMAT} and works with peers of version ${OLDEST_PEER_VERSION} or later.`,
+  ];
+  if (format === null)
+    lines.push(
+      `There is no ${kind} in ${folder}. To check another folder, use \`galaxy-${kind} version --data FOLDER\`.`,
+    );
   else lines.push(`${folder} has format ${format}${format < FOLDER_FORMAT ? '; this version would upgrade it' : ''}.`);
   if (running !== undefined) {
-    const restart = compareVersions(running.version, version) < 0 ? ' It is behind what is installed: restart it.' : '';
+    const restart =
+      compareVersions(running.version, version) < 0 ? ' Restart it to use the newer installed version.' : '';
     lines.push(`The running ${kind} has version ${printable(running.version)}.${restart}`, ...running.lines);
   }
   const result = {
@@ -83,10 +90,10 @@ async function versions(kind: FolderKind, folder: string): Promise<{ result: obj
   return { result, lines };
 }
 
-function ask(kind: FolderKind, folder: string): Promise<Running> {
-  return within(systemClock, ANSWER_MS, undefined, async (limit) => {
-    const silent = () => new Error(`The running ${kind} did not answer within ${ANSWER_MS / 1000} s.`);
-    const call = (command: string) => orAborted(callControl(folder, command, {}), limit, silent);
+function queryRunningVersion(kind: FolderKind, folder: string): Promise<RunningVersion> {
+  return within(systemClock, RESPONSE_TIMEOUT_MS, undefined, async (limit) => {
+    const timeoutError = () => new Error(`The running ${kind} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s.`);
+    const call = (command: string) => orAborted(callControl(folder, command, {}), limit, timeoutError);
     if (kind === 'node') {
       const { node, network } = nodeStatus.parse(await call('status'));
       const coordinatorVersion = network?.coordinatorVersion;

@@ -15,17 +15,20 @@ export interface AuditCommandDeps {
 }
 
 export interface AuditReport {
-  /** Oldest first. */
+  /** The matching events, oldest first. */
   events: AuditRecord[];
   /** Whether older events match too. */
   hasMore: boolean;
-  /** The current addresses of the events' accounts, as far as this node holds their logs. */
+  /** Current e-mail addresses by account id, for those accounts in the events whose logs this node holds. */
   users: Record<string, string>;
 }
 
 export type AuditCommands = { audit(args: Record<string, unknown>): Promise<AuditReport> };
 
-/** Status queries, which monitoring scripts repeat, and the steps within a backup. Any other command is recorded. */
+/**
+ * Commands left out of the audit log: status queries, which monitoring scripts repeat, and the internal steps of a
+ * backup.
+ */
 const NOT_RECORDED =
   /^(status|overview|diagnosis|options|can-stop|tools-there|usage-refresh|audit|bundle-list|backup-.*)$/;
 const VIA = 'command';
@@ -54,7 +57,7 @@ function recorded({ audit, accounts }: AuditCommandDeps, action: string, handler
   return async (args, progress, signal) => {
     const login = args.login ?? args.email;
     const owner = typeof login === 'string' ? await accounts.heldByLogin(login) : undefined;
-    // Only flags are kept, because other arguments can be names or secrets.
+    // Record only boolean arguments, because the others can contain names or secrets.
     const flags = Object.entries(args).filter((pair): pair is [string, boolean] => typeof pair[1] === 'boolean');
     const event = { type: 'admin', via: VIA, action, owner } as const;
     // The event is written first, because a command may stop the node. A hanging disk must not delay `stop`.

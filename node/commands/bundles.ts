@@ -33,7 +33,7 @@ function selection(given: string[], all: boolean): string[] | 'all' {
   return all ? 'all' : given;
 }
 
-/** `current` gives nothing while the node stands alone. */
+/** Creates the handlers of the `bundle` commands. `current` returns undefined while the node is standalone. */
 export function bundleCommands(current: () => Bundles | undefined): Record<string, ControlHandler> {
   const bundles = () => {
     const found = current();

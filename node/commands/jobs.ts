@@ -1,4 +1,4 @@
-/** What `galaxy-node job explain` asks of the running node: where a job goes and why, and where it stands. */
+/** Handler of `galaxy-node job explain`, which reports a job's state, destination and routing decisions. */
 import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { counted, inTime } from '../../protocol/runtime/text/amounts.js';
@@ -13,12 +13,12 @@ export interface JobExplanation extends Record<string, unknown> {
   job: string;
   tool: string;
   state: JobState;
-  /** Where it stands, or how it ended. */
+  /** Why the job is in its current state, or its final message. */
   reason: string;
   attempts: JobRecord['attempts'];
-  /** By the rules that this node has read at its start. null: an upload, which runs where its bytes are. */
+  /** The job's route under this node's loaded rules. Null for an upload, which runs on the node that has the file. */
   route: Route | null;
-  /** Why it went to another node or did not, while it has no end. */
+  /** Reasons why an unfinished job was or was not offloaded to another node. */
   lending: string[];
   text: string[];
 }
@@ -47,26 +47,30 @@ export function jobCommands(deps: {
           ([number, { executor, startedAt, lender }]) =>
             `Attempt ${number} began ${new Date(startedAt).toISOString()} at ${lender === undefined ? executor : `${lender} (${executor}), in a lent slot`}.`,
         ),
-        ...(outcome ? ranAs(outcome.metrics ?? {}) : []),
+        ...(outcome ? formatResourcesUsed(outcome.metrics ?? {}) : []),
         ...(route === null
-          ? ['An upload runs where its bytes are; no rule applies.']
+          ? ['An upload runs on the node that received the file; routing rules do not apply.']
           : routeText(route, outcome !== undefined)),
-        ...(lending.length > 0 ? ['Here or at another node:', ...lending.map((line) => `  ${line}`)] : []),
+        ...(lending.length > 0 ? ['Offloading to other nodes:', ...lending.map((line) => `  ${line}`)] : []),
       ];
       return { job, tool, state, reason, attempts, route, lending, text };
     },
   };
 }
 
-function ranAs({ environment, galaxy_slots: cores, galaxy_memory_mb: memory }: Record<string, unknown>): string[] {
+function formatResourcesUsed({
+  environment,
+  galaxy_slots: cores,
+  galaxy_memory_mb: memory,
+}: Record<string, unknown>): string[] {
   if (typeof cores !== 'number') return [];
   return [
-    `It ran${environment === undefined ? '' : ` in ${environment}`} with ${counted(cores, 'core')} and ${memory} MB.`,
+    `The job ran${environment === undefined ? '' : ` in ${environment}`} with ${counted(cores, 'core')} and ${memory} MB.`,
   ];
 }
 
 function routeText(route: Route, hasEnded: boolean): string[] {
-  const steps = [hasEnded ? 'Such a job would go this way:' : 'Its way:', ...route.steps.map((step) => `  ${step}`)];
+  const steps = [hasEnded ? 'Routing under the current rules:' : 'Routing:', ...route.steps.map((step) => `  ${step}`)];
   return route.is === 'placed' ? [...steps, destinationText(route.destination)] : steps;
 }
 

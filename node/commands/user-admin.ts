@@ -1,4 +1,7 @@
-/** `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`, at a running node and at a stopped one. */
+/**
+ * Handlers of `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`, for a running or stopped
+ * node.
+ */
 
 import { z } from 'zod';
 import { counted, niceSize } from '../../protocol/runtime/text/amounts.js';
@@ -12,9 +15,9 @@ import { commandErrors, parseArguments } from './users.js';
 
 export interface UserAdminDeps {
   accounts: Accounts;
-  /** Only a running node has them. */
+  /** The history service, available only while the node is running. */
   histories?: PurgeDeps['histories'];
-  /** A stopped member does not know whose home it still is. */
+  /** True for a stopped member, which cannot know whether its accounts have moved to other nodes. */
   mayHaveMoved?: boolean;
 }
 
@@ -28,7 +31,7 @@ export interface UserDetails extends UserSummary {
 type Command<T> = (args: Record<string, unknown>) => Promise<T>;
 
 export interface UserAdminCommands {
-  /** `total` is larger than the number of rows where they would not fit into one answer. */
+  /** Lists matching users. `total` exceeds the length of `users` if the list was truncated. */
   'user-list': Command<{ users: UserSummary[]; total: number }>;
   'user-show': Command<UserDetails>;
   'user-revoke': Command<UserSummary & { keys: number; networkSessionsEnded: boolean }>;
@@ -95,20 +98,21 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       return summary(account);
     },
     async 'user-disable'(args) {
-      const asked = parseArguments(z.object({ login, disabled: z.boolean() }), args);
-      const account = await writable(asked);
-      await actOnUser({ accounts }, account, { type: 'disable', disabled: asked.disabled });
+      const request = parseArguments(z.object({ login, disabled: z.boolean() }), args);
+      const account = await writable(request);
+      await actOnUser({ accounts }, account, { type: 'disable', disabled: request.disabled });
       return summary(account);
     },
     async 'user-delete'(args) {
-      const asked = parseArguments(z.object({ login, yes: z.boolean() }), args);
-      if (histories === undefined) throw commandErrors('needs-running', { reason: "the user's jobs have to be ended" });
-      const account = await find(asked.login);
+      const request = parseArguments(z.object({ login, yes: z.boolean() }), args);
+      if (histories === undefined)
+        throw commandErrors('needs-running', { reason: "the user's jobs have to be cancelled" });
+      const account = await find(request.login);
       await accounts.remote.requireInCharge(account);
       const before = await summary(account);
-      if (!asked.yes) {
-        const kept = { histories: counted(before.histories, 'history', 'histories'), size: niceSize(before.bytes) };
-        throw commandErrors('not-confirmed', { login: before.email, ...kept });
+      if (!request.yes) {
+        const usage = { histories: counted(before.histories, 'history', 'histories'), size: niceSize(before.bytes) };
+        throw commandErrors('not-confirmed', { login: before.email, ...usage });
       }
       await actOnUser({ accounts }, account, { type: 'disable', disabled: true });
       await accounts.revokeAdmin(account);
@@ -116,34 +120,38 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       return summary(account);
     },
     async 'user-quota'(args) {
-      const asked = parseArguments(z.object({ login, amount }), args);
-      const account = await find(asked.login);
-      if (asked.amount !== null && !accounts.quotas.applyTo(account))
-        throw commandErrors('hosted-quota', { login: asked.login });
-      if (asked.amount !== null) await setOwnQuota(accounts.quotas, await summary(account), asked.amount);
+      const request = parseArguments(z.object({ login, amount }), args);
+      const account = await find(request.login);
+      if (request.amount !== null && !accounts.quotas.applyTo(account))
+        throw commandErrors('hosted-quota', { login: request.login });
+      if (request.amount !== null) await setOwnQuota(accounts.quotas, await summary(account), request.amount);
       return summary(account);
     },
     async 'default-quota'(args) {
-      const asked = parseArguments(z.object({ amount }), args);
+      const request = parseArguments(z.object({ amount }), args);
       const { quotas } = accounts;
       await accounts.refreshRights(undefined);
       const current = () => quotas.defaultFor('registered');
-      if (asked.amount !== null) {
-        const wish = { amount: bytesOf(asked.amount), operation: '=', defaultFor: 'registered' } as const;
-        const before = current() ?? allOf(quotas).find(({ name }) => name === DEFAULT_QUOTA);
-        if (before !== undefined) await quotas.change(before.id, { ...wish, deleted: false });
-        else await quotas.create({ ...wish, name: DEFAULT_QUOTA, description: DEFAULT_QUOTA, users: [], groups: [] });
+      if (request.amount !== null) {
+        const settings = { amount: parseQuotaBytes(request.amount), operation: '=', defaultFor: 'registered' } as const;
+        const before = current() ?? listAllQuotas(quotas).find(({ name }) => name === DEFAULT_QUOTA);
+        if (before !== undefined) await quotas.change(before.id, { ...settings, deleted: false });
+        else
+          await quotas.create({ ...settings, name: DEFAULT_QUOTA, description: DEFAULT_QUOTA, users: [], groups: [] });
       }
       return { quotaBytes: current()?.amount ?? null };
     },
   };
 }
 
-/** The logs that are held here come first, so that the commands work while the coordinator is down. */
+/**
+ * Resolves a login to an account that this node may administer. Local logs are searched first, so that this works while
+ * the coordinator is down.
+ */
 export async function administeredAccount(accounts: Accounts, name: string): Promise<string> {
   let held = await accounts.heldByLogin(name);
   if (held !== undefined && (await accounts.remote.has(held))) {
-    // The name in an outdated copy may belong to somebody else by now.
+    // Refresh the log and look again: a name in an outdated replica may now belong to another account.
     await accounts.remote.view(held);
     held = await accounts.heldByLogin(name);
   }
@@ -153,24 +161,29 @@ export async function administeredAccount(accounts: Accounts, name: string): Pro
   throw commandErrors('user-elsewhere', { login: name });
 }
 
-/** It is a quota as Galaxy's admin pages know them. Its name holds the account's id, which never changes. */
+/** Sets or removes a user's individual quota. It is an ordinary Galaxy quota, named after the immutable account id. */
 async function setOwnQuota(quotas: Quotas, { id }: UserSummary, text: string): Promise<void> {
   const name = ownQuotaName(id);
-  const own = allOf(quotas).find((quota) => quota.name === name);
+  const own = listAllQuotas(quotas).find((quota) => quota.name === name);
   if (text === 'default') {
     if (own !== undefined) await quotas.remove(own.id);
     return;
   }
-  const wish = { amount: bytesOf(text), operation: '=' as const, description: OWN_QUOTA_DESCRIPTION, users: [id] };
-  if (own !== undefined) await quotas.change(own.id, { ...wish, deleted: false });
-  else await quotas.create({ ...wish, name, defaultFor: null, groups: [] });
+  const settings = {
+    amount: parseQuotaBytes(text),
+    operation: '=' as const,
+    description: OWN_QUOTA_DESCRIPTION,
+    users: [id],
+  };
+  if (own !== undefined) await quotas.change(own.id, { ...settings, deleted: false });
+  else await quotas.create({ ...settings, name, defaultFor: null, groups: [] });
 }
 
-function allOf(quotas: Quotas) {
+function listAllQuotas(quotas: Quotas) {
   return [...quotas.list({ deleted: false }), ...quotas.list({ deleted: true })];
 }
 
-function bytesOf(text: string): number | null {
+function parseQuotaBytes(text: string): number | null {
   const bytes = parseAmount(text);
   if (bytes === undefined) throw commandErrors('bad-amount', { text });
   return bytes;

@@ -1,4 +1,7 @@
-/** `galaxy-node user erase`: orders an erasure, or reports on one that was ordered before. See docs/ERASURE.md. */
+/**
+ * Handler of `galaxy-node user erase`: starts an erasure, or reports the progress of an earlier one. See
+ * docs/ERASURE.md.
+ */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { HolderStatus } from '../../protocol/calls/erasure.js';
@@ -22,17 +25,17 @@ const eraseErrors = defineErrors('erase', {
   'not-confirmed': {
     kind: 'bad-request',
     say: 'This would erase {login} (id {account}) and all data of the account at every holder; nothing was changed.',
-    mend: 'Add --yes to do it. It cannot be undone.',
+    mend: 'Add --yes to confirm. An erasure cannot be undone.',
   },
   'has-libraries': {
     kind: 'conflict',
     say: '{login} owns {libraries}, which must get a new owner first; nothing was changed.',
-    mend: 'Add --libraries-to with the address of another active user of the institution who is at home on this node.',
+    mend: 'Add --libraries-to with the e-mail address of another active user of the institution whose home is this node.',
   },
   'log-incomplete': {
     kind: 'unavailable',
-    say: "The libraries of {login} cannot be transferred, because the user's home did not send them; nothing was changed.",
-    mend: 'Try again, or bring the account to this node with `galaxy-coordinator rehome`.',
+    say: "The libraries of {login} cannot be transferred, because the user's home node did not send them; nothing was changed.",
+    mend: 'Try again, or move the account to this node with `galaxy-coordinator rehome`.',
   },
 });
 
@@ -51,7 +54,7 @@ export interface ErasureReport {
   /** Whether every holder has confirmed. Backups and `upgrade/` copies do not count. */
   complete: boolean;
   holders: HolderStatus[];
-  /** By this run of the command. */
+  /** Number of data libraries that this run of the command transferred to a new owner. */
   librariesTransferred: number;
 }
 
@@ -63,7 +66,7 @@ export interface UserEraseDeps {
   tombstones: Pick<Tombstones, 'has'>;
   isInDirectory: (account: string) => Promise<boolean>;
   authorityFor: (account: string) => ErasureAuthority;
-  /** Fetches the newest entries of an account that is at home elsewhere. */
+  /** Fetches the newest log entries of an account whose home is another node. */
   refresh: (account: string) => Promise<void>;
   /** Disables or enables the account at its home. */
   setDisabled?: (account: string, disabled: boolean) => Promise<unknown>;
@@ -75,15 +78,15 @@ export function userEraseCommand(deps: UserEraseDeps): ControlHandler {
   const oneAtATime = new Limit(1);
   return async (args, _progress, signal): Promise<ErasureReport> => {
     const { tombstones, clock } = deps;
-    const asked = parseArguments(eraseArgs, args);
-    const id = await findAccount(deps, asked.login);
-    const librariesTransferred = await oneAtATime.run(async () => (tombstones.has(id) ? 0 : order(deps, id, asked)));
+    const request = parseArguments(eraseArgs, args);
+    const id = await findAccount(deps, request.login);
+    const librariesTransferred = await oneAtATime.run(async () => (tombstones.has(id) ? 0 : order(deps, id, request)));
     const authority = deps.authorityFor(id);
     const deadline = clock.monotonic() + WAIT_MS;
     let holders = await authority.holders(id);
-    while (asked.wait && isAdvancing(holders) && clock.monotonic() < deadline) {
+    while (request.wait && isAdvancing(holders) && clock.monotonic() < deadline) {
       await sleep(clock, POLL_MS, signal);
-      // The order stands even if the coordinator goes away now, and the id must still be printed.
+      // Ignore a coordinator outage: the erasure order remains valid, and the account id must still be printed.
       holders = await authority.holders(id).catch(() => holders);
     }
     return { id, complete: holders.every(({ state }) => state === 'erased'), holders, librariesTransferred };
@@ -96,7 +99,10 @@ function isAdvancing(holders: readonly HolderStatus[]): boolean {
   return states.has('pending') || (states.has('records-erased') && !areFilesHeldUp);
 }
 
-/** An id wins over a public name that looks like one. Logs held for other homes may have outdated names and are ignored. */
+/**
+ * Resolves an id or login to an account, preferring an id over a similar name. Replicated logs are ignored, because
+ * their names may be outdated.
+ */
 async function findAccount({ accounts, log, tombstones, isInDirectory }: UserEraseDeps, name: string): Promise<string> {
   if (entityIdSchema.safeParse(name).success) {
     if (tombstones.has(name) || (await entryCount(log, name)) > 0 || (await isInDirectory(name))) return name;
@@ -107,34 +113,37 @@ async function findAccount({ accounts, log, tombstones, isInDirectory }: UserEra
   return account;
 }
 
-/** Makes every check before the first change. Returns the number of transferred libraries. */
-async function order(deps: UserEraseDeps, account: string, asked: z.output<typeof eraseArgs>): Promise<number> {
+/**
+ * Validates everything, then transfers the libraries and orders the erasure. Returns the number of libraries
+ * transferred.
+ */
+async function order(deps: UserEraseDeps, account: string, request: z.output<typeof eraseArgs>): Promise<number> {
   const { log, accounts } = deps;
   const authority = deps.authorityFor(account);
   const inRepository = await authority.check(account);
   await deps.refresh(account);
   if (inRepository.libraries > 0 && (await entryCount(log, account)) < inRepository.entries) {
-    throw eraseErrors('log-incomplete', { login: asked.login });
+    throw eraseErrors('log-incomplete', { login: request.login });
   }
   const view = await log.view(account);
   const libraries = [...view.list('library')].length;
-  const heir = asked.librariesTo === undefined ? undefined : await findAccount(deps, asked.librariesTo);
-  // A library belongs to its curator's institution, whose roles its permissions name.
+  const newOwner = request.librariesTo === undefined ? undefined : await findAccount(deps, request.librariesTo);
+  // The new owner must be in the same institution, because a library's permissions refer to that institution's roles.
   const isColleague = (user: string) =>
     deps.libraryHost?.institutionOf(user) === deps.libraryHost?.institutionOf(account);
   const isOrphan = deps.libraryHost?.institutionOf(account) !== deps.libraryHost?.ownInstitution();
   const canInherit =
-    heir !== undefined &&
-    heir !== account &&
-    accounts.isHome(heir) &&
-    (isColleague(heir) || isOrphan) &&
-    !(await accounts.record(heir)).deleted;
+    newOwner !== undefined &&
+    newOwner !== account &&
+    accounts.isHome(newOwner) &&
+    (isColleague(newOwner) || isOrphan) &&
+    !(await accounts.record(newOwner)).deleted;
   if (libraries > 0 && !canInherit) {
-    throw eraseErrors('has-libraries', { login: asked.login, libraries: counted(libraries, 'library', 'libraries') });
+    throw eraseErrors('has-libraries', { login: request.login, libraries: counted(libraries, 'library', 'libraries') });
   }
-  if (!asked.yes) throw eraseErrors('not-confirmed', { login: asked.login, account });
+  if (!request.yes) throw eraseErrors('not-confirmed', { login: request.login, account });
 
-  if (libraries > 0 || [...view.list('libraryLink')].length > 0) await saveLibraries(deps, view, heir);
+  if (libraries > 0 || [...view.list('libraryLink')].length > 0) await saveLibraries(deps, view, newOwner);
   // Work that the user did before signing in is also in the log of an anonymous account.
   for await (const visitor of visitorsTakenAlongBy(log, view)) {
     if (accounts.isHome(visitor)) await authority.order(visitor);
@@ -144,18 +153,21 @@ async function order(deps: UserEraseDeps, account: string, asked: z.output<typeo
   return libraries;
 }
 
-/** Colleagues add nothing to the log of a disabled user, so only the uploads that already run have to be awaited. */
-async function saveLibraries(deps: UserEraseDeps, view: AccountView, heir: string | undefined): Promise<void> {
+/**
+ * Disables the user, which stops other users from adding to the libraries, then waits for running uploads and transfers
+ * the libraries.
+ */
+async function saveLibraries(deps: UserEraseDeps, view: AccountView, newOwner: string | undefined): Promise<void> {
   const { account } = view;
   const deadline = deps.clock.monotonic() + WAIT_MS;
   const wasDisabled = view.get('account', account)?.deleted ?? false;
   await deps.setDisabled?.(account, true);
-  // The second pass takes what was submitted just before the user was disabled, and arrived during the first.
+  // The second pass picks up items that were submitted just before the user was disabled and arrived during the first.
   for (let passes = 0; passes < 2; ) {
     try {
       await sleep(deps.clock, POLL_MS);
       await deps.refresh(account);
-      await rescueLibraries(deps, account, heir);
+      await rescueLibraries(deps, account, newOwner);
       passes += 1;
     } catch (error) {
       if (isDomainError(error, 'libraries/not-ready') && deps.clock.monotonic() < deadline) continue;

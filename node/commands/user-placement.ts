@@ -1,4 +1,4 @@
-/** `galaxy-node user local-only` and its routes: shows and changes where an account's data may be. */
+/** Shows and changes where an account's data may be stored, for `galaxy-node user local-only` and its API routes. */
 import { z } from 'zod';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
@@ -18,11 +18,11 @@ export interface PlacementReport {
   id: string;
   institution: string | null;
   localOnly: boolean;
-  /** The other institutions that may hold her data. Null: all. */
+  /** The other institutions that may hold the user's data, or null for all. */
   maySendTo: readonly string[] | null;
   /** An explanation for the user. */
   explanation: string;
-  /** Other serving nodes of this node's institution that may hold her data. */
+  /** Number of other serving nodes of this institution that may hold the user's data. */
   siblings: number;
   /** The holders that may have had copies when the account became local-only. Null if another node keeps that list. */
   outside: OutsideHolder[] | null;
@@ -41,14 +41,14 @@ export interface UserPlacementDeps {
 const commandArgs = z.object({ login: z.string().max(320), localOnly: z.boolean().optional() });
 
 export class UserPlacement {
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
 
   constructor(private readonly deps: UserPlacementDeps) {}
 
   readonly command = async (args: Record<string, unknown>): Promise<PlacementReport> => {
     const { accounts } = this.deps;
     const { login, localOnly } = parseArguments(commandArgs, args);
-    // The rules are stored here, so they can be shown while the user's home is out of reach.
+    // Placement rules are stored locally, so they can be shown while the user's home node is unreachable.
     const held = localOnly === undefined ? await accounts.heldByLogin(login) : undefined;
     const account = held ?? (await administeredAccount(accounts, login));
     return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
@@ -63,20 +63,20 @@ export class UserPlacement {
     const siblings = holders.filter(
       ({ peer, domain, serving }) => serving && domain === own && policy.mayPlace(account, peer),
     ).length;
-    const facts = { id: account, institution, localOnly, maySendTo: localOnly ? [] : maySendTo, siblings };
+    const placement = { id: account, institution, localOnly, maySendTo: localOnly ? [] : maySendTo, siblings };
     const listed =
       policy.ruleOf(account)?.signer === policy.self ? (neighbours.now.outsideCopies?.list(account) ?? []) : null;
-    return { ...facts, explanation: explain(facts), outside: localOnly ? listed : [] };
+    return { ...placement, explanation: explain(placement), outside: localOnly ? listed : [] };
   }
 
   /**
-   * An account moves here before it becomes local-only, so the rule binds its home as soon as it is signed.
-   * Setting local-only again repeats the erasure from this node.
-   * Errors: `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`, and those of the move.
+   * Turns local-only on or off. To turn it on, the account first moves to this node, so that its home node obeys the
+   * rule as soon as it is signed. Turning it on again repeats the erasure of outside copies.
+   * @throws `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`, and errors from the move
    */
   set(account: string, isLocalOnly: boolean, login = account): Promise<PlacementReport> {
     const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
-    return this.turns.take(account, async () => {
+    return this.locks.take(account, async () => {
       const isRemote = await accounts.remote.has(account);
       if (!isRemote && !accounts.isHome(account)) throw commandErrors('user-elsewhere', { login });
       if (!isRemote && !this.deps.isOwnUser(account)) throw placementErrors('not-own-user', { login });
@@ -117,7 +117,7 @@ function explain({
       siblings === 0
         ? 'No other node has a copy: if this one loses its disk, only a backup can restore your data.'
         : `Only the other nodes of ${own} keep copies.`,
-      `While no node of ${own} runs, you have to wait.`,
+      `Your data is unavailable while all nodes of ${own} are down.`,
       "Use your node's own address, because the network's address does not pass your requests on.",
       'Only other local-only users of your institution can open what you share. Its administrators can still reach your data.',
       "The network's coordinator still knows your name and address, and checks your password.",
@@ -126,5 +126,5 @@ function explain({
   if (institution === null) return 'No placement rule restricts your data.';
   if (maySendTo === null) return "Your data may be copied to the network's repository and to any of its institutions.";
   const places = [...new Set([own, ...maySendTo])].join(', ');
-  return `Your data may be at ${places} and in the network's repository. While none of their nodes runs, you have to wait.`;
+  return `Your data may be stored at ${places} and in the network's repository. It is unavailable while all nodes of these institutions are down.`;
 }

@@ -1,4 +1,7 @@
-/** What the command line does to users, beside a running node and on a stopped one alike. */
+/**
+ * This folder implements the `galaxy-node` commands for users, jobs, workflows, bundles and tools. This file holds
+ * their shared errors, and the handlers that create users and set passwords on a running or stopped node.
+ */
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
@@ -7,42 +10,46 @@ import { actAtHome } from '../accounts/administration/user-actions.js';
 import type { PasswordLinks } from '../accounts/auth/password-links.js';
 
 export const commandErrors = defineErrors('command', {
-  'bad-arguments': { kind: 'bad-request', say: 'The command was called wrongly: {reason}.', mend: 'See --help.' },
-  'no-user': { kind: 'not-found', say: 'There is no user "{login}" on this node.', mend: 'Check the address.' },
+  'bad-arguments': { kind: 'bad-request', say: 'Invalid arguments: {reason}.', mend: 'See --help.' },
+  'no-user': {
+    kind: 'not-found',
+    say: 'There is no user "{login}" on this node.',
+    mend: 'Check the e-mail address or name with `galaxy-node user list`.',
+  },
   'which-user': {
     kind: 'bad-request',
-    say: 'This node has {users}, so it must be said who runs the workflow.',
-    mend: 'Name her with --user EMAIL; `galaxy-node user create` makes a new user.',
+    say: 'Cannot choose a user to run the workflow, because this node has {users}.',
+    mend: 'Specify the user with --user EMAIL, or create one with `galaxy-node user create`.',
   },
   'user-elsewhere': {
     kind: 'conflict',
-    say: '{login} is at home on another node at the moment.',
-    mend: 'Run the command there; `galaxy-coordinator rehome` brings the account here.',
+    say: 'The home of {login} is currently another node.',
+    mend: 'Run the command on that node, or move the account to this one with `galaxy-coordinator rehome`.',
   },
   'needs-running': {
     kind: 'unavailable',
-    say: 'The node must run for this, because {reason}.',
-    mend: 'Start it, and run the command again.',
+    say: 'This command needs a running node, because {reason}.',
+    mend: 'Start the node, and run the command again.',
   },
   'hosted-quota': {
     kind: 'conflict',
-    say: '{login} belongs to another institution, whose quotas apply to her.',
-    mend: 'Ask an administrator of her institution, or limit all hosted users with hosting.quotaBytes.',
+    say: "{login} belongs to another institution, which sets this user's quota.",
+    mend: 'Ask an administrator of that institution, or limit all hosted users with hosting.quotaBytes.',
   },
   'not-confirmed': {
     kind: 'bad-request',
-    say: 'This would delete {login} for good, with {histories} and {size}; nothing was changed.',
-    mend: 'Add --yes to do it. `galaxy-node user disable` keeps everything.',
+    say: 'This would permanently delete {login}, with {histories} and {size}; nothing was changed.',
+    mend: 'Add --yes to confirm. To block the user but keep the data, use `galaxy-node user disable`.',
   },
   'bad-amount': {
     kind: 'bad-request',
     say: '"{text}" is not an amount of disk space.',
-    mend: 'For example 500MB, 50GB, 2TB, "unlimited", or "default" to take a user\'s own quota away.',
+    mend: 'Use a size such as 500MB, 50GB or 2TB, "unlimited", or "default" to remove a user\'s individual quota.',
   },
   'user-exists': {
     kind: 'conflict',
-    say: 'There is a user "{email}" already; nothing was changed.',
-    mend: 'A new password: `galaxy-node user passwd {email}`. Admin rights: `galaxy-node user create --admin --email {email}`.',
+    say: 'The user "{email}" already exists; nothing was changed.',
+    mend: 'To set a new password, run `galaxy-node user passwd {email}`. To grant admin rights, run `galaxy-node user create --admin --email {email}`.',
   },
 });
 
@@ -56,7 +63,10 @@ const linkArgs = z.object({ login: z.string() });
 const passwdArgs = z.object({ login: z.string(), password: z.string() });
 
 export interface UserCommands {
-  /** `wasAdmin`: of a user who existed. Errors: `command/user-exists` without `admin`, and those of a sign-up. */
+  /**
+   * Creates a user, or grants admin rights to an existing one. `wasAdmin` is whether the user already had them.
+   * @throws `command/user-exists` if the user exists and `admin` is false, and sign-up errors
+   */
   'user-create'(
     args: Record<string, unknown>,
   ): Promise<{ id: string; username: string; created: boolean; wasAdmin: boolean }>;
@@ -71,7 +81,7 @@ export function userCommands(
     async 'user-create'(args) {
       const { email, username, admin, password } = parseArguments(createArgs, args);
       const before = await accounts.byLogin(email);
-      // Somebody who asks for a new user with a password must not believe that it holds now.
+      // Fail for an existing user, so that the caller does not assume that the new password was set.
       if (before !== undefined && !admin) throw commandErrors('user-exists', { email });
       const name = before?.username ?? username ?? nameFrom(email);
       const id = before?.account ?? (await accounts.signUp({ email, username: name, password })).account;
@@ -94,7 +104,7 @@ export function userCommands(
 }
 
 export interface LinkCommands {
-  /** A link with which somebody who forgot her password chooses a new one. */
+  /** Creates a password reset link. */
   'user-link'(args: Record<string, unknown>): Promise<{ url: string; hours: number }>;
 }
 
@@ -116,13 +126,16 @@ export function linkCommands(
   };
 }
 
-/** Galaxy's own rule for a public name, applied to what stands before the @. */
+/** Derives a valid Galaxy public name from the local part of an e-mail address. */
 function nameFrom(email: string): string {
   const name = (email.split('@')[0] ?? '').toLowerCase().replace(/[^a-z0-9_.-]+/g, '-');
   return name.padEnd(3, '_').slice(0, 255);
 }
 
-/** Errors: `command/bad-arguments`. */
+/**
+ * Validates a command's arguments against a schema.
+ * @throws `command/bad-arguments`
+ */
 export function parseArguments<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
   const { data, problem } = check(schema, args);
   if (problem === undefined) return data;

@@ -1,4 +1,6 @@
-/** What `galaxy-node workflow` asks of the running node before it speaks its API: whose account it uses, and which tools are there. */
+/**
+ * Control commands that `galaxy-node workflow` uses before it calls the API: opening a session and checking for tools.
+ */
 
 import { z } from 'zod';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -12,22 +14,22 @@ import { definitionOf, newestVersions } from '../workflows/versions.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface CommandSession {
-  /** Where the node is reached from this machine. */
+  /** The node's URL as seen from this machine. */
   url: string;
   username: string;
-  /** A sign-in, and what has to be sent along to end it. */
+  /** The session token. `csrf` is needed to sign out again. */
   token: string;
   csrf: string;
 }
 
 export interface ToolsFound {
   missing: string[];
-  /** Sentences about other versions that take the place of those named. */
+  /** Messages about tools for which another version will be substituted. */
   changes: string[];
   missingPrograms?: { tool: string; reason: string }[];
 }
 
-/** So many tools are asked about at once: a request to the control socket has a bound. */
+/** Maximum number of tools per availability query, because control socket requests are limited in size. */
 export const TOOLS_ASKED_MAX = 50;
 
 const sessionArgs = z.object({ login: z.string().nullable() });
@@ -36,7 +38,10 @@ const toolsArgs = z.object({
 });
 
 export interface WorkflowCommands {
-  /** `login` null: the only user that there is. Errors: `command/no-user`, `command/which-user`, `accounts/elsewhere`. */
+  /**
+   * Opens a session for `login`, or for the node's only user if `login` is null.
+   * @throws `command/no-user`, `command/which-user`, `accounts/elsewhere`
+   */
   session(args: Record<string, unknown>): Promise<CommandSession>;
   'tools-there'(args: Record<string, unknown>): Promise<ToolsFound>;
 }
@@ -64,15 +69,15 @@ export function workflowCommands(
       const { id, username, deleted } = await accounts.record(await accountOf(login));
       if (deleted) throw commandErrors('no-user', { login: login ?? username });
       const { token, session } = await accounts.openSession(id);
-      return { url: reachable(url()), username, token, csrf: session.csrf };
+      return { url: toLocalUrl(url()), username, token, csrf: session.csrf };
     },
     async 'tools-there'(args) {
       const found: ToolsFound = { missing: [], changes: [] };
       for (const tool of parseArguments(toolsArgs, args).tools) {
-        const there = toolOfStep({ tool }, { toolbox, ownTool: () => undefined });
-        if (there.tool === undefined) found.missing.push(tool.id);
-        if (there.change) found.changes.push(there.change);
-        const reason = there.tool && toolbox.lacks?.(there.tool);
+        const resolved = toolOfStep({ tool }, { toolbox, ownTool: () => undefined });
+        if (resolved.tool === undefined) found.missing.push(tool.id);
+        if (resolved.change) found.changes.push(resolved.change);
+        const reason = resolved.tool && toolbox.lacks?.(resolved.tool);
         if (reason) found.missingPrograms = [...(found.missingPrograms ?? []), { tool: tool.id, reason }];
       }
       return found;
@@ -88,7 +93,9 @@ export interface MissingTool {
 
 const MISSING_MAX = 1000;
 
-/** The tools that the newest versions of the users' workflows lack, the most wanted first. It names no user and no workflow. */
+/**
+ * Lists the missing tools that users' current workflows need, most requested first. Reveals no user or workflow names.
+ */
 export async function missingToolsOfUsers(
   accounts: Pick<Accounts, 'list'>,
   log: Pick<AccountLog, 'view'>,
@@ -118,7 +125,7 @@ export async function missingToolsOfUsers(
   return { tools: tools.slice(0, MISSING_MAX), total: tools.length };
 }
 
-/** Whoever listens everywhere is reached on the loopback address. */
-function reachable(url: string): string {
+/** Replaces a wildcard listen address in a URL with the loopback address. */
+function toLocalUrl(url: string): string {
   return url.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:');
 }

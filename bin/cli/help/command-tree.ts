@@ -1,6 +1,6 @@
 /**
- * What completion and the manual page know of a program. It is read from commander's own tree, so a new command or flag is in both
- * without a word more.
+ * This folder generates shell completion scripts and manual pages. This file extracts their input from commander's
+ * command tree, so new commands and flags appear in both automatically.
  */
 import { EventEmitter } from 'node:events';
 import type { Argument, Command, Option } from 'commander';
@@ -11,15 +11,15 @@ export interface Word {
   about: string;
 }
 
-/** What may stand at one place of a command line. A setting is an option's name that goes on with `=` and a value. */
+/** The completions for one position on a command line. `settings` are option names followed by `=` and a value. */
 export type Offer = { is: 'words' | 'settings'; words: Word[] } | { is: 'files' | 'folders' | 'text' };
 
 export interface FlagInfo {
-  /** As the help shows it: `--data <folder>`. */
+  /** The flag as shown in the help, such as `--data <folder>`. */
   term: string;
   names: string[];
   about: string;
-  /** Undefined: it takes no value. */
+  /** Completions for the flag's value, or undefined if the flag takes no value. */
   value: Offer | undefined;
 }
 
@@ -31,21 +31,21 @@ export interface ArgumentInfo {
 }
 
 export interface CommandInfo {
-  /** With the program's name first. */
+  /** The words that invoke the command, starting with the program name. */
   path: string[];
   usage: string;
   about: string;
-  /** What its help says below the flags: remarks and examples. */
+  /** Help text printed after the flags, such as notes and examples. */
   more: string;
   flags: FlagInfo[];
   arguments: ArgumentInfo[];
   commands: CommandInfo[];
 }
 
-export function commandTree(command: Command, specs: OptionSpecs, above: readonly string[] = []): CommandInfo {
+export function commandTree(command: Command, specs: OptionSpecs, parentPath: readonly string[] = []): CommandInfo {
   const help = command.createHelp();
-  const path = [...above, command.name()];
-  // A secret is never taken from the command line.
+  const path = [...parentPath, command.name()];
+  // Omit secret options, which are never accepted on the command line.
   const options = Object.entries(specs)
     .filter(([, { secret }]) => !secret)
     .map(([word, { doc }]) => ({ word, about: doc }));
@@ -59,14 +59,14 @@ export function commandTree(command: Command, specs: OptionSpecs, above: readonl
       names: [flag.short, flag.long].filter((name) => name !== undefined),
       about: flag.description,
       value: flag.required
-        ? offerFor(/<(.*?)(\.\.\.)?>/.exec(flag.flags)?.[1] ?? '', flag.argChoices, options)
+        ? inferCandidates(/<(.*?)(\.\.\.)?>/.exec(flag.flags)?.[1] ?? '', flag.argChoices, options)
         : undefined,
     })),
     arguments: command.registeredArguments.map((argument: Argument) => ({
       term: argument.name(),
       about: argument.description,
       isRepeated: argument.variadic,
-      value: offerFor(argument.name(), argument.argChoices, options),
+      value: inferCandidates(argument.name(), argument.argChoices, options),
     })),
     commands: help
       .visibleCommands(command)
@@ -75,13 +75,13 @@ export function commandTree(command: Command, specs: OptionSpecs, above: readonl
   };
 }
 
-/** The command itself, and every one below it. */
+/** Returns the command and all of its descendants. */
 export function allCommands(tree: CommandInfo): CommandInfo[] {
   return [tree, ...tree.commands.flatMap(allCommands)];
 }
 
-/** The placeholder in the help says what a value is. */
-function offerFor(placeholder: string, choices: readonly string[] | undefined, options: Word[]): Offer {
+/** Infers the completions for a value from its choices or its placeholder in the help, such as `<file>`. */
+function inferCandidates(placeholder: string, choices: readonly string[] | undefined, options: Word[]): Offer {
   if (choices !== undefined) return { is: 'words', words: choices.map((word) => ({ word, about: '' })) };
   if (placeholder === 'option') return { is: 'words', words: options };
   if (placeholder === 'option=value') {
@@ -91,7 +91,7 @@ function offerFor(placeholder: string, choices: readonly string[] | undefined, o
   return { is: /folder|backup|target/i.test(placeholder) ? 'folders' : 'text' };
 }
 
-/** Commander keeps these texts as listeners only. */
+/** Captures the text added with `addHelpText('after')`, which commander stores only as event listeners. */
 function textAfterHelp(command: Command): string {
   let text = '';
   const write = (more: string) => {

@@ -1,9 +1,9 @@
 /**
- * Completion for bash, zsh and fish. All three scripts work alike: a table says what may stand at each place, and a loop over the words
- * typed so far finds the place. Rejected: asking the program at each Tab, which takes as long as its start.
+ * Generates completion scripts for bash, zsh and fish. Each script has a table of candidates by position, and a loop
+ * that finds the position from the words typed so far. Running the program on each Tab would be too slow.
  *
- * The places of a command are `COMMAND:flags`, `COMMAND:--flag` for the value of a flag, and `COMMAND:1`, `COMMAND:2`, … for its
- * arguments, with `COMMAND:rest` for those that are repeated. The first argument of a group is one of its commands.
+ * The positions are `COMMAND:flags`, `COMMAND:--flag` for a flag's value, `COMMAND:1`, `COMMAND:2`, … for arguments,
+ * and `COMMAND:rest` for a variadic argument. The first argument of a command group is a subcommand.
  */
 import { allCommands, type CommandInfo, type Offer, type Word } from './command-tree.js';
 
@@ -12,25 +12,25 @@ export type Shell = (typeof SHELLS)[number];
 
 const ABOUT_CHARACTERS_MAX = 70;
 
-interface Table {
+interface CompletionTable {
   program: string;
   /** The name of the shell function. */
   own: string;
-  /** Places that take the same stand in one row. */
+  /** Completion candidates by position. Positions with identical candidates share a row. */
   rows: { places: string[]; offer: Offer }[];
-  /** Every command but the program itself. */
+  /** Full names of all subcommands. */
   commands: string[];
 }
 
 export function completionScript(shell: Shell, tree: CommandInfo): string {
-  return { bash, zsh, fish }[shell](tableOf(tree));
+  return { bash, zsh, fish }[shell](buildTable(tree));
 }
 
-function tableOf(tree: CommandInfo): Table {
-  const rows = new Map<string, Table['rows'][number]>();
+function buildTable(tree: CommandInfo): CompletionTable {
+  const rows = new Map<string, CompletionTable['rows'][number]>();
   const commands = allCommands(tree);
   for (const command of commands) {
-    for (const [place, offer] of placesOf(command)) {
+    for (const [place, offer] of listPositions(command)) {
       const key = JSON.stringify(offer);
       const row = rows.get(key) ?? { places: [], offer };
       row.places.push(`${command.path.join(' ')}:${place}`);
@@ -46,40 +46,40 @@ function tableOf(tree: CommandInfo): Table {
   };
 }
 
-function placesOf(command: CommandInfo): [string, Offer][] {
+function listPositions(command: CommandInfo): [string, Offer][] {
   const flags = command.flags.flatMap(({ names, about }) => names.map((word) => ({ word, about })));
   const places: [string, Offer][] = [['flags', { is: 'words', words: flags }]];
   for (const { names, value } of command.flags) {
     if (value !== undefined) for (const name of names) places.push([name, value]);
   }
-  const below = command.commands.map(({ path, about }) => ({ word: path.at(-1) ?? '', about }));
-  if (below.length > 0) return [...places, ['1', { is: 'words', words: below }]];
+  const subcommands = command.commands.map(({ path, about }) => ({ word: path.at(-1) ?? '', about }));
+  if (subcommands.length > 0) return [...places, ['1', { is: 'words', words: subcommands }]];
   for (const [index, { isRepeated, value }] of command.arguments.entries()) {
     places.push([isRepeated ? 'rest' : String(index + 1), value]);
   }
   return places;
 }
 
-function wordsOf(offer: Offer): Word[] {
+function getWords(offer: Offer): Word[] {
   return 'words' in offer ? offer.words : [];
 }
 
-/** Its first sentence, as far as it fits beside the word. */
-function brief(about: string): string {
+/** Returns the first sentence of a description, truncated to fit next to a completion. */
+function shortenDescription(about: string): string {
   const [sentence = ''] = about.split(/\.(?:\s|$)|\n/);
   if (sentence.length <= ABOUT_CHARACTERS_MAX) return sentence;
   return `${sentence.slice(0, ABOUT_CHARACTERS_MAX).replace(/\s+\S*$/, '')}...`;
 }
 
-function quoted(text: string): string {
+function shellQuote(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** The table in the language that bash and zsh have in common. */
-function tableFunctions({ own, rows, commands }: Table, entry: (word: Word) => string): string {
+/** Renders the completion table as shell functions that work in both bash and zsh. */
+function tableFunctions({ own, rows, commands }: CompletionTable, entry: (word: Word) => string): string {
   const cases = rows.map(({ places, offer }) => {
-    const offered = wordsOf(offer).map((word) => quoted(entry(word)));
-    return `    ${places.map(quoted).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
+    const offered = getWords(offer).map((word) => shellQuote(entry(word)));
+    return `    ${places.map(shellQuote).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
   });
   return `${own}_offer() {
   case $1 in
@@ -97,7 +97,7 @@ ${own}_find() {
     elif [[ $1 == -* ]]; then ${own}_offer "\${name}:$1" && flag=$1
     else
       case "$name $1" in
-        ${commands.map(quoted).join('|')}) name="$name $1" ;;
+        ${commands.map(shellQuote).join('|')}) name="$name $1" ;;
         *) count=$((count + 1)) ;;
       esac
     fi
@@ -112,13 +112,13 @@ ${own}_find() {
 `;
 }
 
-function bash(table: Table): string {
+function bash(table: CompletionTable): string {
   const { program, own } = table;
   return `# Completion of ${program} for bash.
 ${tableFunctions(table, ({ word }) => word)}
 ${own}() {
   local kind= offered=() typed=() rest=\${COMP_LINE:0:COMP_POINT} index word
-  # Bash also ends a word at "=", ":" and "@". What no space divides is put together again.
+  # Bash also ends a word at "=", ":" and "@". Rejoin words that no space separates.
   for ((index = 0; index <= COMP_CWORD; index++)); do
     word=\${COMP_WORDS[index]}
     if ((index == 0)) || [[ $rest == [[:space:]]* ]]; then typed+=("$word"); else typed[\${#typed[@]} - 1]+=$word; fi
@@ -143,9 +143,10 @@ complete -F ${own} ${program}
 `;
 }
 
-function zsh(table: Table): string {
+function zsh(table: CompletionTable): string {
   const { program, own } = table;
-  const entry = ({ word, about }: Word) => `${word.replaceAll(':', '\\:')}${about === '' ? '' : `:${brief(about)}`}`;
+  const entry = ({ word, about }: Word) =>
+    `${word.replaceAll(':', '\\:')}${about === '' ? '' : `:${shortenDescription(about)}`}`;
   return `#compdef ${program}
 # Completion of ${program} for zsh.
 ${tableFunctions(table, entry)}
@@ -169,10 +170,10 @@ if [[ $funcstack[1] == _${program} ]]; then ${own} "$@"; fi
 `;
 }
 
-function fish({ program, own, rows, commands }: Table): string {
+function fish({ program, own, rows, commands }: CompletionTable): string {
   const text = (plain: string) => `'${plain.replace(/['\\]/g, '\\$&')}'`;
   const cases = rows.map(({ places, offer }) => {
-    const lines = [offer.is, ...wordsOf(offer).map(({ word, about }) => `${word}\t${brief(about)}`)];
+    const lines = [offer.is, ...getWords(offer).map(({ word, about }) => `${word}\t${shortenDescription(about)}`)];
     return `        case ${places.map(text).join(' ')}\n            printf '%s\\n' ${lines.map(text).join(' ')}`;
   });
   return `# Completion of ${program} for fish.

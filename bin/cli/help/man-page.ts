@@ -1,4 +1,4 @@
-/** A program's manual page in roff, as man(7) describes it: every command with its help, and every option of the configuration. */
+/** Renders a program's manual page in man(7) roff, with every command and configuration option. */
 import { environmentName, type OptionSpecs } from '../../../protocol/runtime/config/config.js';
 import type { OptionSource } from '../options.js';
 import { allCommands, type CommandInfo } from './command-tree.js';
@@ -6,7 +6,7 @@ import { allCommands, type CommandInfo } from './command-tree.js';
 export interface PageFacts {
   version: string;
   source: OptionSource<OptionSpecs>;
-  /** Path → what it is. */
+  /** Entries of the FILES section: descriptions by path. */
   files: Record<string, string>;
   seeAlso: string;
 }
@@ -16,24 +16,24 @@ export function manPage(tree: CommandInfo, { version, source, files, seeAlso }: 
   const commands = allCommands(tree).slice(1);
   return `${[
     `.TH ${program.toUpperCase()} 1 "" "Distributed Galaxy ${version}" "User Commands"`,
-    // Names of options are neither broken nor spread out.
+    // Disable hyphenation and justification so that option names stay intact.
     '.nh',
     '.ad l',
     '.SH NAME',
-    `${escaped(program)} \\- ${escaped(tree.about)}`,
+    `${escapeRoff(program)} \\- ${escapeRoff(tree.about)}`,
     '.SH SYNOPSIS',
     synopsis(tree),
     '.SH DESCRIPTION',
-    ...described(tree),
+    ...renderCommand(tree),
     '.SH COMMANDS',
     ...commands.flatMap((command) => [
-      `.SS ${escaped(command.path.join(' '))}`,
+      `.SS ${escapeRoff(command.path.join(' '))}`,
       synopsis(command),
       '.PP',
-      ...described(command),
+      ...renderCommand(command),
     ]),
     '.SH CONFIGURATION',
-    escaped(
+    escapeRoff(
       `Options come from ${source.configName} in the data folder. The environment overrides the file, and --set overrides both.`,
     ),
     ...Object.entries(source.specs).flatMap(([name, spec]) =>
@@ -45,18 +45,18 @@ export function manPage(tree: CommandInfo, { version, source, files, seeAlso }: 
     '.SH FILES',
     ...Object.entries(files).flatMap(([path, about]) => item(path, about)),
     '.SH SEE ALSO',
-    `.BR ${escaped(seeAlso)} (1)`,
+    `.BR ${escapeRoff(seeAlso)} (1)`,
   ].join('\n')}\n`;
 }
 
 function synopsis({ path, usage }: CommandInfo): string {
-  return `\\fB${escaped(path.join(' '))}\\fR ${escaped(usage)}`;
+  return `\\fB${escapeRoff(path.join(' '))}\\fR ${escapeRoff(usage)}`;
 }
 
-function described(command: CommandInfo): string[] {
+function renderCommand(command: CommandInfo): string[] {
   const flags = command.flags.filter(({ names }) => command.path.length === 1 || !names.includes('--help'));
   return [
-    escaped(command.about),
+    escapeRoff(command.about),
     ...command.arguments.flatMap(({ term, about }) => item(term, about)),
     ...flags.flatMap(({ term, about, value }) => {
       const choices = value?.is === 'words' ? ` (${value.words.map(({ word }) => word).join(', ')})` : '';
@@ -66,25 +66,30 @@ function described(command: CommandInfo): string[] {
   ];
 }
 
-/** A paragraph with an indented line is an example or a table, and keeps its lines. */
+/** Converts text to roff paragraphs. A paragraph with an indented line is an example or table and is not reflowed. */
 function paragraphs(text: string): string[] {
   if (text === '') return [];
   return text
     .split(/\n{2,}/)
-    .flatMap((one) => (/^ /m.test(one) ? ['.PP', '.nf', escaped(one), '.fi'] : ['.PP', escaped(one)]));
+    .flatMap((one) => (/^ /m.test(one) ? ['.PP', '.nf', escapeRoff(one), '.fi'] : ['.PP', escapeRoff(one)]));
 }
 
 function item(term: string, about: string): string[] {
-  return ['.TP', `\\fB${escaped(term)}\\fR`, escaped(about)];
+  return ['.TP', `\\fB${escapeRoff(term)}\\fR`, escapeRoff(about)];
 }
 
 const SPECIAL: Record<string, string> = { '\\': '\\e', '-': '\\-', "'": '\\(aq', '`': '\\(ga', '"': '\\(dq' };
 
-/** What is typed from the page must be what the program takes: roff would make dashes and quotes pretty. */
-function escaped(text: string): string {
-  return text.replace(/[\\'`"-]|[^\n -~]/gu, (sign) => SPECIAL[sign] ?? codeOf(sign)).replace(/^\./gm, '\\&.');
+/**
+ * Escapes text for roff, which would otherwise turn dashes and quotes into typographic ones that cannot be pasted into
+ * a shell.
+ */
+function escapeRoff(text: string): string {
+  return text
+    .replace(/[\\'`"-]|[^\n -~]/gu, (character) => SPECIAL[character] ?? toUnicodeEscape(character))
+    .replace(/^\./gm, '\\&.');
 }
 
-function codeOf(sign: string): string {
-  return `\\[u${(sign.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}]`;
+function toUnicodeEscape(character: string): string {
+  return `\\[u${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}]`;
 }

@@ -1,4 +1,4 @@
-/** Chapter 8: the coordinator is away, and the node that she is on starts without a list of peers. */
+/** Chapter 8: the coordinator is down, and the user's home node restarts without its peer list. */
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeBlob } from '../hashes.js';
@@ -11,37 +11,33 @@ const RECONCILED_MS = 90_000;
 
 export const alone: Chapter = {
   step: '8 alone',
-  title: 'The coordinator is away',
+  title: 'The coordinator is down',
   telling: (scene) =>
-    `The coordinator stops. ${scene.home()[1].place.name}, where she is, is stopped as well; its list of peers is deleted, its copy of the 200 MB is lost, and it starts again, alone. It must go on serving at its own URL, run jobs, find somebody who has the lost bytes without being told by anyone, and fetch them. Then the coordinator starts again, and nobody has to do anything.`,
-  look: (scene) => [`${scene.home()[1].ready.url}/  her node's own address goes on working`],
+    `The coordinator stops. The user's home node, ${scene.home()[1].place.name}, stops too, loses its peer list and its copy of the 200 MB file, and restarts. Without the coordinator it must keep serving at its own URL, run jobs, find a holder of the lost file and fetch it. Then the coordinator restarts, and the network recovers automatically.`,
+  look: (scene) => [`${scene.home()[1].ready.url}/  the home node's own address keeps working`],
 
   async play(scene: Scene): Promise<void> {
     const { network, visitor } = scene;
     const [id, home] = scene.home();
     const other = scene.other();
-    await scene.check(
-      alone,
-      'the coordinator stops, the peer list of her node is deleted and it restarts',
-      async () => {
-        await scene.untilSafe(id);
-        equal((await network.coordinator?.stop())?.code, 0, 'the coordinator did not stop cleanly');
-        await home.command('stop');
-        equal((await home.program.exited).code, 0, 'the node did not stop cleanly');
-        await rename(join(home.folder, 'peers.json'), join(scene.folder, 'peers-deleted.json'));
-        const [, sha256] = await scene.largest();
-        await removeBlob(home.folder, sha256);
-        await network.startNode(id, home.place);
-      },
-    );
-    await scene.check(alone, 'the node goes on serving at its own URL and runs a job', async () => {
-      equal((await visitor.whoAmI()).id, scene.account, 'she is signed out');
+    await scene.check(alone, 'the coordinator stops, and the home node restarts without its peer list', async () => {
+      await scene.untilSafe(id);
+      equal((await network.coordinator?.stop())?.code, 0, 'the coordinator did not stop cleanly');
+      await home.command('stop');
+      equal((await home.program.exited).code, 0, 'the node did not stop cleanly');
+      await rename(join(home.folder, 'peers.json'), join(scene.folder, 'peers-deleted.json'));
+      const [, sha256] = await scene.largest();
+      await removeBlob(home.folder, sha256);
+      await network.startNode(id, home.place);
+    });
+    await scene.check(alone, 'the node keeps serving at its own URL and runs a job', async () => {
+      equal((await visitor.whoAmI()).id, scene.account, 'the signed-in account');
       const input = [...scene.hashes.keys()][0] as string;
-      const made = await visitor.runTool(scene.history, 'wc_gnu', { input1: { src: 'hda', id: input } });
-      const done = await visitor.waitForDataset((made.outputs[0] as DatasetSummary).id, JOB_MS);
+      const run = await visitor.runTool(scene.history, 'wc_gnu', { input1: { src: 'hda', id: input } });
+      const done = await visitor.waitForDataset((run.outputs[0] as DatasetSummary).id, JOB_MS);
       equal(done.state, 'ok', done.misc_info);
     });
-    await scene.check(alone, "it finds a blob's holder by DHT and fetches it", async (count) => {
+    await scene.check(alone, "the node finds a blob's holder through the DHT and fetches the blob", async (count) => {
       const node = network.node(id);
       await eventually('the other node is connected', 60_000, async () =>
         (await node.status()).peers.some((peer) => peer.connected && peer.name === other.place.name),
@@ -49,18 +45,19 @@ export const alone: Chapter = {
       const [large, sha256] = await scene.largest();
       const before = (await node.status()).fetched.dht;
       const got = await visitor.download(large);
-      equal(got.sha256, sha256, 'the bytes');
-      // She gets each chunk when it is verified, so her download can end before the blob is synced and counted.
-      await eventually('the fetch has ended', 60_000, async () => (await node.status()).fetched.dht > before);
+      equal(got.sha256, sha256, 'the hash of the download');
+      // Chunks are served as soon as they are verified, so the download can finish before the blob is synced and
+      // counted.
+      await eventually('the fetch has finished', 60_000, async () => (await node.status()).fetched.dht > before);
       equal((await node.status()).fetched.dht, before + 1, 'blobs found by DHT');
       count(got.bytes);
     });
-    await scene.check(alone, 'the coordinator starts again and all is reconciled without a hand', async () => {
+    await scene.check(alone, 'the coordinator restarts and the network recovers automatically', async () => {
       await network.startCoordinator();
       await scene.serving(2, RECONCILED_MS);
       await scene.untilSafe(id);
       await visitor.open(`${network.networkUrl}/`);
-      equal((await visitor.whoAmI()).id, scene.account, 'another account');
+      equal((await visitor.whoAmI()).id, scene.account, 'the signed-in account');
     });
   },
 };

@@ -1,4 +1,7 @@
-/** Chapter 12: a node with a tool and a genome of its own drains, and its user's workflow ends at a subscriber. */
+/**
+ * Chapter 12: a node with its own tool and genome drains, and its user's workflow finishes on a node that subscribed to
+ * its bundles.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -39,7 +42,7 @@ export const bundles: Chapter = {
   step: '12 bundles',
   title: 'A tool and a genome outlive their node',
   telling: () =>
-    'Basel joins with a tool and a genome that no other node has. Bea works there, with a quota and a library through her group, and her workflow needs both the tool and the genome. Basel publishes them and drains. Freiburg is nearest, but Melbourne has subscribed to Basel and receives both. Her workflow must end there with the same bytes, and her quota and library must not change.',
+    'Basel joins with a tool and a genome that no other node has. Bea works there, with a quota and a library through her group, and her workflow needs both the tool and the genome. Basel publishes them and drains. Freiburg is nearest, but Melbourne has subscribed to Basel and receives both. Her workflow must finish there with the same output, and her quota and library must not change.',
 
   async play(scene: Scene): Promise<void> {
     const { network } = scene;
@@ -56,10 +59,10 @@ export const bundles: Chapter = {
       await bea.signUp('bea@example.org', 'bea', randomUUID());
       before.account = (await bea.whoAmI()).id;
       await grantRights(basel, before.account);
-      before.rights = await rightsOf(bea);
-      equal(before.rights, '7.0 GB; Cohort: samples', 'her quota and library');
+      before.rights = await describeRights(bea);
+      equal(before.rights, '7.0 GB; Cohort: samples', "Bea's quota and library");
     });
-    await scene.check(bundles, 'her workflow runs once at Basel; a second run waits before that tool', async () => {
+    await scene.check(bundles, "Bea's workflow runs once at Basel; a second run pauses before the tool", async () => {
       const { id: history } = await bea.currentHistory();
       const { id: workflow } = await bea.importWorkflow(WORKFLOW);
       const motifs = await bea.paste(history, 'GGATCC\n', { ext: 'txt' });
@@ -68,27 +71,31 @@ export const bundles: Chapter = {
       before.sha256 = await finish(bea, await invoke());
       before.invocation = await invoke();
     });
-    await scene.check(bundles, 'Melbourne subscribes; Basel publishes both, drains, and is gone', async (count) => {
-      const basel = network.node('basel');
-      await melbourne.command('bundle', 'subscribe', BASEL.name, '--budget', '1GB', '--allow-code');
-      await basel.command('bundle', 'publish', 'tool:motif_count', 'data:all_fasta/isolate');
-      const { bundlesNotTaken } = await basel.command('drain');
-      equal(JSON.stringify(bundlesNotTaken), '[]', 'the bundles that nobody took');
-      equal((await within(basel.program.exited, WAIT_MS, 'Basel did not exit')).code, 0, 'its exit code');
-      for (const folder of [basel.folder, files]) await rename(folder, `${folder}-moved-away`);
-      network.forget('basel');
-      count(GENOME.length);
-    });
-    await scene.check(bundles, 'her workflow ends at Melbourne with the same bytes', async () => {
-      await eventually('she reaches her new home', WAIT_MS, async () => {
+    await scene.check(
+      bundles,
+      'Melbourne subscribes; Basel publishes the tool and genome, drains and exits',
+      async (count) => {
+        const basel = network.node('basel');
+        await melbourne.command('bundle', 'subscribe', BASEL.name, '--budget', '1GB', '--allow-code');
+        await basel.command('bundle', 'publish', 'tool:motif_count', 'data:all_fasta/isolate');
+        const { bundlesNotTaken } = await basel.command('drain');
+        equal(JSON.stringify(bundlesNotTaken), '[]', 'the bundles that no subscriber fetched');
+        equal((await within(basel.program.exited, WAIT_MS, 'Basel did not exit')).code, 0, "Basel's exit code");
+        for (const folder of [basel.folder, files]) await rename(folder, `${folder}-moved-away`);
+        network.forget('basel');
+        count(GENOME.length);
+      },
+    );
+    await scene.check(bundles, "Bea's workflow finishes at Melbourne with the same output", async () => {
+      await eventually('Bea reaches her new home node', WAIT_MS, async () => {
         await bea.followHome(network.networkUrl, before.account);
         return (await bea.whoAmI()).id === before.account;
       });
-      equal(network.nodeAt(bea.base)[0], 'melbourne', 'her new home');
+      equal(network.nodeAt(bea.base)[0], 'melbourne', "Bea's new home node");
       equal(await finish(bea, before.invocation), before.sha256, 'the result');
     });
-    await scene.check(bundles, 'her quota and her library are unchanged', async () => {
-      equal(await rightsOf(bea), before.rights, 'her quota and library');
+    await scene.check(bundles, "Bea's quota and library are unchanged", async () => {
+      equal(await describeRights(bea), before.rights, "Bea's quota and library");
     });
   },
 };
@@ -120,8 +127,8 @@ async function grantRights(node: RunningNode, account: string): Promise<void> {
   await post(`folders/${library.root_folder_id}/contents`, { from_hda_id: samples.id });
 }
 
-/** The user's quota, and the content of each library dataset that she can import. */
-async function rightsOf(user: Visitor): Promise<string> {
+/** Describes the user's quota and the content of each library dataset that the user can import. */
+async function describeRights(user: Visitor): Promise<string> {
   const found = [(await user.api<{ quota: string }>('/api/users/current')).quota];
   const contents = `/api/histories/${(await user.currentHistory()).id}/contents`;
   for (const library of await user.api<{ id: string; name: string }[]>('/api/libraries')) {
@@ -142,7 +149,11 @@ async function finish(user: Visitor, invocation: string): Promise<string> {
     (await user.invocation(invocation)).steps.find((one) => one.order_index === index);
   await eventually('the workflow pauses', WAIT_MS, async () => (await step(PAUSE_STEP)) !== undefined);
   await user.answerPause(invocation, (await step(PAUSE_STEP))?.id ?? '');
-  await eventually('its job is created', WAIT_MS, async () => (await step(TOOL_STEP))?.outputs.out !== undefined);
+  await eventually(
+    "the workflow's job is created",
+    WAIT_MS,
+    async () => (await step(TOOL_STEP))?.outputs.out !== undefined,
+  );
   const result = await user.waitForDataset((await step(TOOL_STEP))?.outputs.out?.id ?? '', WAIT_MS);
   equal(result.state, 'ok', result.misc_info);
   return (await user.download(result.id)).sha256;

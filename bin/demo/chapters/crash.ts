@@ -1,20 +1,23 @@
-/** Chapter 5: the node that she is on is killed while only it has something. */
+/** Chapter 5: the user's home node is killed while it holds unreplicated data. */
 import { ACCOUNT, type Chapter, PATIENCE, PROMISES, type Scene } from '../scene.js';
 import { equal, eventually, pause } from '../waits.js';
 
 const JOB_MS = 90_000;
 export const LATE = 'written while copying was paused\n';
-/** A home tells the coordinator each second how far it wrote; what nobody was told of yet, nobody can tell her. */
-const TOLD_AFTER_MS = 2000;
+/**
+ * Time for the home node to report its log position to the coordinator, which it does every second. The user can be
+ * warned only about changes that were reported.
+ */
+const REPORT_DELAY_MS = 2000;
 
 export const crash: Chapter = {
   step: '5 crash',
-  title: 'Her node dies',
+  title: 'The home node crashes',
   telling: (scene) =>
-    `Copying is paused at the node she is on now (${scene.home()[1].place.name}), she makes one small dataset more, and then that node is killed with SIGKILL, as if its power were cut. Promised: within 15 s she works on at the third node with everything that was safe, and is told what waits.`,
+    `Replication is paused on the user's home node (${scene.home()[1].place.name}), and the user creates one more small dataset. Then the node is killed with SIGKILL, as in a power failure. Within 15 s the user should be working on the third node with all data that was safe, and see which changes are still on the crashed node.`,
   look: ({ network }) => [
-    `the page that you signed in with as ${ACCOUNT.email}: it comes back by itself`,
-    `${network.networkUrl}/peers  who is alive`,
+    `the page where you signed in as ${ACCOUNT.email}: it reconnects automatically`,
+    `${network.networkUrl}/peers  which nodes are up`,
   ],
 
   async play(scene: Scene): Promise<void> {
@@ -22,34 +25,42 @@ export const crash: Chapter = {
     const [id, home] = scene.home();
     const other = scene.other();
     let died = 0;
-    await scene.check(crash, `copying is paused on ${home.place.name}; one more dataset is at risk there`, async () => {
+    await scene.check(crash, `replication is paused on ${home.place.name}; a new dataset is at risk`, async () => {
       await scene.untilSafe(id);
       await home.command('config', 'set', 'replication.paused', 'true');
       const late = await visitor.paste(scene.history, LATE, { name: 'late' });
       const done = await visitor.waitForDataset(late.id, JOB_MS);
       equal(done.state, 'ok', done.misc_info);
       scene.dead = { id, place: home.place, late: late.id };
-      await eventually('it is shown as at risk', JOB_MS, async () => (await home.status()).copies.atRisk.objects > 0);
-      await pause(TOLD_AFTER_MS);
+      await eventually(
+        'the dataset is shown as at risk',
+        JOB_MS,
+        async () => (await home.status()).copies.atRisk.objects > 0,
+      );
+      await pause(REPORT_DELAY_MS);
     });
-    await scene.check(crash, `it is killed; she works on at ${other.place.name} with all that was safe`, async () => {
-      died = performance.now();
-      await home.program.killGroup();
-      await scene.followed(() => visitor.currentHistory(), PROMISES.followAfterCrashMs * PATIENCE);
-      equal(network.nodeAt(visitor.base)[1], other, 'where she is');
-      equal((await visitor.currentHistory()).id, scene.history, 'another history');
-      const seen = new Set((await visitor.contents(scene.history)).map((item) => item.id));
-      for (const dataset of hashes.keys()) if (!seen.has(dataset)) throw new Error(`${dataset} is missing`);
-      const seconds = ((performance.now() - died) / 1000).toFixed(1);
-      scene.narrator.note(`back at work ${seconds} s after the kill (promised: 15 s)`);
-    });
-    await scene.check(crash, 'she is told what waits at the dead node', async () => {
+    await scene.check(
+      crash,
+      `the node is killed; the user continues at ${other.place.name} with all safe data`,
+      async () => {
+        died = performance.now();
+        await home.program.killGroup();
+        await scene.followed(() => visitor.currentHistory(), PROMISES.followAfterCrashMs * PATIENCE);
+        equal(network.nodeAt(visitor.base)[1], other, "the user's home node");
+        equal((await visitor.currentHistory()).id, scene.history, 'the current history');
+        const seen = new Set((await visitor.contents(scene.history)).map((item) => item.id));
+        for (const dataset of hashes.keys()) if (!seen.has(dataset)) throw new Error(`${dataset} is missing`);
+        const seconds = ((performance.now() - died) / 1000).toFixed(1);
+        scene.narrator.note(`the user was working again ${seconds} s after the kill (target: 15 s)`);
+      },
+    );
+    await scene.check(crash, 'the user sees which changes are still on the crashed node', async () => {
       const status = await visitor.api<{ waitingElsewhere: { name: string; changes: number }[] }>('/api/node/status');
       const waiting = status.waitingElsewhere.find(({ name }) => name === home.place.name);
       if (waiting === undefined || waiting.changes < 1)
-        throw new Error(`told: ${JSON.stringify(status.waitingElsewhere)}`);
+        throw new Error(`the crashed node's changes are not reported: ${JSON.stringify(status.waitingElsewhere)}`);
     });
-    await scene.check(crash, 'she goes on there', async () => {
+    await scene.check(crash, 'the user uploads a dataset on the new home node', async () => {
       const meanwhile = await visitor.paste(scene.history, 'written on the third node\n', { name: 'meanwhile' });
       const done = await visitor.waitForDataset(meanwhile.id, JOB_MS);
       equal(done.state, 'ok', done.misc_info);

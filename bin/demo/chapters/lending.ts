@@ -1,16 +1,18 @@
-/** Chapter 11: a job outlives an upgrade of its node, and another runs in a slot that a peer lends, which is upgraded as well. */
+/** Chapter 11: one job runs locally and another in a slot lent by a peer. Both survive a restart of their nodes. */
 import { callControl } from '../../../protocol/runtime/control.js';
 import type { RunningNode } from '../network.js';
 import type { Chapter, Scene } from '../scene.js';
 import { equal, eventually } from '../waits.js';
 
-const SENDING = ['--set', 'jobs.slots=1', '--set', 'jobs.offload=true'];
-const LENDING = ['--set', 'jobs.lend=true'];
-/** The first keeps her node's only slot until the second was sent away and both nodes were started again. */
+const BORROWER_FLAGS = ['--set', 'jobs.slots=1', '--set', 'jobs.offload=true'];
+const LENDER_FLAGS = ['--set', 'jobs.lend=true'];
+/**
+ * Job durations. The local job occupies the only slot until the second job is offloaded and both nodes have restarted.
+ */
 const SECONDS = { here: 18, there: 9 };
 const WAIT_MS = 60_000;
 
-interface Explained {
+interface JobExplanation {
   state: string;
   reason: string;
   attempts: Record<string, { executor: string }>;
@@ -18,20 +20,20 @@ interface Explained {
 
 export const lending: Chapter = {
   step: '11 lending',
-  title: 'A peer lends a hand',
+  title: 'A peer lends a job slot',
   telling: (scene) =>
-    `${scene.home()[1].place.name} has one slot, and she starts two jobs. The second would wait, so it goes to ${scene.other().place.name}, whose administrator lends free slots. While both run, the programs of both nodes are stopped and started, as for an upgrade. Each job runs once and ends once, and the output of the second comes back.`,
+    `${scene.home()[1].place.name} has one job slot, and the user starts two jobs. The second would have to wait, so it is sent to ${scene.other().place.name}, which lends its free slots. While both jobs run, both nodes are restarted, as for an upgrade. Each job must run exactly once, and the second job's output must reach the user.`,
 
   async play(scene: Scene): Promise<void> {
     const { network, visitor, history } = scene;
     const [homeId, { ready: home }] = scene.home();
     const [otherId, { ready: other, place }] = network.nodeAt(scene.other().ready.url);
-    const upgrade = (id: string) => restarted(scene, id, id === homeId ? SENDING : LENDING);
+    const upgrade = (id: string) => restartNode(scene, id, id === homeId ? BORROWER_FLAGS : LENDER_FLAGS);
     const explain = async (job: string) =>
-      (await callControl(network.node(homeId).folder, 'job-explain', { job })) as Explained;
+      (await callControl(network.node(homeId).folder, 'job-explain', { job })) as JobExplanation;
     const jobs: { job: string; output: string; executor: string }[] = [];
     let sha256 = '';
-    await scene.check(lending, `her second job would wait, and runs at ${place.name}`, async () => {
+    await scene.check(lending, `the second job runs at ${place.name} instead of waiting`, async () => {
       await Promise.all([homeId, otherId].map(upgrade));
       await scene.serving(2, WAIT_MS);
       const input = await scene.followed(() => visitor.paste(history, 'a helping hand\n', { name: 'to be lent' }));
@@ -42,29 +44,29 @@ export const lending: Chapter = {
         [SECONDS.there, other],
       ] as const) {
         const inputs = { sleep_time, input1: { src: 'hda', id: input.id } };
-        const made = await visitor.runTool(history, 'cat_data_and_sleep', inputs);
-        jobs.push({ job: made.jobs[0]?.id ?? '', output: made.outputs[0]?.id ?? '', executor: peerId });
+        const run = await visitor.runTool(history, 'cat_data_and_sleep', inputs);
+        jobs.push({ job: run.jobs[0]?.id ?? '', output: run.outputs[0]?.id ?? '', executor: peerId });
       }
-      await eventually('it runs there', WAIT_MS, async () => {
+      await eventually('the second job runs on the lender', WAIT_MS, async () => {
         const { state, reason } = await explain(jobs[1]?.job ?? '');
         const there = await network.node(otherId).status();
         return state === 'running' && reason.includes(place.name) && there.jobs.running === 1;
       });
     });
-    await scene.check(lending, 'both nodes are upgraded; each job runs once, and both outputs are hers', async () => {
+    await scene.check(lending, 'both nodes restart; each job runs once, and the user gets both outputs', async () => {
       await Promise.all([homeId, otherId].map(upgrade));
       for (const { job, output, executor } of jobs) {
         const done = await scene.followed(() => visitor.waitForDataset(output, WAIT_MS));
         equal(done.state, 'ok', done.misc_info);
-        equal((await visitor.download(output)).sha256, sha256, 'its bytes');
+        equal((await visitor.download(output)).sha256, sha256, 'the hash of the output');
         const started = Object.values((await explain(job)).attempts).map((attempt) => attempt.executor);
-        equal(started.join(), executor, 'the nodes that started it');
+        equal(started.join(), executor, 'the nodes that started the job');
       }
     });
   },
 };
 
-async function restarted({ network }: Scene, id: string, options: string[]): Promise<RunningNode> {
+async function restartNode({ network }: Scene, id: string, options: string[]): Promise<RunningNode> {
   const node = network.node(id);
   await node.command('stop');
   await node.program.exited;

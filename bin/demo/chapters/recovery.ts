@@ -1,4 +1,4 @@
-/** Chapter 7: the node that died comes back with what only it had. */
+/** Chapter 7: the crashed node restarts and delivers its unreplicated data. */
 import { createHash } from 'node:crypto';
 import { checkEnds } from '../long-workflow.js';
 import type { Chapter, Scene } from '../scene.js';
@@ -7,15 +7,15 @@ import { LATE } from './crash.js';
 
 export const recovery: Chapter = {
   step: '7 recovery',
-  title: 'The dead node comes back',
+  title: 'The crashed node recovers',
   telling: (scene) =>
-    `${scene.dead?.place.name} starts again, and brings what only it had. It is merged with what she has made since: nothing may be there twice.`,
-  look: ({ network }) => [`${network.networkUrl}/peers  who is alive`],
+    `${scene.dead?.place.name} restarts and delivers the data that only it had. That data is merged with what the user has created since, and nothing may be duplicated.`,
+  look: ({ network }) => [`${network.networkUrl}/peers  which nodes are up`],
 
   async play(scene: Scene): Promise<void> {
     const { network, visitor, hashes } = scene;
-    await scene.check(recovery, 'the killed node starts again and brings what only it had', async () => {
-      if (scene.dead === undefined) throw new Error('no node has died');
+    await scene.check(recovery, 'the crashed node restarts and delivers its unreplicated data', async () => {
+      if (scene.dead === undefined) throw new Error('no node has crashed');
       const { id, place, late } = scene.dead;
       await network.startNode(id, place, ['--set', 'replication.paused=false']);
       await eventually('the late dataset arrives', 60_000, async () => {
@@ -23,11 +23,11 @@ export const recovery: Chapter = {
         return items.some((item) => item.id === late && item.state === 'ok');
       });
       const { sha256 } = await visitor.download(late);
-      equal(sha256, createHash('sha256').update(LATE).digest('hex'), 'its bytes');
+      equal(sha256, createHash('sha256').update(LATE).digest('hex'), 'the hash of the recovered dataset');
       hashes.set(late, sha256);
     });
     await scene.check(recovery, 'nothing is duplicated and no two items share a number', async () => {
-      await eventually('the numbers are settled', 60_000, async () => {
+      await eventually('every history item has a unique number', 60_000, async () => {
         const items = await visitor.contents(scene.history);
         return new Set(items.map(({ hid }) => hid)).size === items.length;
       });

@@ -1,4 +1,6 @@
-/** After the story, for a person: the institution that left comes back as a new member, so that all three serve again. */
+/**
+ * Epilogue of the guided tour: the drained institution rejoins as a new member, so that three nodes are serving again.
+ */
 import { PLACES } from '../network.js';
 import type { Chapter, Scene } from '../scene.js';
 
@@ -8,7 +10,7 @@ export const comeBack: Chapter = {
   step: '13 return',
   title: 'Uppsala comes back',
   telling: () =>
-    'That was the story. So that you have a whole network to play with, Uppsala comes back: as a new node, with an empty folder, a new key and a new invitation. What was drained is gone for good.',
+    'That concludes the tour. To give you a full network to explore, Uppsala rejoins as a new node, with an empty folder, a new key and a new invitation. The drained node has left permanently.',
 
   async play(scene: Scene): Promise<void> {
     await scene.check(comeBack, 'Uppsala joins again, and three nodes serve', async () => {
@@ -16,6 +18,6 @@ export const comeBack: Chapter = {
       await scene.network.join('uppsala');
       await scene.serving(Object.keys(PLACES).length, SERVE_MS);
     });
-    await scene.check(comeBack, 'everything she has is safe', () => scene.untilSafe(scene.home()[0]));
+    await scene.check(comeBack, "all of the user's data is safe", () => scene.untilSafe(scene.home()[0]));
   },
 };

@@ -1,4 +1,4 @@
-/** Chapter 2: a user signs up, uploads, runs tools; what she has becomes safe. */
+/** Chapter 2: a user signs up, uploads files and runs tools, and the data is replicated until it is safe. */
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { hashesInFolder, sha256OfFile, writeRandomFile } from '../hashes.js';
@@ -14,22 +14,22 @@ export const work: Chapter = {
   title: 'A biologist works',
   telling: () =>
     `A user near Stockholm opens the network's address. She is taken to the nearest node, Uppsala, signs up there as ${ACCOUNT.email}, and uploads the genome of the phage lambda, sequencing reads and 200 MB of random bytes. She runs two tools, one on the output of the other. In the background every byte is copied to the main repository and to another institution; then it is safe.`,
-  look: ({ network }) => [`${network.networkUrl}/peers  the nodes, live`],
+  look: ({ network }) => [`${network.networkUrl}/peers  live list of nodes`],
 
   async play(scene: Scene): Promise<void> {
     const { network, visitor, hashes } = scene;
-    await scene.check(work, 'a visitor near Stockholm lands on Uppsala and signs up there', async () => {
+    await scene.check(work, 'a user near Stockholm is sent to Uppsala and signs up there', async () => {
       visitor.base = network.networkUrl;
       await visitor.open('/');
-      equal(scene.home()[0], 'uppsala', 'where she is');
+      equal(scene.home()[0], 'uppsala', "the user's home node");
       await visitor.signUp(ACCOUNT.email, ACCOUNT.username, ACCOUNT.password);
-      equal(scene.home()[0], 'uppsala', 'where she is');
+      equal(scene.home()[0], 'uppsala', "the user's home node");
       scene.account = (await visitor.whoAmI()).id;
       scene.history = (await visitor.currentHistory()).id;
       await visitor.rename(scene.history, 'Phage lambda');
     });
     const uploads: DatasetSummary[] = [];
-    await scene.check(work, 'she uploads a genome, reads and 200 MB of random bytes', async (count) => {
+    await scene.check(work, 'the user uploads a genome, reads and 200 MB of random bytes', async (count) => {
       const data = join(packageRoot(), 'test', 'data');
       await writeRandomFile(scene.randomFile, RANDOM_BYTES);
       for (const [file, name, ext] of [
@@ -50,7 +50,7 @@ export const work: Chapter = {
         count(bytes);
       }
     });
-    await scene.check(work, 'she runs two tools, one on the output of the other', async () => {
+    await scene.check(work, 'the user runs two tools, one on the output of the other', async () => {
       const genome = uploads[0] as DatasetSummary;
       const first = await visitor.runTool(scene.history, 'cat1', { input1: { src: 'hda', id: genome.id } });
       const joined = first.outputs[0] as DatasetSummary;
@@ -64,15 +64,15 @@ export const work: Chapter = {
         hashes.set(id, (await visitor.download(id)).sha256);
       }
     });
-    await scene.check(work, 'all of it becomes safe', () => scene.untilSafe('uppsala'));
-    await scene.check(work, 'the bytes lie in the repository and at a peer, by their hashes', async () => {
+    await scene.check(work, "all of the user's data becomes safe", () => scene.untilSafe('uppsala'));
+    await scene.check(work, 'files with matching hashes are stored in the repository and on a peer', async () => {
       const repository = await hashesInFolder(network.folderOf('coordinator'));
       const peers = new Set<string>();
       for (const id of ['freiburg', 'melbourne'])
         for (const hash of await hashesInFolder(network.folderOf(id))) peers.add(hash);
       for (const hash of new Set(hashes.values())) {
         if (!repository.has(hash)) throw new Error(`${hash} is not in the repository`);
-        if (!peers.has(hash)) throw new Error(`${hash} is at no peer`);
+        if (!peers.has(hash)) throw new Error(`${hash} is not stored on any peer`);
       }
     });
   },

@@ -1,4 +1,4 @@
-/** Reads a workflow from an address that the administrator typed: a file, or a version in a registry such as Dockstore. */
+/** Downloads a workflow from a URL given by the administrator: a file, or a version in a registry such as Dockstore. */
 
 import { fetchText } from '../../../node/remote/text.js';
 import { ownHost } from '../../../node/toolbox/shed/shed-client.js';
@@ -13,7 +13,10 @@ import { workflowCommandErrors } from './errors.js';
 
 const DOWNLOAD_MS = 5 * 60_000;
 
-/** Errors: `workflow-command/not-fetched`, and those of `readWorkflow`. */
+/**
+ * Downloads and parses a workflow.
+ * @throws `workflow-command/not-fetched`, and the errors of `readWorkflow`
+ */
 export async function downloadWorkflow(address: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
   const isInRegistry = address.includes('/ga4gh/trs/v2/tools/');
   const text = await within(clock, DOWNLOAD_MS, signal, async (limit) => {

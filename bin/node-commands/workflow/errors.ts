@@ -1,33 +1,37 @@
-/** What can go wrong with `galaxy-node workflow`, in one line for whoever typed it. */
+/** Errors of the `galaxy-node workflow` commands. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const workflowCommandErrors = defineErrors('workflow-command', {
-  'no-file': { kind: 'not-found', say: 'There is no file {path}.', mend: 'Check the name.' },
+  'no-file': { kind: 'not-found', say: 'There is no file {path}.', mend: 'Check the path.' },
   'not-fetched': {
     kind: 'bad-request',
     say: 'The workflow could not be downloaded: {reason}',
     mend: 'Check the address, or download the file yourself.',
   },
-  'too-large': { kind: 'too-large', say: '{path} is too large for a workflow.', mend: 'Is it another file?' },
+  'too-large': {
+    kind: 'too-large',
+    say: '{path} is too large for a workflow.',
+    mend: 'Check that this is the workflow file.',
+  },
   'no-name': {
     kind: 'bad-request',
-    say: '--input takes NAME=VALUE, not "{text}"; the workflow has {names}.',
-    mend: 'NAME is one of these, or the number of its step.',
+    say: '--input expects NAME=VALUE, but got "{text}". The workflow has {names}.',
+    mend: "For NAME, use an input's name or its step number.",
   },
   'unknown-input': {
     kind: 'bad-request',
     say: 'The workflow has no input "{name}"; it has {names}.',
-    mend: 'Use one of these, or the number of its step.',
+    mend: "Use an input's name or its step number.",
   },
   'missing-inputs': {
     kind: 'bad-request',
-    say: 'The workflow also needs {names}.',
+    say: 'Required workflow inputs are missing: {names}.',
     mend: 'Give each with --input NAME=VALUE.',
   },
   'bad-input': {
     kind: 'bad-request',
     say: 'The input "{name}" {reason}.',
-    mend: '`galaxy-node workflow check FILE` says what each input takes.',
+    mend: '`galaxy-node workflow check FILE` shows what each input expects.',
   },
   'bad-datatype': {
     kind: 'bad-request',
@@ -42,14 +46,18 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
   },
   'folder-in-use': {
     kind: 'conflict',
-    say: 'There is something in {path} already.',
-    mend: 'Name an empty folder, or a new one: nothing is overwritten.',
+    say: 'The output folder {path} is not empty.',
+    mend: 'Pass a new or empty folder to --output. Existing files are never overwritten.',
   },
-  'not-uploaded': { kind: 'bad-request', say: 'The node could not take {file}: {reason}.', mend: 'Check the file.' },
+  'not-uploaded': {
+    kind: 'bad-request',
+    say: 'Could not upload {file} to the node: {reason}.',
+    mend: 'Check the file.',
+  },
   refused: {
     isList: true,
     kind: 'bad-request',
-    say: 'The node refused: {reason}',
-    mend: 'Correct that, and run it again.',
+    say: 'The node rejected the request: {reason}',
+    mend: 'Correct the workflow or its inputs, and run the command again.',
   },
 });

@@ -1,6 +1,6 @@
 /**
- * From `--input NAME=VALUE` to what is uploaded and sent, with everything checked before anything is. Pure: what the disk
- * has is asked of `Disk`.
+ * Validates `--input NAME=VALUE` arguments and plans the uploads, before anything is sent. All file access goes through
+ * `Disk`.
  */
 import { basename, join } from 'node:path';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
@@ -13,17 +13,17 @@ import { workflowCommandErrors } from './errors.js';
 
 export interface Disk {
   kindOf(path: string): 'file' | 'folder' | undefined;
-  /** Names of what is in a folder, in order. */
+  /** Returns the sorted names of a folder's entries. */
   list(folder: string): string[];
 }
 
 export interface PlannedElement {
   name: string;
-  /** A file, or what is in it when it is a collection itself. */
+  /** The element's file path, or its child elements if it is a nested collection. */
   of: string | PlannedElement[];
 }
 
-/** `step`: the index of the input's step. */
+/** A validated workflow input: a value, a file or a collection. `step` is the index of the input step. */
 export type PlannedInput =
   | { step: number; kind: 'value'; value: JsonValue }
   | { step: number; kind: 'file'; path: string; datatype?: string }
@@ -35,11 +35,14 @@ interface Input {
   name: string;
 }
 
-/** Collections that are made of files here. */
+/** Collection types that this command can build from files. */
 const COLLECTION_TYPES = ['list', 'paired', 'list:paired'];
 const NAMES_SHOWN_MAX = 50;
 
-/** Errors: `workflow-command/…`, and `invocations/cannot-run` for a value of the wrong type. */
+/**
+ * Matches --input and --datatype arguments to the workflow's inputs and validates them.
+ * @throws `workflow-command/…`, or `invocations/cannot-run` for a value of the wrong type
+ */
 export function planInputs(
   definition: WorkflowDefinition,
   given: readonly string[],
@@ -49,7 +52,7 @@ export function planInputs(
   const inputs = inputsOf(definition);
   const values = new Map<Input, string[]>();
   for (const text of given) {
-    const { input, value } = named(inputs, text);
+    const { input, value } = parseAssignment(inputs, text);
     values.set(input, [...(values.get(input) ?? []), value]);
   }
   const missing = inputs.filter((input) => !values.has(input) && isNeeded(input.step));
@@ -57,15 +60,15 @@ export function planInputs(
   const chosen = new Map<Input, { datatype: string }>();
   for (const text of datatypes) {
     if (!text.includes('=')) throw workflowCommandErrors('bad-datatype', { text, reason: 'names no input' });
-    const { input, value } = named(inputs, text);
-    const wrong = (reason: string) => workflowCommandErrors('bad-datatype', { text, reason });
-    if (!values.has(input) || input.step.type === 'parameter_input') throw wrong('names an input that has no files');
-    if (chosen.has(input)) throw wrong('is the second datatype for that input');
+    const { input, value } = parseAssignment(inputs, text);
+    const invalid = (reason: string) => workflowCommandErrors('bad-datatype', { text, reason });
+    if (!values.has(input) || input.step.type === 'parameter_input') throw invalid('names an input that has no files');
+    if (chosen.has(input)) throw invalid('is the second datatype for that input');
     const known = createDatatypes().get(value);
-    if (known === undefined) throw wrong('names an unknown datatype');
+    if (known === undefined) throw invalid('names an unknown datatype');
     chosen.set(input, { datatype: known.extension });
   }
-  return [...values].map(([input, texts]) => ({ ...planned(input, texts, disk), ...chosen.get(input) }));
+  return [...values].map(([input, texts]) => ({ ...planInput(input, texts, disk), ...chosen.get(input) }));
 }
 
 export function inputsOf({ steps }: WorkflowDefinition): Input[] {
@@ -84,8 +87,8 @@ export function collectionTypeOf({ state }: WorkflowStep): string {
   return types.find((type) => COLLECTION_TYPES.includes(type)) ?? (types[0] as string);
 }
 
-/** By its label, which may hold a `=`, or by the number of its step. */
-function named(inputs: readonly Input[], text: string): { input: Input; value: string } {
+/** Splits NAME=VALUE, and finds the input by its label (which may contain `=`) or step number. */
+function parseAssignment(inputs: readonly Input[], text: string): { input: Input; value: string } {
   const byLabel = inputs
     .filter(({ step }) => step.label !== undefined && text.startsWith(`${step.label}=`))
     .sort((a, b) => b.name.length - a.name.length);
@@ -105,8 +108,8 @@ function namesOf(inputs: readonly Input[]): string {
   return inputs.length > NAMES_SHOWN_MAX ? `${names.join(', ')}, …` : names.join(', ');
 }
 
-function planned({ index, step, name }: Input, texts: string[], disk: Disk): PlannedInput {
-  const wrong = (reason: string) => workflowCommandErrors('bad-input', { name, reason });
+function planInput({ index, step, name }: Input, texts: string[], disk: Disk): PlannedInput {
+  const invalid = (reason: string) => workflowCommandErrors('bad-input', { name, reason });
   if (step.type === 'parameter_input') {
     const value = texts.length > 1 ? texts : (texts[0] as string);
     return { step: index, kind: 'value', value: checkedValue(value, inputRules(step), `"${name}"`) };
@@ -116,44 +119,46 @@ function planned({ index, step, name }: Input, texts: string[], disk: Disk): Pla
     const kind = disk.kindOf(path);
     if (kind === undefined) throw workflowCommandErrors('no-file', { path });
     if (kind === 'file') return [path];
-    if (!isCollection) throw wrong('takes one file, and no folder');
+    if (!isCollection) throw invalid('expects one file, not a folder');
     const files = disk.list(path).filter((one) => !one.startsWith('.') && disk.kindOf(join(path, one)) === 'file');
-    if (files.length === 0) throw wrong(`got the folder ${path}, in which there is no file`);
+    if (files.length === 0) throw invalid(`was given the folder ${path}, which contains no files`);
     return files.map((one) => join(path, one));
   });
   if (!isCollection) {
-    if (paths.length > 1) throw wrong('takes one file');
+    if (paths.length > 1) throw invalid('expects exactly one file');
     return { step: index, kind: 'file', path: paths[0] as string };
   }
   const type = collectionTypeOf(step);
-  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, wrong) };
+  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, invalid) };
 }
 
-function elementsOf(type: string, paths: readonly string[], wrong: (reason: string) => Error): PlannedElement[] {
+function elementsOf(type: string, paths: readonly string[], invalid: (reason: string) => Error): PlannedElement[] {
   if (type === 'list') {
     const names = elementNames(paths.map((path) => basename(path)));
     return unique(
       paths.map((path, at) => ({ name: names[at] as string, of: path })),
-      wrong,
+      invalid,
     );
   }
   if (!COLLECTION_TYPES.includes(type)) {
-    throw wrong(`takes a collection of the type ${type}, which is not made of files here`);
+    throw invalid(`expects a collection of type ${type}, which this command cannot build from files`);
   }
   if (type === 'paired') {
-    if (paths.length !== 2) throw wrong('takes a pair: two files, forward and reverse');
+    if (paths.length !== 2) throw invalid('expects a pair of files: forward, then reverse');
     return pair(paths[0] as string, paths[1] as string);
   }
-  if (paths.length % 2 !== 0) throw wrong(`takes pairs, and got ${paths.length} files`);
+  if (paths.length % 2 !== 0) throw invalid(`expects pairs of files, but was given an odd number (${paths.length})`);
   const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedElement => {
     const [forward, reverse] = [paths[2 * at] as string, paths[2 * at + 1] as string];
     const name = pairName(stem(basename(forward)), stem(basename(reverse)));
     if (name === undefined) {
-      throw wrong(`takes pairs, forward and reverse in turn: ${forward} and ${reverse} are none by their names`);
+      throw invalid(
+        `expects alternating forward and reverse files, but the names ${forward} and ${reverse} do not form a pair`,
+      );
     }
     return { name, of: pair(forward, reverse) };
   });
-  return unique(pairs, wrong);
+  return unique(pairs, invalid);
 }
 
 function pair(forward: string, reverse: string): PlannedElement[] {
@@ -163,7 +168,10 @@ function pair(forward: string, reverse: string): PlannedElement[] {
   ];
 }
 
-/** What two names that differ in one character have before it: `sample_R1` and `sample_R2` are `sample`. */
+/**
+ * Returns the sample name of a forward/reverse pair (`sample` for `sample_R1` and `sample_R2`), or undefined if the
+ * names are not a pair.
+ */
 function pairName(forward: string, reverse: string): string | undefined {
   const at = Array.from(forward).findIndex((one, index) => one !== reverse[index]);
   const isPair = at > 0 && forward.slice(at + 1) === reverse.slice(at + 1);
@@ -171,7 +179,7 @@ function pairName(forward: string, reverse: string): string | undefined {
   return forward.slice(0, at).replace(/(?:[._-](?:read|r)?)?$/i, '') || undefined;
 }
 
-/** Without what says their type, as long as that leaves them apart. */
+/** Derives element names by removing file extensions, unless that would create duplicates. */
 function elementNames(files: readonly string[]): string[] {
   const short = files.map(stem);
   return new Set(short).size === short.length ? short : [...files];
@@ -181,10 +189,10 @@ function stem(file: string): string {
   return file.replace(/(?<=.)\.(?:gz|bz2|xz|zip)$/i, '').replace(/(?<=.)\.[A-Za-z]\w{0,15}$/, '');
 }
 
-function unique(elements: PlannedElement[], wrong: (reason: string) => Error): PlannedElement[] {
+function unique(elements: PlannedElement[], invalid: (reason: string) => Error): PlannedElement[] {
   const names = new Set<string>();
   for (const { name } of elements) {
-    if (names.has(name)) throw wrong(`got two files that are called ${name}`);
+    if (names.has(name)) throw invalid(`was given two files named ${name}`);
     names.add(name);
   }
   return elements;

@@ -1,4 +1,7 @@
-/** `galaxy-node workflow install`: from a workflow to a node that can run it. It works with or without a running node. */
+/**
+ * `galaxy-node workflow install`: installs the tools and programs that a workflow needs. The node may be running or
+ * stopped.
+ */
 
 import {
   environmentsText,
@@ -47,9 +50,7 @@ export async function installWorkflow(
     const rows = planned.map((one) => [labelOf(one), shedHost(one.shed), `${one.tool?.id} ${one.tool?.version}`]);
     progress.say(`The workflow needs ${counted(planned.length, 'more tool')}:`);
     for (const line of columns([['REPOSITORY', 'TOOL SHED', 'TOOL'], ...rows])) progress.say(`  ${line}`);
-    progress.say(
-      `They come with the repositories that they depend on${flags.programs ? ', and with their conda packages' : ''}.`,
-    );
+    progress.say(`Their repository dependencies${flags.programs ? ' and conda packages' : ''} will be installed too.`);
     if (!flags.yes) await confirm('Their code will run on this machine. Install them?', signal);
   }
   const install = async () => ({

@@ -1,4 +1,4 @@
-/** What a workflow asks for and gives, for whoever is about to run it. Pure. */
+/** Summarises a workflow's inputs, outputs and tools for `galaxy-node workflow check`. No I/O. */
 
 import type { ToolsFound } from '../../../node/commands/workflows.js';
 import { installCommands } from '../../../node/toolbox/shed/names.js';
@@ -10,7 +10,7 @@ import { collectionTypeOf, inputsOf, isNeeded } from './inputs.js';
 export interface Needs {
   name: string;
   steps: number;
-  /** `number` is that of its step, as people count. */
+  /** The workflow's inputs. `number` is the 1-based step number, and `takes` describes the expected value. */
   inputs: { name: string; number: number; takes: string; needed: boolean }[];
   outputs: string[];
 }
@@ -20,7 +20,7 @@ export function needsOf(definition: WorkflowDefinition): Needs {
   return {
     ...{ name, steps: steps.length },
     inputs: inputsOf(definition).map(({ name: input, index, step }) => {
-      return { name: input, number: index + 1, takes: takenBy(step), needed: isNeeded(step) };
+      return { name: input, number: index + 1, takes: describeExpectedValue(step), needed: isNeeded(step) };
     }),
     outputs: steps.flatMap(({ outputs }) => outputs.map(({ label, output }) => label ?? output)),
   };
@@ -29,12 +29,12 @@ export function needsOf(definition: WorkflowDefinition): Needs {
 export function needsText({ name, steps, inputs, outputs, missing, changes }: Needs & ToolsFound): string[] {
   return [
     `${name}: ${counted(steps, 'step')}`,
-    ...inputs.map(
-      ({ name: input, takes, needed }) => `  --input "${input}=…"  ${takes}${needed ? '' : ', may be left out'}`,
-    ),
-    ...(outputs.length > 0 ? [`It gives: ${outputs.join(', ')}.`] : []),
+    ...inputs.map(({ name: input, takes, needed }) => `  --input "${input}=…"  ${takes}${needed ? '' : ', optional'}`),
+    ...(outputs.length > 0 ? [`Outputs: ${outputs.join(', ')}.`] : []),
     ...changes,
-    missing.length > 0 ? `Not installed on this node: ${missing.join(', ')}.` : 'The node has all of its tools.',
+    missing.length > 0
+      ? `Not installed on this node: ${missing.join(', ')}.`
+      : "All of the workflow's tools are installed on this node.",
     ...installCommands(missing).map((command) => `  ${command}`),
     ...(missing.length + changes.length > 0
       ? ['`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.']
@@ -42,20 +42,20 @@ export function needsText({ name, steps, inputs, outputs, missing, changes }: Ne
   ];
 }
 
-/** Each tool and version once, nested workflows included. */
+/** Lists the distinct tool versions of a workflow and its subworkflows, except user-defined tools. */
 export function toolsIn(definition: WorkflowDefinition): { id: string; version: string }[] {
   const found = new Map<string, { id: string; version: string }>();
-  const look = ({ steps }: WorkflowDefinition) => {
+  const collect = ({ steps }: WorkflowDefinition) => {
     for (const { tool, subworkflow } of steps) {
-      if (subworkflow) look(subworkflow);
+      if (subworkflow) collect(subworkflow);
       if (tool && !tool.uuid) found.set(`${tool.id} ${tool.version}`, { id: tool.id, version: tool.version });
     }
   };
-  look(definition);
+  collect(definition);
   return [...found.values()];
 }
 
-function takenBy(step: WorkflowStep): string {
+function describeExpectedValue(step: WorkflowStep): string {
   const formats = Array.isArray(step.state.format) ? ` (${step.state.format.join(', ')})` : '';
   if (step.type === 'data_input') return `a file${formats}`;
   if (step.type === 'data_collection_input') {

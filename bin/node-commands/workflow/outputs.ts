@@ -1,4 +1,7 @@
-/** The outputs of an invocation as files: by their labels, collections as folders. No name leads out of the folder. */
+/**
+ * Saves an invocation's outputs as files named by label, with collections as folders. Names are sanitised so that no
+ * path escapes the output folder.
+ */
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FreePaths, fileName } from '../../../node/data/datasets/archive-paths.js';
@@ -12,7 +15,7 @@ export interface SavedOutput {
   id: string;
   state: string;
   extension: string;
-  /** Undefined: it was not written, because it is not well. */
+  /** Path of the saved file, or undefined if the output failed or was skipped. */
   file?: string;
   bytes?: number;
 }
@@ -22,13 +25,13 @@ interface Element {
   object: { id: string; state?: string; file_ext?: string; elements?: Element[] } | null;
 }
 
-/** A single output may be large, and the way is short. */
+/** Timeout for downloading one output, which may be very large. */
 const SAVE_MS = 12 * 3_600_000;
-const WHOLE = new Set(['ok', 'empty']);
-/** What a step that was left out has in the place of its outputs. */
+const SAVEABLE_STATES = new Set(['ok', 'empty']);
+/** Datatype of the placeholder outputs of a skipped step. */
 const NULL_TYPE = 'expression.json';
 
-/** What the workflow's author marked; where nothing is marked, what each step made. */
+/** Returns the marked workflow outputs, or the outputs of every tool step if none are marked. */
 export function outputsOf(
   { steps }: WorkflowDefinition,
   invocation: InvocationAnswer,
@@ -48,33 +51,33 @@ export async function saveOutputs(
   client: ApiClient,
   wanted: ReturnType<typeof outputsOf>,
   folder: string,
-  tell: (done: number, total: number, name: string) => void,
+  onProgress: (done: number, total: number, name: string) => void,
   signal: AbortSignal,
 ): Promise<SavedOutput[]> {
   const paths = new FreePaths();
   const saved: SavedOutput[] = [];
-  const save = async (output: string, above: string, name: string, id: string, state: string, extension: string) => {
+  const save = async (output: string, parent: string, name: string, id: string, state: string, extension: string) => {
     signal.throwIfAborted();
-    const isLeftOut = extension === NULL_TYPE && (await client.dataset(id)).misc_blurb === 'skipped';
-    if (isLeftOut || !WHOLE.has(state)) {
-      return saved.push({ output, id, state: isLeftOut ? 'skipped' : state, extension });
+    const isSkipped = extension === NULL_TYPE && (await client.dataset(id)).misc_blurb === 'skipped';
+    if (isSkipped || !SAVEABLE_STATES.has(state)) {
+      return saved.push({ output, id, state: isSkipped ? 'skipped' : state, extension });
     }
     const plain = fileName(name);
     const ending = plain.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${fileName(extension)}`;
-    const file = join(folder, paths.free(above, plain, ending));
+    const file = join(folder, paths.free(parent, plain, ending));
     mkdirSync(dirname(file), { recursive: true });
     await client.save(id, file, SAVE_MS, signal);
     return saved.push({ output, id, state, extension, file, bytes: statSync(file).size });
   };
-  const visit = async (output: string, above: string, elements: readonly Element[]): Promise<void> => {
+  const visit = async (output: string, parent: string, elements: readonly Element[]): Promise<void> => {
     for (const { element_identifier: name, object } of elements) {
       if (object === null) continue;
-      if (object.elements) await visit(output, `${above}${fileName(name)}/`, object.elements);
-      else await save(output, above, name, object.id, object.state ?? '', object.file_ext ?? 'data');
+      if (object.elements) await visit(output, `${parent}${fileName(name)}/`, object.elements);
+      else await save(output, parent, name, object.id, object.state ?? '', object.file_ext ?? 'data');
     }
   };
   for (const [at, { name, id, isCollection }] of wanted.entries()) {
-    tell(at, wanted.length, name);
+    onProgress(at, wanted.length, name);
     if (isCollection) {
       const { elements } = await client.api<{ elements: Element[] }>(`/api/dataset_collections/${id}`);
       await visit(name, `${fileName(name)}/`, elements);

@@ -1,4 +1,4 @@
-/** What the API says of an invocation, as one answer to "how far is it?". Pure. */
+/** Pure functions that derive an invocation's progress from API responses. */
 import { isInput, nameOfStep } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 
@@ -32,43 +32,47 @@ export interface StepJobs {
 
 export interface Progress {
   isOver: boolean;
+  /** Whether the invocation has finished and all its jobs succeeded or were skipped. */
   isWell: boolean;
   done: number;
   total: number;
-  /** The step that is being worked on; undefined when it is over. */
+  /** Name of the step in progress, or undefined once the invocation has finished. */
   at: string | undefined;
-  /** Pauses that wait for a person. */
+  /** Names of the pause steps that are waiting for the user. */
   waiting: string[];
 }
 
-/** In these a job goes on by itself; a paused one waits for somebody to mend its inputs. */
-const OPEN = new Set(['new', 'resubmitted', 'upload', 'waiting', 'queued', 'running', 'stop', 'deleting']);
-const WELL = new Set(['ok', 'skipped']);
-const ENDED = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
+/** Job states that advance without user action. `paused` is excluded, because such a job needs its inputs fixed. */
+const ACTIVE_JOB_STATES = new Set(['new', 'resubmitted', 'upload', 'waiting', 'queued', 'running', 'stop', 'deleting']);
+const SUCCESSFUL_JOB_STATES = new Set(['ok', 'skipped']);
+const FINAL_INVOCATION_STATES = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
 
 export function progressOf(
   { steps: definitions }: WorkflowDefinition,
   { state, steps }: Pick<InvocationAnswer, 'state' | 'steps'>,
   jobs: readonly StepJobs[],
 ): Progress {
-  const isOpen = ({ states }: StepJobs) => Object.entries(states).some(([one, count]) => count > 0 && OPEN.has(one));
+  const isOpen = ({ states }: StepJobs) =>
+    Object.entries(states).some(([one, count]) => count > 0 && ACTIVE_JOB_STATES.has(one));
   const open = new Set(jobs.filter(isOpen).map(({ id }) => id));
   const known = new Map(steps.map((step) => [step.order_index, step]));
   const work = definitions.flatMap((step, index) => (isInput(step.type) ? [] : [{ step, index }]));
   const undone = work.filter(({ index }) => {
     const found = known.get(index);
-    if (found === undefined || found.state === 'new') return !ENDED.has(state);
+    if (found === undefined || found.state === 'new') return !FINAL_INVOCATION_STATES.has(state);
     return open.has(found.implicit_collection_jobs_id ?? found.job_id ?? '');
   });
-  const isOver = ENDED.has(state) && open.size === 0;
+  const isOver = FINAL_INVOCATION_STATES.has(state) && open.size === 0;
   const first = undone[0];
-  const isWell = jobs.every(({ states }) => Object.keys(states).every((one) => WELL.has(one) || !states[one]));
+  const isWell = jobs.every(({ states }) =>
+    Object.keys(states).every((one) => SUCCESSFUL_JOB_STATES.has(one) || !states[one]),
+  );
   return {
     isOver,
     isWell: isOver && isWell && (state === 'scheduled' || state === 'completed'),
     done: isOver ? work.length : work.length - undone.length,
     total: work.length,
-    at: isOver ? undefined : first ? nameOfStep(first.index, first.step) : 'the steps of a workflow in it',
+    at: isOver ? undefined : first ? nameOfStep(first.index, first.step) : 'subworkflow steps',
     waiting: work
       .filter(({ step, index }) => step.type === 'pause' && known.get(index)?.state === 'new')
       .map(({ step, index }) => nameOfStep(index, step)),

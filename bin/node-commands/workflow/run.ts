@@ -1,6 +1,6 @@
 /**
- * A workflow run from the command line: what a person does in the browser, through the same API, as the user that the
- * folder's owner names. The files are uploaded into a new history, where everything can be looked at afterwards.
+ * This folder implements the `galaxy-node workflow` commands. This file runs a workflow as a chosen user, through the
+ * same API as the browser. Inputs are uploaded to a new history, which remains available afterwards.
  */
 import { mkdirSync, readdirSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -32,11 +32,11 @@ export interface WorkflowRun {
   workflow: string;
   history: string;
   state: string;
-  /** Where a person looks at it. */
+  /** URL of the invocation's page. */
   url: string;
   outputs: SavedOutput[];
   values: Record<string, unknown>;
-  /** Why it is not well: sentences. */
+  /** Messages that explain why the run failed. */
   problems: string[];
 }
 
@@ -46,11 +46,15 @@ export interface Telling {
 }
 
 const UPLOAD_WAIT_MS = 24 * 3_600_000;
-const LOOK_MS = { least: 250, most: 5000 };
+const POLL_INTERVAL_MS = { least: 250, most: 5000 };
 const FAILED_SHOWN_MAX = 5;
 const NESTING_MAX = 20;
 
-/** Errors: `workflow-command/…`, and those of the control socket. Rejects with the signal's reason, and then has cancelled. */
+/**
+ * Uploads the inputs, runs the workflow and saves its outputs. On abort, cancels the invocation and rejects with the
+ * signal's reason.
+ * @throws `workflow-command/…`, and control socket errors
+ */
 export async function runWorkflow(
   folder: string,
   wish: WorkflowWish,
@@ -62,27 +66,27 @@ export async function runWorkflow(
   const client = new ApiClient(session.url);
   client.useSession(session.token);
   try {
-    return await new Run(client, wish, telling, signal).run();
+    return await new WorkflowRunner(client, wish, telling, signal).run();
   } catch (error) {
-    throw signal.aborted ? signal.reason : plain(error);
+    throw signal.aborted ? signal.reason : toCommandError(error);
   } finally {
     await client.fetch(`/user/logout?session_csrf_token=${session.csrf}`).catch(() => {});
   }
 }
 
-/** Made at once, so that a place where nothing can be written is known before hours of work. */
+/** Creates the output folder and checks that it is empty, so that a bad path fails before hours of work. */
 function requireEmpty(path: string): void {
   mkdirSync(path, { recursive: true });
   if (readdirSync(path).length > 0) throw workflowCommandErrors('folder-in-use', { path });
 }
 
-class Run {
+class WorkflowRunner {
   private readonly aborted: Promise<never>;
 
   constructor(
     private readonly client: ApiClient,
-    private readonly wish: WorkflowWish,
-    private readonly telling: Telling,
+    private readonly request: WorkflowWish,
+    private readonly reporter: Telling,
     private readonly signal: AbortSignal,
   ) {
     this.aborted = new Promise((_resolve, reject) => {
@@ -92,30 +96,32 @@ class Run {
   }
 
   async run(): Promise<WorkflowRun> {
-    const { definition, output, history: name } = this.wish;
-    const workflow = await this.imported();
+    const { definition, output, history: name } = this.request;
+    const workflow = await this.importWorkflow();
     const { id: history } = await this.post<{ id: string }>('/api/histories', { name: name ?? definition.name });
-    const inputs = await this.uploaded(history);
+    const inputs = await this.uploadInputs(history);
     this.signal.throwIfAborted();
     const invocation = await this.post<{ id: string }>(`/api/workflows/${workflow}/invocations`, {
       ...{ history_id: history, inputs, inputs_by: 'step_index' },
-      // Another version than the one that is named may do; which ones has been said.
+      // Allow other tool versions. The substitutions were already reported to the user.
       require_exact_tool_versions: false,
     });
-    const progress = await this.followed(invocation.id);
+    const progress = await this.waitForInvocation(invocation.id);
     const ended = await this.details(invocation.id);
     return {
       ...{ ok: progress.isWell, invocation: invocation.id, workflow, history, state: ended.state },
       url: new URL(`/workflows/invocations/${invocation.id}`, this.client.base).toString(),
-      outputs: output === undefined ? [] : await this.saved(ended, output),
+      outputs: output === undefined ? [] : await this.downloadOutputs(ended, output),
       values: ended.output_values,
       problems: progress.isWell ? [] : [...reasonsOf(ended), ...(await this.failures(invocation.id))],
     };
   }
 
-  /** The same text is one workflow of hers, however often it is run; once she has changed it, the file is another. */
-  private async imported(): Promise<string> {
-    const { definition } = this.wish;
+  /**
+   * Imports the workflow and returns its id. Reuses an earlier import of the same file unless the user has edited it.
+   */
+  private async importWorkflow(): Promise<string> {
+    const { definition } = this.request;
     const uuid = uuidFrom(`file:${JSON.stringify(writeGa(definition))}`);
     const known = await this.client.fetch(`/api/workflows/${uuid}`);
     if (known.status === 200) {
@@ -126,41 +132,41 @@ class Run {
     return (await this.post<{ id: string }>('/api/workflows', { workflow })).id;
   }
 
-  private async uploaded(history: string): Promise<Record<string, unknown>> {
+  private async uploadInputs(history: string): Promise<Record<string, unknown>> {
     const inputs: Record<string, unknown> = {};
-    for (const input of this.wish.inputs) {
+    for (const input of this.request.inputs) {
       if (input.kind === 'value') inputs[input.step] = input.value;
       else if (input.kind === 'file')
         inputs[input.step] = { src: 'hda', id: await this.upload(history, input.path, input.datatype) };
       else {
-        const made = await this.post<{ id: string }>('/api/dataset_collections', {
+        const created = await this.post<{ id: string }>('/api/dataset_collections', {
           ...{ history_id: history, name: input.name, collection_type: input.type, hide_source_items: true },
-          // The files are this history's own: no second set of them.
+          // The datasets are already in this history, so copying them would create duplicates.
           copy_elements: false,
           element_identifiers: await this.elements(history, input.elements, input.datatype),
         });
-        inputs[input.step] = { src: 'hdca', id: made.id };
+        inputs[input.step] = { src: 'hdca', id: created.id };
       }
     }
     return inputs;
   }
 
   private async elements(history: string, planned: readonly PlannedElement[], datatype?: string): Promise<object[]> {
-    const made: object[] = [];
+    const created: object[] = [];
     for (const { name, of } of planned) {
-      if (typeof of === 'string') made.push({ name, src: 'hda', id: await this.upload(history, of, datatype) });
+      if (typeof of === 'string') created.push({ name, src: 'hda', id: await this.upload(history, of, datatype) });
       else {
         const inner = { collection_type: 'paired', element_identifiers: await this.elements(history, of, datatype) };
-        made.push({ name, src: 'new_collection', ...inner });
+        created.push({ name, src: 'new_collection', ...inner });
       }
     }
-    return made;
+    return created;
   }
 
-  /** Waits until the node knows what it is: the steps are chosen by it. */
+  /** Uploads a file and waits for the dataset, because scheduling the steps depends on its datatype. */
   private async upload(history: string, path: string, datatype = 'auto'): Promise<string> {
     const name = basename(path);
-    const bar = this.telling.bar(name, 'bytes');
+    const bar = this.reporter.bar(name, 'bytes');
     try {
       const progress = (sent: number, total: number) => {
         this.signal.throwIfAborted();
@@ -180,30 +186,34 @@ class Run {
     }
   }
 
-  private async followed(id: string): Promise<Progress> {
-    const bar = this.telling.bar('running', 'steps');
-    const said = new Set<string>();
+  private async waitForInvocation(id: string): Promise<Progress> {
+    const bar = this.reporter.bar('running', 'steps');
+    const reported = new Set<string>();
     try {
       for (;;) {
         const startedAt = systemClock.monotonic();
-        // In this order: every step that is known has its jobs in the second answer.
+        // Fetch the invocation first, so that the job summary covers every step that it lists.
         const invocation = await this.details(id);
         const jobs = await this.client.api<StepJobs[]>(`/api/invocations/${id}/step_jobs_summary`);
-        const progress = progressOf(this.wish.definition, invocation, jobs);
+        const progress = progressOf(this.request.definition, invocation, jobs);
         bar.update(progress.done, progress.total, progress.at ?? 'all steps');
         if (progress.isOver) return progress;
         for (const step of progress.waiting) {
-          if (!said.has(step))
-            this.telling.say(`${step} waits for you: ${this.client.base}/workflows/invocations/${id}`);
-          said.add(step);
+          if (!reported.has(step))
+            this.reporter.say(`${step} is waiting for your review: ${this.client.base}/workflows/invocations/${id}`);
+          reported.add(step);
         }
         for (const { reason } of invocation.waiting ?? []) {
-          if (!said.has(reason)) this.telling.say(`A step cannot start yet: ${reason}.`);
-          said.add(reason);
+          if (!reported.has(reason)) this.reporter.say(`A step cannot start yet: ${reason}.`);
+          reported.add(reason);
         }
-        // The larger the answer, the rarer the question.
+        // Poll less often when responses are slow.
         const tookMs = systemClock.monotonic() - startedAt;
-        await sleep(systemClock, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, 5 * tookMs)), this.signal);
+        await sleep(
+          systemClock,
+          Math.min(POLL_INTERVAL_MS.most, Math.max(POLL_INTERVAL_MS.least, 5 * tookMs)),
+          this.signal,
+        );
       }
     } catch (error) {
       if (this.signal.aborted) await this.client.api(`/api/invocations/${id}`, { method: 'DELETE' });
@@ -213,9 +223,9 @@ class Run {
     }
   }
 
-  private async saved(invocation: InvocationAnswer, folder: string): Promise<SavedOutput[]> {
-    const bar = this.telling.bar('writing', 'steps');
-    const wanted = outputsOf(this.wish.definition, invocation);
+  private async downloadOutputs(invocation: InvocationAnswer, folder: string): Promise<SavedOutput[]> {
+    const bar = this.reporter.bar('writing', 'steps');
+    const wanted = outputsOf(this.request.definition, invocation);
     try {
       const saved = await saveOutputs(
         this.client,
@@ -230,7 +240,7 @@ class Run {
     }
   }
 
-  /** What the first jobs that went wrong said last. */
+  /** Returns the last error line of each of the first few failed jobs, including those of subworkflows. */
   private async failures(id: string, depth = 0): Promise<string[]> {
     const { steps } = await this.details(id, '?step_details=true');
     const found: string[] = [];
@@ -255,14 +265,14 @@ class Run {
   }
 }
 
-/** What the API says in its own shape, as one line. */
-function plain(error: unknown): unknown {
+/** Converts a failed API request into a one-line command error. Other errors are returned unchanged. */
+function toCommandError(error: unknown): unknown {
   if (!(error instanceof RequestFailed)) return error;
   let reason = error.message;
   try {
     reason = error.answer.json<{ err_msg?: string }>().err_msg ?? reason;
   } catch {
-    // No answer of the API.
+    // The body is not JSON, so the generic message is used.
   }
   return workflowCommandErrors('refused', { reason }, { cause: error });
 }

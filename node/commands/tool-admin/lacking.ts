@@ -1,4 +1,4 @@
-/** What tools that have just been installed still want: programs that are not there, data tables with nothing in them. */
+/** Finds the unmet requirements of newly installed tools: missing programs, and missing or empty data tables. */
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
 import { loaded } from '../../toolbox/loaded.js';
@@ -7,9 +7,9 @@ import type { Tool } from '../../toolbox/tool.js';
 
 export interface Lacking {
   kind: 'programs' | 'table';
-  /** Ids of the tools that want it. */
+  /** Ids of the tools that have this requirement. */
   tools: string[];
-  /** A sentence with what to do. */
+  /** Describes what is missing and how to provide it. */
   message: string;
 }
 
@@ -18,8 +18,8 @@ export function lackingOf(
   { programs, tables }: { programs: Pick<RequirementResolver, 'lacks'>; tables: DataTables },
 ): Lacking[] {
   const found = new Map<string, Lacking>();
-  const note = (kind: Lacking['kind'], what: string, mend: string, tool: string) => {
-    const held = found.get(what) ?? { kind, tools: [], message: `${what}. ${mend}` };
+  const note = (kind: Lacking['kind'], what: string, hint: string, tool: string) => {
+    const held = found.get(what) ?? { kind, tools: [], message: `${what}. ${hint}` };
     if (!held.tools.includes(tool)) held.tools.push(tool);
     found.set(what, held);
   };
@@ -27,26 +27,31 @@ export function lackingOf(
     const lacks = programs.lacks(tool);
     if (lacks !== undefined) {
       const byHand = 'Install it so that it is on PATH, or set tools.environment or tools.container (docs/TOOLS.md).';
-      const mend = tool.repository
+      const hint = tool.repository
         ? `${byHand} With --programs, \`galaxy-node tool install\` gets it from conda.`
         : byHand;
-      note('programs', lacks, mend, tool.id);
+      note('programs', lacks, hint, tool.id);
     }
     for (const name of tablesOf(loaded(tool).inputs)) {
       const table = tables.table(name);
       if (table === undefined) {
-        const mend = 'Define it in tool_data_table_conf.xml in the folder tool-data of the data folder.';
-        note('table', `There is no data table ${name}`, mend, tool.id);
+        const hint = 'Define it in tool_data_table_conf.xml in the folder tool-data of the data folder.';
+        note('table', `There is no data table ${name}`, hint, tool.id);
       } else if (table.rows.length === 0) {
         const columns = [...table.columns.keys()].map((column) => `--column ${column}=…`).join(' ');
-        note('table', `The data table ${name} is empty`, `Fill it: galaxy-node data add ${name} ${columns}`, tool.id);
+        note(
+          'table',
+          `The data table ${name} is empty`,
+          `Add a row with: galaxy-node data add ${name} ${columns}`,
+          tool.id,
+        );
       }
     }
   }
   return [...found.values()];
 }
 
-/** Tables that its parameters choose from. */
+/** Returns the names of the data tables from which the parameters take their options. */
 function tablesOf(parameters: readonly LoadedParameter[]): Set<string> {
   const names = new Set<string>();
   const visit = (given: readonly LoadedParameter[]): void => {

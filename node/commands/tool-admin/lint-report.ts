@@ -1,4 +1,6 @@
-/** `galaxy-node tool lint`: findings the way a good compiler prints them, with the line they stand in and the mend. */
+/**
+ * Implements `galaxy-node tool lint`, which prints findings like a compiler: location, source line and suggested fix.
+ */
 import { readFileSync, statSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { counted } from '../../../protocol/runtime/text/amounts.js';
@@ -12,7 +14,7 @@ export interface LintReport {
 
 const LINE_CHARS = 160;
 
-/** In a folder, XML that is no wrapper is passed over. */
+/** Lints wrapper files and folders. XML files in a folder that are not wrappers are skipped. */
 export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
   const findings: Finding[] = [];
   const seen = new Set<string>();
@@ -24,7 +26,7 @@ export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
       if (!single && found.some(({ code }) => code === 'no-tool')) continue;
       files += 1;
       for (const finding of found) {
-        // A macro file that ten wrappers share is wrong once.
+        // Report a finding in a shared macro file only once.
         const key = JSON.stringify(finding);
         if (!seen.has(key)) findings.push(finding);
         seen.add(key);
@@ -36,7 +38,7 @@ export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
   return { counts, findings };
 }
 
-/** Files are named from `from`, where that is shorter. */
+/** Formats a lint report. Paths inside the folder `from` are printed relative to it. */
 export function lintText({ counts, findings }: LintReport, from: string): string[] {
   const sources = new Map<string, string[]>();
   const lines = findings.flatMap((finding) => [...findingLines(finding, from, sources), '']);
@@ -57,7 +59,7 @@ function findingLines(finding: Finding, from: string, sources: Map<string, strin
   if (text !== undefined && text.trim() !== '') {
     const plain = text.replace(/\t/g, ' ');
     const at = column === undefined ? plain.length - plain.trimStart().length : column - 1;
-    // A long line is cut so that the place is in it.
+    // Crop a long line so that the finding's column stays visible.
     const start = at > LINE_CHARS - 20 ? at - 60 : 0;
     const gutter = String(line).padStart(5);
     lines.push(

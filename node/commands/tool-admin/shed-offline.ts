@@ -1,4 +1,4 @@
-/** What the commands do with repositories of Tool Sheds. They work on the data folder, whether or not its node runs. */
+/** Installs and updates Tool Shed repositories directly in the data folder, whether or not the node is running. */
 
 import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -29,7 +29,7 @@ export interface NodeFolder {
 }
 
 export interface Outcome {
-  /** With the revision that it came to mean, where that is known. */
+  /** The repository's name, including the resolved revision if known. */
   repository: string;
   state: 'installed' | 'already-installed' | 'failed';
   added: NewRepository[];
@@ -42,39 +42,43 @@ export interface InstallReport {
   lacking: Lacking[];
 }
 
-/** Each further entry would wait for its tries as well, which for a long list is hours. */
-const SILENCES_MAX = 3;
+/**
+ * Consecutive connection failures after which a Tool Shed is skipped. Retrying for every entry of a long list would
+ * take hours.
+ */
+const CONNECTION_FAILURES_MAX = 3;
 
 export function tablesOf({ options, folder }: NodeFolder) {
   return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
-export function installerOf(clock: Clock, place: NodeFolder): Installer {
+export function installerOf(clock: Clock, node: NodeFolder): Installer {
   return new Installer(
     { clock, path: jobPath(), datatypes: createDatatypes() },
-    { tools: join(place.folder, TOOL_FOLDERS.installed), tables: tablesOf(place), sheds: place.options['tools.sheds'] },
+    { tools: join(node.folder, TOOL_FOLDERS.installed), tables: tablesOf(node), sheds: node.options['tools.sheds'] },
   );
 }
 
-/** One after the other; a failure is an outcome, and the next one is tried. Rejects only with the signal's reason. */
+/** Installs the entries in sequence, recording failures and continuing. Rejects only if the signal aborts. */
 export async function installEach(
   installer: Pick<Installer, 'install'>,
   entries: readonly Listed[],
   fetching: Fetching,
 ): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
-  const silences = new Map<string, { count: number; error: unknown }>();
-  const one = async (wish: Wish): Promise<Outcome> => {
-    const silent = silences.get(wish.shed) ?? { count: 0, error: undefined };
-    if (silent.count >= SILENCES_MAX) return failed(labelOf(wish), silent.error);
-    silences.delete(wish.shed);
+  const failuresByShed = new Map<string, { count: number; error: unknown }>();
+  const one = async (request: Wish): Promise<Outcome> => {
+    const failures = failuresByShed.get(request.shed) ?? { count: 0, error: undefined };
+    if (failures.count >= CONNECTION_FAILURES_MAX) return failed(labelOf(request), failures.error);
+    failuresByShed.delete(request.shed);
     try {
-      const { wanted, added } = await installer.install(wish, fetching);
+      const { wanted, added } = await installer.install(request, fetching);
       return { repository: labelOf(wanted), state: added.length > 0 ? 'installed' : 'already-installed', added };
     } catch (error) {
       fetching.signal.throwIfAborted();
-      if (isDomainError(error, 'shed/unreachable')) silences.set(wish.shed, { count: silent.count + 1, error });
-      return failed(labelOf(wish), error);
+      if (isDomainError(error, 'shed/unreachable'))
+        failuresByShed.set(request.shed, { count: failures.count + 1, error });
+      return failed(labelOf(request), error);
     }
   };
   for (const [index, entry] of entries.entries()) {
@@ -95,11 +99,11 @@ function failed(repository: string, error: unknown): Outcome {
 /** Creates the environments of the chosen tools that need one. */
 export async function installPrograms(
   clock: Clock,
-  place: NodeFolder,
+  node: NodeFolder,
   choose: (toolbox: Toolbox) => Tool[],
   fetching: Fetching,
 ): Promise<EnvironmentOutcome[]> {
-  const { options, folder } = place;
+  const { options, folder } = node;
   const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
   const tools = choose(toolbox).filter((tool) => needsEnvironment(tool, resolver));
   const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
@@ -114,17 +118,17 @@ export function environmentsText(environments: readonly EnvironmentOutcome[]): s
     if (state === 'present') return [];
     return state === 'created'
       ? `Created the environment for ${packages.join(', ')}.`
-      : `No environment for ${packages.join(', ')}: ${error}`;
+      : `Could not create the environment for ${packages.join(', ')}: ${error}`;
   });
 }
 
-/** Where the new tools stand, and what they still lack. */
-export async function reportOf(outcomes: Outcome[], place: NodeFolder): Promise<InstallReport> {
+/** Reports the tool panel sections and unmet requirements of the newly installed tools. */
+export async function reportOf(outcomes: Outcome[], node: NodeFolder): Promise<InstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
   if (ids.size === 0) return { outcomes, tools: [], lacking: [] };
-  const { toolbox, resolver } = await openToolbox(place.options, place.folder, silentLogger);
+  const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
   const tools = toolbox.tools().filter(({ id }) => ids.has(id));
-  const lacking = lackingOf(tools, { programs: resolver, tables: createDataTables(tablesOf(place)) });
+  const lacking = lackingOf(tools, { programs: resolver, tables: createDataTables(tablesOf(node)) });
   return { outcomes, lacking, tools: tools.map(({ id, section }) => ({ id, section: section.name })) };
 }
 
@@ -152,7 +156,10 @@ export function reportText({ outcomes, tools, lacking }: InstallReport): string[
   ];
 }
 
-/** The installed revisions that `OWNER/NAME[@REVISION]` means. Errors: `shed/bad-name`, `shed/not-installed`. */
+/**
+ * Returns the installed revisions that match `OWNER/NAME[@REVISION]`.
+ * @throws `shed/bad-name`, `shed/not-installed`
+ */
 export function installedAs(
   all: readonly InstalledRepository[],
   text: string,
@@ -168,7 +175,7 @@ export function installedAs(
   return found;
 }
 
-/** A wish for the newest revision of each of these repositories. */
+/** Builds an install request for the newest revision of each repository. */
 export function updatesOf(installed: readonly InstalledRepository[], withDependencies: boolean): Wish[] {
   const newest = new Map(installed.map((one) => [keyOf(one), one]));
   return Array.from(newest.values(), ({ shed, owner, name, section }) => {

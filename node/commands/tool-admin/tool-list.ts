@@ -1,4 +1,4 @@
-/** Tools as `galaxy-node tool list` prints them: all of them, by section. */
+/** Builds and formats the output of `galaxy-node tool list`, grouped by section. */
 import { loaded } from '../../toolbox/loaded.js';
 import type { ToolProblem } from '../../toolbox/problem.js';
 import type { Resolution } from '../../toolbox/requirements/requirements.js';
@@ -14,9 +14,9 @@ export interface ToolLine {
   origin: string;
   hidden: boolean;
   file: string;
-  /** What it needs and nothing here gives. */
+  /** Names of the tool's requirements that this node cannot provide. */
   missing: string[];
-  /** Where its programs come from, PATH apart: `apptainer`, `conda`, `tools.environment`. */
+  /** Sources of the tool's programs other than PATH, such as `apptainer`, `conda` or `tools.environment`. */
   programsFrom?: string[];
 }
 
@@ -64,11 +64,11 @@ export function listText({ tools, problems }: ToolList): string[] {
       ...(tool.origin === 'bundled' ? [] : [tool.origin]),
       ...(tool.hidden ? ['hidden'] : []),
       ...(tool.programsFrom?.length ? [`by ${tool.programsFrom.join(', ')}`] : []),
-      ...(tool.missing.length > 0 ? [`not installed here: ${tool.missing.join(', ')}`] : []),
+      ...(tool.missing.length > 0 ? [`missing: ${tool.missing.join(', ')}`] : []),
     ];
-    const said = `${tool.name} ${tool.description}`.trim();
+    const title = `${tool.name} ${tool.description}`.trim();
     lines.push(
-      `  ${tool.id.padEnd(width)}  ${tool.version.padEnd(10)}  ${said}${marks.length > 0 ? ` [${marks.join('; ')}]` : ''}`,
+      `  ${tool.id.padEnd(width)}  ${tool.version.padEnd(10)}  ${title}${marks.length > 0 ? ` [${marks.join('; ')}]` : ''}`,
     );
   }
   if (problems.length > 0) {

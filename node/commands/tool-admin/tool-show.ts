@@ -1,4 +1,4 @@
-/** One tool as `galaxy-node tool show` prints it: its parameters, outputs and packages. */
+/** Builds and formats the output of `galaxy-node tool show`: a tool's parameters, outputs and packages. */
 import { type LoadedParameter, loaded } from '../../toolbox/loaded.js';
 import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
 import type { Resolution } from '../../toolbox/requirements/requirements.js';
@@ -19,17 +19,17 @@ export interface ShownTool {
   outputs: { name: string; kind: string; format: string; label: string | null }[];
   packages: Resolution['packages'];
   container: string | null;
-  /** How its image was found. */
+  /** How the tool's container image was found. */
   imageFrom?: ImageSource;
   missing: string[];
-  /** Why what is missing was found nowhere. */
+  /** Why the missing requirements could not be resolved. */
   reasons?: string[];
   tests: number;
   notes: { file: string; line: number; message: string }[];
 }
 
 interface ShownParameter {
-  /** As a test or a request names it. */
+  /** The parameter's full path, as used in tests and API requests. */
   path: string;
   type: string;
   label: string;
@@ -72,7 +72,7 @@ export function describeShown(
   };
 }
 
-/** Packages, the container program, an image: whatever keeps a tool from running. */
+/** Returns the names of the missing packages, container engine or image that prevent a tool from running. */
 export function missingNames({ missing, missingEngine, missingImage }: Resolution): string[] {
   return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
 }
@@ -95,8 +95,8 @@ export function shownText(tool: ShownTool): string[] {
   lines.push('Inputs');
   if (tool.inputs.length === 0) lines.push('  none');
   for (const { path, type, label, optional, detail } of tool.inputs) {
-    const facts = [type, ...(optional ? ['optional'] : []), ...(detail === '' ? [] : [detail])].join(', ');
-    lines.push(`  ${path}  (${facts})${label === '' ? '' : `  ${label}`}`);
+    const details = [type, ...(optional ? ['optional'] : []), ...(detail === '' ? [] : [detail])].join(', ');
+    lines.push(`  ${path}  (${details})${label === '' ? '' : `  ${label}`}`);
   }
   lines.push('Outputs');
   if (tool.outputs.length === 0) lines.push('  none');
@@ -118,7 +118,7 @@ export function shownText(tool: ShownTool): string[] {
   if (tool.missing.length > 0) {
     lines.push('  Install what is missing, or configure tools.environment or tools.container (docs/TOOLS.md).');
   }
-  if (tool.notes.length > 0) lines.push('Without effect here');
+  if (tool.notes.length > 0) lines.push('Wrapper features that this node ignores');
   for (const { line, message } of tool.notes) lines.push(`  line ${line}: ${message}`);
   return lines;
 }
@@ -126,9 +126,9 @@ export function shownText(tool: ShownTool): string[] {
 function sourceOf({ by, programs, prefix }: ResolvedPackage): string {
   switch (by) {
     case 'path':
-      return programs.length === 0 ? 'nothing to look for' : `on PATH: ${programs.join(', ')}`;
+      return programs.length === 0 ? 'no program to check' : `on PATH: ${programs.join(', ')}`;
     case 'environment':
-      return 'by the script tools.environment';
+      return 'provided by tools.environment';
     case 'container':
       return 'in the container';
     case 'conda':

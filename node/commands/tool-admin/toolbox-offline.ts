@@ -1,4 +1,7 @@
-/** The toolbox of a data folder without its node: what `tool list`, `show` and `install` look at. */
+/**
+ * This folder implements the commands that list, install and lint tools. This file opens a data folder's toolbox
+ * without starting the node, for `tool list`, `show` and `install`.
+ */
 
 import { mkdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -24,11 +27,11 @@ import { type Lacking, lackingOf } from './lacking.js';
 export interface OfflineToolbox {
   toolbox: Toolbox;
   resolver: RequirementResolver;
-  /** What is neither of the configured folders nor installed came with the product. */
+  /** Classifies a wrapper by its location. A file outside the configured and installed folders is bundled. */
   origin(file: string): 'bundled' | 'configured' | 'installed';
 }
 
-/** Nothing is written: a node may run in the folder. */
+/** Opens a data folder's toolbox read-only, since a node may be running on the folder. */
 export async function openToolbox(
   options: Pick<NodeOptions, 'tools.folders'> & ProgramOptions,
   folder: string,
@@ -65,39 +68,39 @@ export interface InstalledTools {
   tools: { id: string; version: string; section: string }[];
   /** Wrappers that were left out, with the reason. */
   refused: ToolProblem[];
-  /** Data tables that the node has now, and had not before. */
+  /** Names of the data tables that this installation defined. */
   tables: string[];
-  /** What the tools still want. */
+  /** Unmet requirements of the installed tools. */
   lacking: Lacking[];
 }
 
-/** For what the tools still want; without it nothing is said of that. */
+/** Settings needed to define data tables and report unmet requirements after an installation. */
 export interface InstallSurroundings {
   options: ProgramOptions & Partial<Pick<NodeOptions, 'tools.dataTables'>>;
-  /** `tool-data` of the data folder. */
+  /** Path of the `tool-data` folder in the data folder. */
   toolData: string;
 }
 
-/** `tools`: where the data folder keeps them. */
+/** Copies the wrappers at `source` into `tools`, the data folder's folder of installed tools. */
 export async function installOffline(
   source: string,
   tools: string,
   section: string | undefined,
   log: Logger,
-  surroundings?: InstallSurroundings,
+  context?: InstallSurroundings,
 ): Promise<InstalledTools> {
   const installed = await installTools({ datatypes: createDatatypes(), log }, source, tools);
   const { folder, replaced, tools: copied, refused, sampleTables } = installed;
   const ids = [...new Set(copied.map(({ id }) => id))];
   if (section !== undefined) await placeInSection(tools, ids, section);
-  // With the bundled ones: a tool of a known id keeps its place.
+  // Include the bundled sections, so that a tool with a known id keeps its position in the tool panel.
   const sections = mergedSections([...(await readSections(BUNDLED_TOOLS)), ...(await readSections(tools))]);
   sections.push({ ...DATA_MANAGERS_SECTION, tools: copied.filter((one) => one.dataManager).map(({ id }) => id) });
   const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? OTHER_SECTION;
   let tables: string[] = [];
   let lacking: Lacking[] = [];
-  if (surroundings !== undefined) {
-    const { toolData, options } = surroundings;
+  if (context !== undefined) {
+    const { toolData, options } = context;
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     const adopted = options['tools.dataTables'];
     tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);

@@ -24,7 +24,7 @@ export interface WorkflowReadiness {
   missingPrograms: { tool: string; reason: string }[];
   /** Packages that come from PATH, in whatever version is there. */
   fromPath: string[];
-  /** `value` is absent where the user chooses when she starts the workflow. */
+  /** Missing reference data. `value` is absent if the user chooses it when starting the workflow. */
   missingData: { table: string; value?: string; command: string }[];
 }
 
@@ -37,8 +37,9 @@ function installedFor(step: WorkflowStep, toolbox: Toolbox): Tool | undefined {
 }
 
 /**
- * One request for each tool version that is not installed. A workflow comes from a stranger, so it cannot choose a Tool Shed:
- * that must be in `listed`, or be the main one if none is listed. `mirror` serves all others. Errors: `shed/not-listed`.
+ * Returns an install request for each missing tool version. Workflows are untrusted, so a tool's Tool Shed must be in
+ * `listed` (or be the main one if that is empty). `mirror`, if given, replaces unlisted ones.
+ * @throws `shed/not-listed`
  */
 export function plannedInstallations(
   definition: WorkflowDefinition,
@@ -65,24 +66,28 @@ export function plannedInstallations(
   return [...planned.values()];
 }
 
-/** A step's revision can be unknown to a mirror, or out of date. The revision with the tool's version is then installed. */
+/**
+ * Installs the planned repositories. If a step's revision is unknown or outdated, uses the revision that has the tool
+ * version.
+ */
 export function installPlanned(installer: Installer, planned: readonly Wish[], fetching: Fetching): Promise<Outcome[]> {
-  const hasTool = async (wish: Wish, at: string) => {
-    const info = await installer.client.info({ ...wish, revision: at }, fetching.signal).catch((error: unknown) => {
+  const hasTool = async (request: Wish, at: string) => {
+    const info = await installer.client.info({ ...request, revision: at }, fetching.signal).catch((error: unknown) => {
       if (!isDomainError(error, 'shed/no-revision')) throw error;
     });
-    return info?.tools.some(({ id, version }) => id === wish.tool?.id && version === wish.tool.version);
+    return info?.tools.some(({ id, version }) => id === request.tool?.id && version === request.tool.version);
   };
-  const install = async (wish: Wish) => {
-    if (wish.revision === undefined || (await hasTool(wish, wish.revision))) return installer.install(wish, fetching);
+  const install = async (request: Wish) => {
+    if (request.revision === undefined || (await hasTool(request, request.revision)))
+      return installer.install(request, fetching);
     fetching.say(
-      `${keyOf(wish)} has no revision ${wish.revision} with ${wish.tool?.id} ${wish.tool?.version}; looking for one that has it.`,
+      `${keyOf(request)} has no revision ${request.revision} with ${request.tool?.id} ${request.tool?.version}; looking for one that has it.`,
     );
-    return installer.install({ ...wish, revision: undefined }, fetching);
+    return installer.install({ ...request, revision: undefined }, fetching);
   };
   return installEach(
     { install },
-    planned.map((wish) => ({ wish })),
+    planned.map((request) => ({ wish: request })),
     fetching,
   );
 }
@@ -106,7 +111,10 @@ export async function readinessOf(definition: WorkflowDefinition, place: NodeFol
   };
 }
 
-/** Only the cases that the step chooses count: a genome from the history needs no table. */
+/**
+ * Finds the reference data that a step lacks. Only selected conditional cases count: a genome from the history needs no
+ * table.
+ */
 function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): WorkflowReadiness['missingData'] {
   const tool = installedFor(step, toolbox);
   if (tool === undefined) return [];
@@ -128,7 +136,7 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
           ? [undefined]
           : [];
     return missing.map((value) => {
-      // The administrator copies the command into a shell, so it holds only plain words of the workflow.
+      // The administrator pastes this command into a shell, so include the workflow's value only if it is shell-safe.
       const cells = [...columns.keys()].map(
         (name) => `--column ${name}=${name === 'value' && /^[\w.+-]+$/.test(value ?? '') ? value : '…'}`,
       );
@@ -158,15 +166,19 @@ export function missingText(missing: Partial<WorkflowReadiness>): string[] {
   ];
 }
 
-/** `isExact` is false if an environment could not be created, so that another version of a program would run. */
+/**
+ * Formats a workflow's readiness. `isExact` is false if an environment failed, so other program versions would be used.
+ */
 export function readinessText(readiness: WorkflowReadiness, isExact: boolean): string[] {
   const { fromPath } = readiness;
   const problems = missingText(readiness);
-  const verdict = isExact
+  const summary = isExact
     ? 'The workflow is ready to run.'
-    : 'The workflow can run, but its exact programs were not installed. --no-programs accepts those that are here.';
+    : 'The workflow can run, but the exact program versions could not be installed. Use --no-programs to accept the existing ones.';
   return [
-    ...(fromPath.length > 0 ? [`These come from PATH, where their version may differ: ${fromPath.join(', ')}.`] : []),
-    ...(problems.length > 0 ? problems : [verdict]),
+    ...(fromPath.length > 0
+      ? [`These packages come from PATH, where their versions may differ: ${fromPath.join(', ')}.`]
+      : []),
+    ...(problems.length > 0 ? problems : [summary]),
   ];
 }

@@ -1,7 +1,6 @@
 /**
- * The members of a zip or tar that a tool wrote, by name and bytes. Read from memory and within bounds: tests look at
- * small archives. The zip directory is parsed here because `archiveMembers` and `checkAssertions` are released as
- * synchronous functions, and `yauzl` has only an asynchronous API.
+ * Reads the members of a zip or tar output in memory, within size limits. The zip directory is parsed in this file
+ * because `archiveMembers` and `checkAssertions` were released as synchronous functions, and `yauzl` is asynchronous.
  */
 import { inflateRawSync } from 'node:zlib';
 import { BLOCK_BYTES, TarCursor } from '../../formats/archives/tar.js';
@@ -17,7 +16,10 @@ const MEMBER_BYTES_MAX = 256 * 2 ** 20;
 const END_OF_ZIP = 0x06054b50;
 const ENTRY_OF_ZIP = 0x02014b50;
 
-/** Undefined: it is neither. Throws ContentFault for a damaged one. */
+/**
+ * Lists the members of a zip or tar archive, or returns undefined for any other format.
+ * @throws `ContentFault` if the archive is damaged
+ */
 export function archiveMembers(bytes: Buffer, name: string): ArchiveMember[] | undefined {
   if (bytes.subarray(0, 2).toString('latin1') === 'PK') return zipMembers(bytes, name);
   const plain = decompress(bytes, name);
@@ -58,7 +60,8 @@ function unzip(
   const start = local + 30 + bytes.readUInt16LE(local + 26) + bytes.readUInt16LE(local + 28);
   const held = bytes.subarray(start, start + packed);
   if (method === 0) return held;
-  if (method !== 8) throw new ContentFault(`${name} is packed by a method (${method}) that tests cannot open`);
+  if (method !== 8)
+    throw new ContentFault(`${name} uses a compression method (${method}) that tool tests do not support`);
   try {
     return inflateRawSync(held, { maxOutputLength: MEMBER_BYTES_MAX });
   } catch (error) {

@@ -1,7 +1,6 @@
 /**
- * What `<assert_contents>`, `<assert_stdout>` and their like may say of a file or a text. Each assertion is a function by
- * its name; its answer is undefined, or a sentence for the author. What needs a library that is not here (HDF5, images)
- * is named, and the test is not run.
+ * Implements the assertions of `<assert_contents>`, `<assert_stdout>` and similar elements. Each returns failure
+ * messages for the tool's author. Assertions that need an unavailable library (HDF5, images) are reported as not run.
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
@@ -17,28 +16,30 @@ import { findAll, parseOutputXml, type XmlNode, XmlTestFault, xmlText } from './
 
 export interface Asserted {
   problems: string[];
-  /** Assertions that cannot be made here, and why. */
+  /** The unsupported assertions that were skipped, each with the reason. */
   notRun: string[];
 }
 
 type Attributes = Readonly<Record<string, string>>;
 type Check = (file: ProducedFile, attributes: Attributes, children: readonly Assertion[]) => string[];
 
-/** All of them on one file; `nested` ones on what their parent found. */
+/** Checks all assertions against a file. Nested assertions apply to the content that their parent selected. */
 export function checkAssertions(file: ProducedFile, assertions: readonly Assertion[]): Asserted {
   const all: Asserted = { problems: [], notRun: [] };
   for (const { name, attributes, children } of assertions) {
-    const needed = neededBy(name) ?? children.map((child) => neededBy(child.name)).find((one) => one !== undefined);
+    const needed =
+      findMissingLibrary(name) ??
+      children.map((child) => findMissingLibrary(child.name)).find((one) => one !== undefined);
     if (needed !== undefined) {
       all.notRun.push(`${name} needs ${needed}`);
       continue;
     }
     try {
-      const said = required(name, attributes) ?? run(name, file, attributes, children);
-      all.problems.push(...[said].flat().map((one) => `${shown(name, attributes)}: ${one}`));
+      const messages = required(name, attributes) ?? run(name, file, attributes, children);
+      all.problems.push(...[messages].flat().map((one) => `${formatAssertion(name, attributes)}: ${one}`));
     } catch (error) {
       if (!isFault(error)) throw error;
-      all.problems.push(`${shown(name, attributes)}: ${error.message}`);
+      all.problems.push(`${formatAssertion(name, attributes)}: ${error.message}`);
     }
   }
   return all;
@@ -62,14 +63,14 @@ function isFault(error: unknown): error is Error {
   );
 }
 
-function neededBy(name: string): string | undefined {
+function findMissingLibrary(name: string): string | undefined {
   if (/^has_h5|^h5_/.test(name)) return 'HDF5';
   if (name.startsWith('has_image_')) return 'an image library';
   return undefined;
 }
 
-/** Attributes without which an assertion says nothing. */
-const NEEDS: Record<string, string[]> = {
+/** Required attributes by assertion name. */
+const REQUIRED_ATTRIBUTES: Record<string, string[]> = {
   has_text: ['text'],
   not_has_text: ['text'],
   has_text_matching: ['expression'],
@@ -90,12 +91,12 @@ const NEEDS: Record<string, string[]> = {
 };
 
 function required(name: string, attributes: Attributes): string | undefined {
-  const missing = NEEDS[name]?.find((attribute) => attributes[attribute] === undefined);
-  return missing === undefined ? undefined : `it has no ${missing}`;
+  const missing = REQUIRED_ATTRIBUTES[name]?.find((attribute) => attributes[attribute] === undefined);
+  return missing === undefined ? undefined : `the attribute ${missing} is missing`;
 }
 
-/** How often something is there, and how often it should be; at least once when nothing is said. */
-function presence(found: number, what: string, attributes: Attributes): string[] {
+/** Checks an occurrence count against the assertion's bounds. The default is at least one. */
+function checkCount(found: number, what: string, attributes: Attributes): string[] {
   const wrong = checkBounds(found, what, attributes, { least: 1 });
   return wrong === undefined ? [] : [wrong];
 }
@@ -104,18 +105,18 @@ const one = (problem: string | undefined): string[] => (problem === undefined ? 
 
 const CHECKS = new Map<string, Check>(
   Object.entries({
-    has_text: ({ text }, attributes) => presence(occurrences(text, attributes.text ?? ''), 'occurrences', attributes),
-    not_has_text: (file, { text = '' }) => one(file.text.includes(text) ? 'the text is there' : undefined),
+    has_text: ({ text }, attributes) => checkCount(occurrences(text, attributes.text ?? ''), 'occurrences', attributes),
+    not_has_text: (file, { text = '' }) => one(file.text.includes(text) ? 'the text was found' : undefined),
     has_text_matching: ({ text }, attributes) =>
-      presence(new Pattern(attributes.expression ?? '').count(text), 'matches', attributes),
+      checkCount(new Pattern(attributes.expression ?? '').count(text), 'matches', attributes),
     has_line: ({ text }, attributes) =>
-      presence(
+      checkCount(
         new Pattern(`^${escaped(attributes.line ?? '')}$`, { multiline: true }).count(text),
         'lines',
         attributes,
       ),
     has_line_matching: ({ text }, attributes) =>
-      presence(new Pattern(`^${attributes.expression ?? ''}$`, { multiline: true }).count(text), 'lines', attributes),
+      checkCount(new Pattern(`^${attributes.expression ?? ''}$`, { multiline: true }).count(text), 'lines', attributes),
     has_n_lines: ({ text }, attributes) => one(checkBounds(splitLines(text).length, 'lines', attributes)),
     has_n_columns: ({ text }, attributes) => one(columns(text, attributes)),
     has_size: ({ size }, attributes) =>
@@ -126,19 +127,19 @@ const CHECKS = new Map<string, Check>(
       return [];
     },
     has_element_with_path: ({ text }, attributes) =>
-      presence(findAll(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes),
+      checkCount(findAll(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes),
     has_n_elements_with_path: ({ text }, attributes) =>
       one(checkBounds(findAll(parseOutputXml(text), attributes.path ?? '').length, 'elements', attributes)),
     element_text: ({ text }, { path = '' }, children) =>
-      inside(theElement(text, path).text, `the text of ${path}`, children),
+      inside(requireElement(text, path).text, `the text of ${path}`, children),
     element_text_is: ({ text }, { path = '', text: wanted = '', negate }) =>
-      is(theElement(text, path).text, wanted, { negate }),
+      checkEquals(requireElement(text, path).text, wanted, { negate }),
     element_text_matches: ({ text }, { path = '', expression = '', negate }) =>
-      matches(theElement(text, path).text, expression, { negate }),
+      matches(requireElement(text, path).text, expression, { negate }),
     attribute_is: ({ text }, { path = '', attribute = '', text: wanted = '', negate }) =>
-      is(theAttribute(text, path, attribute), wanted, { negate }),
+      checkEquals(requireAttribute(text, path, attribute), wanted, { negate }),
     attribute_matches: ({ text }, { path = '', attribute = '', expression = '', negate }) =>
-      matches(theAttribute(text, path, attribute), expression, { negate }),
+      matches(requireAttribute(text, path, attribute), expression, { negate }),
     xml_element: xmlElement,
     has_json_property_with_value: ({ text }, { property = '', value = '' }) => jsonValue(text, property, value),
     has_json_property_with_text: ({ text }, { property = '', text: wanted = '' }) => jsonText(text, property, wanted),
@@ -150,7 +151,7 @@ function occurrences(text: string, wanted: string): number {
   return wanted === '' ? 1 : text.split(wanted).length - 1;
 }
 
-/** Counts in the first line that is neither empty nor begins with one of the characters that comments begin with. */
+/** Checks the column count of the first line that is neither empty nor a comment. */
 function columns(text: string, attributes: Attributes): string | undefined {
   const { comment = '' } = attributes;
   const separator = (attributes.sep ?? '\t').replace(/\\t/g, '\t');
@@ -160,10 +161,10 @@ function columns(text: string, attributes: Attributes): string | undefined {
 
 function archiveMember(file: ProducedFile, attributes: Attributes, children: readonly Assertion[]): string[] {
   const members = archiveMembers(file.bytes, file.name);
-  if (members === undefined) return ['it is neither a zip nor a tar archive'];
+  if (members === undefined) return ['the output is neither a zip nor a tar archive'];
   const pattern = new Pattern(attributes.path ?? '');
   const found = members.filter(({ name }) => pattern.matches(name)).sort((a, b) => (a.name < b.name ? -1 : 1));
-  const wrong = presence(found.length, 'members', attributes);
+  const wrong = checkCount(found.length, 'members', attributes);
   if (wrong.length > 0 || children.length === 0 || negated(attributes)) return wrong;
   const chosen = flag(attributes.all, false) ? found : found.slice(0, 1);
   return chosen.flatMap(({ name, bytes }) => within(new ProducedFile(bytes(), name), children));
@@ -177,31 +178,31 @@ function within(file: ProducedFile, children: readonly Assertion[]): string[] {
   return checkAssertions(file, children).problems.map((problem) => `${file.name}: ${problem}`);
 }
 
-function theElement(text: string, path: string): XmlNode {
+function requireElement(text: string, path: string): XmlNode {
   const [first] = findAll(parseOutputXml(text), path);
   if (first === undefined) throw new XmlTestFault(`there is no element ${path}`);
   return first;
 }
 
-function theAttribute(text: string, path: string, attribute: string): string {
-  const value = theElement(text, path).attributes[attribute];
+function requireAttribute(text: string, path: string, attribute: string): string {
+  const value = requireElement(text, path).attributes[attribute];
   if (value === undefined) throw new XmlTestFault(`${path} has no attribute ${attribute}`);
   return value;
 }
 
-function is(found: string, wanted: string, how: { negate: string | undefined }): string[] {
+function checkEquals(found: string, wanted: string, how: { negate: string | undefined }): string[] {
   if ((found === wanted) !== negated({ negate: how.negate ?? '' })) return [];
-  return [`it is "${found.slice(0, 200)}"`];
+  return [`the actual value is "${found.slice(0, 200)}"`];
 }
 
 function matches(found: string, expression: string, how: { negate: string | undefined }): string[] {
   if (new Pattern(expression).matches(found) !== negated({ negate: how.negate ?? '' })) return [];
-  return [`it is "${found.slice(0, 200)}"`];
+  return [`the actual value is "${found.slice(0, 200)}"`];
 }
 
 function xmlElement({ text }: ProducedFile, attributes: Attributes, children: readonly Assertion[]): string[] {
   const found = findAll(parseOutputXml(text), attributes.path ?? '');
-  const wrong = presence(found.length, 'elements', attributes);
+  const wrong = checkCount(found.length, 'elements', attributes);
   if (wrong.length > 0 || children.length === 0 || negated(attributes)) return wrong;
   const { attribute } = attributes;
   const chosen = flag(attributes.all, false) ? found : found.slice(0, 1);
@@ -216,7 +217,7 @@ function properties(text: string, property: string): JsonValue[] {
   try {
     root = JSON.parse(text) as JsonValue;
   } catch (error) {
-    throw new ContentFault(`it is not JSON: ${(error as Error).message}`);
+    throw new ContentFault(`the output is not valid JSON: ${(error as Error).message}`);
   }
   const found: JsonValue[] = [];
   const open = [root];
@@ -238,16 +239,20 @@ function jsonValue(text: string, property: string, value: string): string[] {
   }
   const found = properties(text, property);
   if (found.some((held) => canonicalJson(held) === canonicalJson(wanted))) return [];
-  return [found.length === 0 ? 'there is no such property' : `it is ${JSON.stringify(found[0])?.slice(0, 200)}`];
+  return [
+    found.length === 0 ? 'there is no such property' : `the actual value is ${JSON.stringify(found[0])?.slice(0, 200)}`,
+  ];
 }
 
 function jsonText(text: string, property: string, wanted: string): string[] {
   const found = properties(text, property);
   if (found.includes(wanted)) return [];
-  return [found.length === 0 ? 'there is no such property' : `it is ${JSON.stringify(found[0])?.slice(0, 200)}`];
+  return [
+    found.length === 0 ? 'there is no such property' : `the actual value is ${JSON.stringify(found[0])?.slice(0, 200)}`,
+  ];
 }
 
-function shown(name: string, attributes: Attributes): string {
+function formatAssertion(name: string, attributes: Attributes): string {
   const pairs = Object.entries(attributes).map(([key, value]) => ` ${key}="${value.slice(0, 80)}"`);
   return `${name}${pairs.join('')}`;
 }

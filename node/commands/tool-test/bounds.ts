@@ -1,8 +1,11 @@
-/** How many, how large: `n`, `delta`, `min`, `max`, `negate` of assertions, with Galaxy's suffixes (`10k`, `1Mi`). */
+/**
+ * Evaluates the `n`, `delta`, `min`, `max` and `negate` attributes of assertions, with Galaxy's suffixes (`10k`,
+ * `1Mi`).
+ */
 
 const UNITS = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
 
-/** A number with or without suffix; undefined when it is none. */
+/** Parses a number with an optional unit suffix. Returns undefined if the text is not a number. */
 export function amount(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const found = /^\s*([+-]?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)\s*([kKMGTPE]?)(i?)[bB]?\s*$/.exec(text);
@@ -14,8 +17,8 @@ export function amount(text: string | undefined): number | undefined {
 export class BoundsFault extends Error {}
 
 /**
- * Whether `found` is what `attributes` ask for. `what`: "lines", "bytes". Without any bound there must be at least
- * `least`, when it is given.
+ * Returns a failure message if `found` violates the bounds in `attributes`. `what` is the unit, such as "lines".
+ * `options.least` is the minimum when no bound is given.
  */
 export function checkBounds(
   found: number,
@@ -32,17 +35,17 @@ export function checkBounds(
   };
   const n = options.exact === undefined ? read('n') : (read(options.exact) ?? read('n'));
   const [delta = 0, min, max] = [read('delta'), read('min'), read('max')];
-  const asked: [boolean, string][] = [];
-  if (n !== undefined) asked.push([Math.abs(found - n) <= delta, delta > 0 ? `${n} ± ${delta}` : String(n)]);
-  if (min !== undefined) asked.push([found >= min, `at least ${min}`]);
-  if (max !== undefined) asked.push([found <= max, `at most ${max}`]);
-  if (asked.length === 0 && options.least !== undefined) {
-    asked.push([found >= options.least, `at least ${options.least}`]);
+  const conditions: [boolean, string][] = [];
+  if (n !== undefined) conditions.push([Math.abs(found - n) <= delta, delta > 0 ? `${n} ± ${delta}` : String(n)]);
+  if (min !== undefined) conditions.push([found >= min, `at least ${min}`]);
+  if (max !== undefined) conditions.push([found <= max, `at most ${max}`]);
+  if (conditions.length === 0 && options.least !== undefined) {
+    conditions.push([found >= options.least, `at least ${options.least}`]);
   }
-  const ok = asked.every(([holds]) => holds);
+  const ok = conditions.every(([holds]) => holds);
   if (negated(attributes) === !ok) return undefined;
-  const words = asked.map(([, said]) => said).join(' and ');
-  return `${found} ${what} were found, ${negated(attributes) ? 'which must not be' : 'expected'}: ${words}`;
+  const words = conditions.map(([, description]) => description).join(' and ');
+  return `the number of ${what} is ${found}, but ${negated(attributes) ? 'must not be' : 'must be'} ${words}`;
 }
 
 export function negated(attributes: Readonly<Record<string, string>>): boolean {

@@ -1,6 +1,6 @@
 /**
- * Whether what came out is what the test's file says, by one of the ways a test may ask for. Pure; the answer is
- * undefined, or a sentence for the author with a few lines to look at.
+ * Compares a tool's output with the expected file, using the test's `compare` method. A mismatch yields a message with
+ * an excerpt.
  */
 import { createHash, getHashes } from 'node:crypto';
 import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
@@ -12,14 +12,14 @@ export type Comparison = Pick<TestExpectation, 'compare' | 'linesDiff' | 'delta'
 
 export interface Compared {
   problem?: string;
-  /** What is needed and not here: the test is not run. */
+  /** Describes a missing dependency that prevented the comparison from running. */
   needs?: string;
 }
 
-export function compareFiles(expected: ProducedFile, produced: ProducedFile, how: Comparison): Compared {
+export function compareFiles(expected: ProducedFile, produced: ProducedFile, options: Comparison): Compared {
   try {
-    const problem = COMPARE[how.compare]?.(expected, produced, how);
-    if (how.compare === 'image_diff') return { needs: 'compare="image_diff" needs an image library' };
+    const problem = COMPARE[options.compare]?.(expected, produced, options);
+    if (options.compare === 'image_diff') return { needs: 'compare="image_diff" needs an image library' };
     return problem === undefined ? {} : { problem };
   } catch (error) {
     if (error instanceof ContentFault || error instanceof PatternFault) return { problem: error.message };
@@ -27,7 +27,7 @@ export function compareFiles(expected: ProducedFile, produced: ProducedFile, how
   }
 }
 
-type Compare = (expected: ProducedFile, produced: ProducedFile, how: Comparison) => string | undefined;
+type Compare = (expected: ProducedFile, produced: ProducedFile, options: Comparison) => string | undefined;
 
 const COMPARE: Record<string, Compare> = {
   diff,
@@ -37,29 +37,29 @@ const COMPARE: Record<string, Compare> = {
   re_match_multiline: matchWhole,
 };
 
-function diff(expected: ProducedFile, produced: ProducedFile, how: Comparison): string | undefined {
+function diff(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
   if (expected.bytes.equals(produced.bytes)) return undefined;
-  const [left, right] = opened(expected, produced, how);
+  const [left, right] = opened(expected, produced, options);
   if (left.bytes.equals(right.bytes)) return undefined;
-  if (/\.pdf$/i.test(expected.name)) return pdf(left, right, how);
+  if (/\.pdf$/i.test(expected.name)) return pdf(left, right, options);
   if (!left.isText || !right.isText) {
     return `${produced.name} is not text and differs from ${expected.name} (${produced.size} bytes, ${expected.size} expected)`;
   }
-  const { changed, excerpt } = diffLines(sorted(left.lines, how), sorted(right.lines, how));
-  if (changed <= how.linesDiff) return undefined;
-  const allowed = how.linesDiff > 0 ? `, ${how.linesDiff} may` : '';
+  const { changed, excerpt } = diffLines(sorted(left.lines, options), sorted(right.lines, options));
+  if (changed <= options.linesDiff) return undefined;
+  const allowed = options.linesDiff > 0 ? ` (${options.linesDiff} allowed)` : '';
   return [`${produced.name} differs from ${expected.name} in ${changed} lines${allowed}`, ...excerpt].join('\n');
 }
 
-/** Dates, ids and programs differ between two runs that draw the same page: lines that speak of them may. */
+/** Keywords of PDF metadata lines, which may differ between runs that draw the same page. */
 const PDF_MAY_DIFFER = ['description', 'createdate', 'creationdate', 'moddate', 'id', 'producer', 'creator'];
 
-function pdf(expected: ProducedFile, produced: ProducedFile, how: Comparison): string | undefined {
-  const { edits, excerpt } = diffLines(sorted(expected.lines, how), sorted(produced.lines, how));
+function pdf(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+  const { edits, excerpt } = diffLines(sorted(expected.lines, options), sorted(produced.lines, options));
   const wrong = edits.filter((line) => !PDF_MAY_DIFFER.some((word) => line.toLowerCase().includes(word)));
-  if (edits.length <= how.linesDiff || wrong.length <= how.linesDiff) return undefined;
+  if (edits.length <= options.linesDiff || wrong.length <= options.linesDiff) return undefined;
   return [
-    `${produced.name} differs from ${expected.name} in ${wrong.length} lines that hold more than dates`,
+    `${produced.name} differs from ${expected.name} in ${wrong.length} lines other than PDF metadata`,
     ...excerpt,
   ].join('\n');
 }
@@ -74,19 +74,19 @@ function similarSize(expected: ProducedFile, produced: ProducedFile, { delta, de
   return undefined;
 }
 
-/** Each line of the test's file is somewhere in what came out. */
-function contains(expected: ProducedFile, produced: ProducedFile, how: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, how);
+/** Checks that every line of the expected file occurs in the output. */
+function contains(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+  const [left, right] = opened(expected, produced, options);
   const missing = left.lines.filter((line) => !right.text.includes(line));
-  if (missing.length <= how.linesDiff) return undefined;
+  if (missing.length <= options.linesDiff) return undefined;
   return [`${produced.name} lacks ${missing.length} lines of ${expected.name}`, ...excerpt(missing)].join('\n');
 }
 
-/** Line by line a pattern. */
-function matchLines(expected: ProducedFile, produced: ProducedFile, how: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, how);
-  const patterns = sorted(left.lines, how);
-  const lines = sorted(right.lines, how);
+/** Matches each output line against the regular expression on the same line of the expected file. */
+function matchLines(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+  const [left, right] = opened(expected, produced, options);
+  const patterns = sorted(left.lines, options);
+  const lines = sorted(right.lines, options);
   if (patterns.length !== lines.length) {
     return `${produced.name} has ${lines.length} lines, ${expected.name} has ${patterns.length} patterns`;
   }
@@ -94,7 +94,7 @@ function matchLines(expected: ProducedFile, produced: ProducedFile, how: Compari
     const line = lines[index] ?? '';
     return pattern === line || new Pattern(pattern).matches(line) ? [] : [pattern, `${line} (line ${index + 1})`];
   });
-  if (wrong.length / 2 <= how.linesDiff) return undefined;
+  if (wrong.length / 2 <= options.linesDiff) return undefined;
   const signed = wrong.map((line, index) => `${index % 2 === 0 ? '-' : '+'}${line}`);
   return [
     `${wrong.length / 2} lines of ${produced.name} do not match ${expected.name}`,
@@ -103,9 +103,9 @@ function matchLines(expected: ProducedFile, produced: ProducedFile, how: Compari
 }
 
 /** The whole file is one pattern. */
-function matchWhole(expected: ProducedFile, produced: ProducedFile, how: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, how);
-  const text = how.sort
+function matchWhole(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
+  const [left, right] = opened(expected, produced, options);
+  const text = options.sort
     ? right.lines
         .toSorted()
         .map((line) => `${line}\n`)
