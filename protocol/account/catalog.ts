@@ -1,15 +1,15 @@
 /**
- * The compact form in which a node advertises its tools and reference data: a sorted list of 8-byte fingerprints.
- *
- * A catalog only guides where work and users go. The node that runs a job checks the job's needs itself, so two needs with
- * one fingerprint can cause a detour, but never a wrong result.
+ * The compact form in which a node advertises its tools and reference data: a sorted list of 8-byte fingerprints. A
+ * catalog only guides routing. The node that runs a job checks the job's requirements itself, so a fingerprint
+ * collision can misroute work but never causes a wrong result.
  */
 import { hash } from 'node:crypto';
 import { acceptorOf, bareDigest, type Need } from './needs.js';
 
 /**
- * Two or four words of 8 hex digits. The first identifies the tool or the table's key, the second its version or content.
- * A tool with fixed code has two more, the code and the accepting node, and a catalog must have one of these.
+ * A hash of a required tool or reference data, as two or four words of 8 hex digits. The first identifies the tool or
+ * data table key, the second its version or content. A tool with pinned code has two more, for the code and the node
+ * that accepted the work; a catalog must match one of those two.
  */
 export type Fingerprint = string;
 
@@ -17,7 +17,7 @@ export const FINGERPRINT_BYTES = 8;
 const ANY_VARIANT = '00000000';
 const NODE_NAME = '00000000';
 
-/** A tool with an empty version, and reference data without a digest, match every version or content. */
+/** Computes a requirement's fingerprint. An empty tool version or a missing digest acts as a wildcard. */
 export function fingerprintOf(need: Need): Fingerprint {
   const name = need.kind === 'tool' ? [need.kind, need.id] : [need.kind, need.table, need.key];
   const variant = need.kind === 'tool' ? need.version : need.digest;
@@ -33,7 +33,7 @@ export function withoutCode(need: Fingerprint): Fingerprint {
 }
 
 /** The catalog entries that a fingerprint consists of: the version or content, and then the code and the node. */
-function entriesOf(need: Fingerprint): string[] {
+function toCatalogEntries(need: Fingerprint): string[] {
   const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
@@ -48,13 +48,15 @@ export class Catalog {
   }
 
   static of(needs: readonly Need[]): Catalog {
-    return new Catalog(Buffer.from([...new Set(needs.map(fingerprintOf).flatMap(entriesOf))].sort().join(''), 'hex'));
+    return new Catalog(
+      Buffer.from([...new Set(needs.map(fingerprintOf).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
+    );
   }
 
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
   static lacking(needs: readonly Fingerprint[]): (catalog: Catalog | undefined) => Fingerprint[] {
     const parsed = needs.map((need) => {
-      const [required, ...alternatives] = entriesOf(need).map((entry) => ({
+      const [required, ...alternatives] = toCatalogEntries(need).map((entry) => ({
         name: Number.parseInt(entry.slice(0, 8), 16),
         variant: Number.parseInt(entry.slice(8), 16),
       }));

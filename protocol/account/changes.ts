@@ -1,9 +1,9 @@
 /**
- * How a reader learns which records of a view have changed, so that what it has derived from the others can stay. The view only
- * notes ids, and only where somebody has asked: an append pays for nothing that nobody looks at.
+ * Change tracking for account views, so that readers can update derived data incrementally. The view records only ids,
+ * and only after a reader has subscribed, so appends cost nothing extra otherwise.
  */
 
-/** Ids that the view adds, and that the reader takes out when it has looked at them. */
+/** Ids of changed history items. The view adds ids, and the reader removes them after processing. */
 export interface ChangedItems {
   readonly dataset: Set<string>;
   readonly collection: Set<string>;
@@ -16,19 +16,19 @@ export interface PlacedItem {
 }
 
 export interface ViewChanges {
-  /** Does a slice of what the calls below would do at once in a view that was just opened. True while more is left. */
+  /** Builds one batch of the indexes that the other methods need. Returns true while work remains. */
   prepareSome(): boolean;
   /**
-   * All items of the history at first. Later every one that came, went or changed, or whose job or elements did. An id may be
-   * that of a collection inside another.
+   * Subscribes to a history's items. The result starts with all items, then receives each item that is added, removed
+   * or changed, or whose job or elements change. It may include nested collections.
    */
   followItems(history: string): ChangedItems;
-  /** All jobs at first, and later every one that changed. */
+  /** Subscribes to job changes. The set starts with all job ids, then receives the id of each changed job. */
   followJobs(): Set<string>;
-  /** No record is read for it. */
+  /** Returns the ids of unfinished jobs without loading their records. */
   openJobIds(): Iterable<string>;
-  /** The items whose state follows from the job's: what it makes, and the collections around that. No record is read for it. */
+  /** Returns a job's outputs and the collections that contain them, without loading records. */
   itemsBehind(job: string): PlacedItem[];
-  /** The collections that name this job, including inner ones and copies. */
+  /** Returns the ids of the collections that refer to this job, including nested ones and copies. */
   collectionsMadeBy?(job: string): string[];
 }

@@ -1,4 +1,4 @@
-/** What a dataset holds, as entries say it. */
+/** Schemas for dataset content as stored in log entries. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { jsonObject, type NamedBlob, time } from './kind.js';
@@ -13,14 +13,14 @@ export const contentFile = z.object({
 export type ContentFile = z.output<typeof contentFile>;
 
 /**
- * A main file that was not copied: it lies in a folder that the administrator of one node names. It is no blob, so nobody
- * keeps a copy of it; its bytes are those of this place, size and time.
+ * A primary file that is linked instead of copied, from a folder configured on one node. It is not a blob and is not
+ * replicated. Its content is identified by location, size and modification time.
  */
 export const linkedFile = z.object({
-  /** PeerId of the node that has it, and what people call that. */
+  /** PeerId of the node that has the file. `nodeName` is that node's display name. */
   node: z.string().max(128),
   nodeName: z.string().max(255),
-  /** `gxfiles://FOLDER/path`, as that node names its folders. */
+  /** The file's location on its node, as `gxfiles://FOLDER/path`. */
   uri: z.string().max(4096),
   size: z.number().int().nonnegative(),
   changedAt: time,
@@ -33,25 +33,25 @@ export const fileHash = z.object({
 });
 export type FileHash = z.output<typeof fileHash>;
 
-/** As Galaxy writes them. */
+/** Galaxy's names for the hash algorithms. */
 export const HASH_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 'SHA-256', sha512: 'SHA-512' } as const;
 
-/** What is known of an upload besides its bytes: where these came from, and what they were compared with. */
+/** The source URI of an upload and the checksums that it was verified against. */
 export const origin = z.object({
   uri: z.string().max(1024).optional(),
   hashes: z.array(fileHash).max(10).optional(),
 });
 
-/** How the bytes behind `origin` are to be taken in, once somebody needs them. */
+/** Upload options for a deferred dataset, applied when its content is fetched. */
 export const deferral = z.object({
-  /** `auto`: the bytes will say it. */
+  /** The datatype, or `auto` to detect it from the content. */
   extension: z.string().max(255),
   toPosixLines: z.boolean(),
   spaceToTab: z.boolean(),
   autoDecompress: z.boolean(),
 });
 
-/** The result of checking a whole file. It holds as long as the dataset has this extension. */
+/** The result of validating a whole file. It applies only while the dataset has this extension. */
 export const validation = z.object({
   extension: z.string().max(255),
   state: z.enum(['ok', 'invalid', 'unknown']),
@@ -59,19 +59,19 @@ export const validation = z.object({
 });
 export type Validation = z.output<typeof validation>;
 
-/** Decided by a job's outcome, or fixed at creation for a copy. Safe when all its files are. */
+/** A dataset's content, set by its job's outcome, or at creation for a copy. It is safe when all its files are. */
 export const content = z.object({
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata', 'discarded']),
   extension: z.string().max(255),
-  /** The primary file first. Empty when the job failed before it wrote anything; without it when that is `linked`. */
+  /** The dataset's files, primary file first unless it is `linked`. Empty if the job failed before writing output. */
   files: z.array(contentFile).max(1000),
   linked: linkedFile.optional(),
   origin: origin.optional(),
-  /** Nothing was fetched: there are no files, whatever the state says to those who do not know this. */
+  /** Present if the content has not been fetched. There are then no files, regardless of `state`. */
   deferred: deferral.optional(),
   validation: validation.optional(),
   size: z.number().int().nonnegative(),
-  /** The first lines as plain text, at most 4 KiB; the door makes HTML of it. */
+  /** A preview of the first lines as plain text, at most 4 KiB. The API layer converts it to HTML. */
   peek: z.string().max(8192),
   blurb: z.string().max(1024),
   info: z.string().max(4096),
@@ -83,8 +83,8 @@ export const content = z.object({
 export type Content = z.output<typeof content>;
 
 /**
- * What looking at a dataset's bytes again gave, by a node, when its datatype was changed. It stands for the same parts of
- * the content as long as both are as they were then: the dataset of this extension, the bytes this blob.
+ * The peek, blurb and metadata recomputed after a datatype change. They override the content's own values while the
+ * dataset still has this extension and this blob.
  */
 export const inspected = z.object({
   extension: z.string().max(255),
@@ -96,7 +96,7 @@ export const inspected = z.object({
 });
 export type Inspected = z.output<typeof inspected>;
 
-/** In `listedFor`: whose datasets are links to files of a node. */
+/** Returns the `listedFor` index key for datasets that link to files on the given node. */
 export function linkedAt(node: string): string {
   return `linked at ${node}`;
 }
@@ -109,9 +109,9 @@ export function blobsOfFiles(files: readonly ContentFile[] | undefined): NamedBl
   return (files ?? []).map(({ blob, size }) => ({ blob, size }));
 }
 
-/** The file that a dataset is: a blob, or one that stays at its node. */
+/** A dataset's primary file: either a blob or a linked file that stays on its node. */
 export interface MainFile {
-  /** Names its bytes: that of another content is another as soon as they may differ. */
+  /** Identifies the file's content. The id changes whenever the content may have changed. */
   id: string;
   size: number;
   linked?: LinkedFile;

@@ -1,10 +1,9 @@
 /**
- * Every entry type of the account log: its schema and what it changes. They are protocol: nodes and the repository both
- * fold, and a node must read what a newer one wrote. So a type is never changed, only added to (new optional fields) or
- * superseded by a new type; unknown types are stored, replicated and skipped. Each stands with its kind of record, under
- * `kinds/`.
- *
- * Not here: anything derived (sizes, counts, dataset states), anything local to a node (queue state, admins).
+ * This folder defines the entries of the account log and the records that they produce. This file collects all entry
+ * types, each of which is defined with its record kind under `kinds/`.
+ * Entry types are part of the protocol: a node must read what a newer version wrote. A type may therefore only gain
+ * optional fields or be superseded by a new type. Unknown types are stored and replicated but not applied.
+ * The log holds neither derived data (sizes, counts, dataset states) nor node-local state (queue, admins).
  */
 import { z } from 'zod';
 import type { Draft, Entry, JsonObject } from './entry.js';
@@ -28,24 +27,24 @@ export { entityId } from './kind.js';
 export { collectionElement, type SampleSheet, sampleSheet } from './kinds/collection.js';
 export { type JobOutcome, jobOutcomeState } from './kinds/job.js';
 
-type Joined<U> = (U extends unknown ? (one: U) => void : never) extends (all: infer I) => void ? I : never;
-type Definitions = Joined<(typeof KINDS)[RecordKind]['entries']>;
+type UnionToIntersection<U> = (U extends unknown ? (one: U) => void : never) extends (all: infer I) => void ? I : never;
+type Definitions = UnionToIntersection<(typeof KINDS)[RecordKind]['entries']>;
 export type EntryType = keyof Definitions;
 export type EntryPayload<T extends EntryType> = z.output<Definitions[T]['schema']>;
 
-/** By type. */
+/** All log entry definitions, keyed by entry type. */
 export const ENTRIES = Object.assign({}, ...Object.values(KINDS).map(({ entries }) => entries)) as Definitions;
 
 export const entrySchemas = Object.fromEntries(Object.entries(ENTRIES).map(([type, { schema }]) => [type, schema])) as {
   [T in EntryType]: Definitions[T]['schema'];
 };
 
-/** Drafts are made here wherever a payload has a type of its own: the compiler then compares it with the entry's schema. */
+/** Creates a draft entry. The compiler checks the payload against the entry type's schema. */
 export function draftOf<T extends EntryType>(type: T, payload: EntryPayload<T>): Draft {
   return { type, payload: payload as JsonObject };
 }
 
-/** Version written with each type. */
+/** The payload schema version written with every entry. */
 export const ENTRY_VERSION = 1;
 
 export function isEntryType(type: string): type is EntryType {
@@ -54,7 +53,9 @@ export function isEntryType(type: string): type is EntryType {
 
 const compiled = new Map<EntryType, z.ZodObject>();
 
-/** A type's schema, compiled when it is first needed: that makes it several times as fast, and a start does not pay for all types. */
+/**
+ * Returns an entry type's compiled schema, which validates several times faster. Compiles lazily to keep startup fast.
+ */
 export function compiledSchemaOf(type: EntryType): z.ZodObject {
   let schema = compiled.get(type);
   if (schema === undefined) {
@@ -64,14 +65,14 @@ export function compiledSchemaOf(type: EntryType): z.ZodObject {
   return schema;
 }
 
-/** What an entry changes. An unknown type, or a payload that its schema refuses, changes nothing. */
+/** Converts an entry to record patches. An unknown type or an invalid payload yields none. */
 export function patchesOf(type: string, payload: JsonObject): Patch[] {
   if (!isEntryType(type)) return [];
   const parsed = compiledSchemaOf(type).safeParse(payload);
   return parsed.success ? (ENTRIES[type] as EntryDefinition).patches(parsed.data) : [];
 }
 
-/** Every blob an entry names. Entries that only change names and flags name none. */
+/** Returns all blobs that an entry references. */
 export function blobsNamedBy({ type, payload }: Pick<Entry, 'type' | 'payload'>): NamedBlob[] {
   const blobs = definitionOf(type)?.blobs;
   return blobs === undefined || blobs === 'none' ? [] : blobs(payload);

@@ -1,23 +1,24 @@
 /**
- * What the account log is made of. See docs/PROTOCOL.md, "The account log".
- *
- * A *segment* is written by one process of one node under one lease; nothing else ever continues it. Entries of a
- * segment are numbered from 1 and hash-chained; entries of different segments may be applied in any order, because
- * folding is order-free (protocol/account/).
+ * Basic types of the account log. See docs/PROTOCOL.md, "The account log".
+ * A *segment* is written by exactly one process of one node under one lease. Its entries are numbered from 1 and
+ * hash-chained. Entries of different segments can be applied in any order with the same result.
  */
 
 export type JsonValue = string | number | boolean | null | JsonValue[] | { [key: string]: JsonValue };
 export type JsonObject = { [key: string]: JsonValue };
 
-/** 16 lower-case hex digits: 48 bits milliseconds since 1970, 16 bits counter. Compares as a string. */
+/**
+ * A hybrid logical timestamp as 16 lower-case hex digits: 48 bits of Unix milliseconds and a 16-bit counter. Sorts as a
+ * string.
+ */
 export type HybridTime = string;
 
-/** 16 lower-case hex digits, random, drawn at each start of a process. */
+/** Identifies a process that writes to logs: 16 random lower-case hex digits, generated at each start. */
 export type WriterId = string;
 
 /**
- * Which lease: `term * 2 ** 32 + n`. A coordinator's term prefixes the number, so that a restored coordinator never
- * repeats one. 0 is a node that is its own directory.
+ * The sequence number of an account's lease: `term * 2 ** 32 + n`. The coordinator's term ensures that a restored
+ * coordinator never reuses a number. A standalone node uses 0.
  */
 export type Epoch = number;
 
@@ -28,17 +29,17 @@ export interface SegmentKey {
 }
 
 export interface Entry extends SegmentKey {
-  /** From 1, without gaps. */
+  /** Position in the segment, starting at 1, without gaps. */
   seq: number;
   time: HybridTime;
   type: string;
   /** Version of the payload's schema. */
   version: number;
-  /** At most 64 KiB as JSON; more is a blob. */
+  /** The entry's data, at most 64 KiB as JSON. Larger data is stored in a blob. */
   payload: JsonObject;
 }
 
-/** An entry before the log gives it its place. */
+/** An entry that has not been appended yet, so it has no segment, sequence number or timestamp. */
 export interface Draft {
   type: string;
   payload: JsonObject;

@@ -1,4 +1,4 @@
-/** Entries that no guest segment may have: whatever lets somebody into the account, and numbers that are settled. */
+/** Entry types that a temporary home must not write: changes to account access, and final item numbers. */
 import type { Draft } from './entry.js';
 
 const TYPES = new Set(['account.created', 'account.purged', 'key.created', 'identity.linked', 'item.hid']);

@@ -1,7 +1,7 @@
-/** Fields of entries that take any JSON value. */
+/** Validation and copying for entry fields that accept any JSON value. */
 import type { JsonObject, JsonValue } from './entry.js';
 
-/** The one name that an assignment would not store but obey. */
+/** The property name that must not be copied, because assigning to it changes the object's prototype. */
 export const UNNAMEABLE = '__proto__';
 
 export function isJson(value: unknown): value is JsonValue {
@@ -13,12 +13,12 @@ export function isJson(value: unknown): value is JsonValue {
     return true;
   }
   const prototype = Object.getPrototypeOf(value);
-  // The prototype of a plain object has none, whichever realm made it.
+  // In any realm, the prototype of a plain object has no prototype of its own.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
   return Object.keys(value).every((field) => field === UNNAMEABLE || isJson((value as JsonObject)[field]));
 }
 
-/** The copy lacks the field `__proto__`, at every depth. */
+/** Deep-copies a JSON value, omitting `__proto__` properties. */
 export function copyOfJson(value: JsonValue): JsonValue {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(copyOfJson);

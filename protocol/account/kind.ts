@@ -1,31 +1,34 @@
 /**
- * What a kind of record is made of. Everything that the network must know about a kind stands in one definition under
- * `kinds/`: the entries that speak of it, what each changes, what a person would call that, and which blobs it names.
- * The compiler names what a new one lacks.
+ * Building blocks for record kinds. Each kind has one definition under `kinds/`, which lists its entry types, their
+ * patches, the user-visible objects that they change and the blobs that they reference. The compiler reports anything
+ * that a new definition lacks.
  */
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from './entry.js';
 import { copyOfJson, isJson } from './json.js';
 import type { Patch } from './patch.js';
 
-/** 16 lower-case hex digits; see protocol/wire/ids.ts. */
+/** Schema for an entity id: 16 lower-case hex digits. See protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);
 export const time = z.number().int().nonnegative();
 export const name = z.string().max(1024);
 export const annotation = z.string().max(65535).nullable();
 export const tags = z.array(z.string().max(255)).max(200);
-/** Checked by hand: zod cannot compile a schema that holds itself, and every entry with such a field would pay for that. */
-export const json: z.ZodType<JsonValue> = z.custom<JsonValue>(isJson, 'it is no JSON value').overwrite(copyOfJson);
+/**
+ * Schema for any JSON value. Uses a custom check because zod cannot compile recursive schemas, which would slow down
+ * every entry with such a field.
+ */
+export const json: z.ZodType<JsonValue> = z.custom<JsonValue>(isJson, 'it is not a JSON value').overwrite(copyOfJson);
 export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), json);
-/** Ids of roles: a user's own is that of her account. */
+/** Schema for a list of role ids. A user's private role has the account's id. */
 export const roles = z.array(entityId).max(100);
 
-/** Which run of its job made a thing. What several runs said of one thing is settled as outcomes are: the highest wins. */
+/** Identifies the job run that produced a value. If runs conflict, the highest (epoch, attempt) wins. */
 export const madeBy = z.object({ epoch: z.number().int().nonnegative(), attempt: z.number().int().nonnegative() });
-/** A long list is written in parts, from 0, because an entry is short. */
+/** Fields for one part of a list that is too long for a single entry. Parts are numbered from 0. */
 export const part = { part: z.number().int().nonnegative().max(9999), ...madeBy.shape };
 
-/** What a person counts. Nodes and coordinators of every version know these five, so none can be added. */
+/** The object categories in which changes are counted for users. All versions expect exactly these five. */
 export const THING_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
 export type ThingKind = (typeof THING_KINDS)[number];
 
@@ -36,45 +39,48 @@ export interface Thing {
 
 export interface NamedBlob {
   blob: string;
-  /** Undefined: the entry does not say. */
+  /** Size in bytes, or undefined if the entry does not record it. */
   size: number | undefined;
 }
 
-/** What a job made, by the names of its outputs. */
+/** The files that a job produced, keyed by output name. */
 export interface MadeFiles {
   outputs: { [output: string]: { files: readonly { blob: string; size: number }[] } };
 }
 
 export interface EntryDefinition<S extends z.ZodObject = z.ZodObject> {
-  /** What it says, for docs/protocol/log.md. */
+  /** A description of the entry type, for docs/protocol/log.md. */
   said: string;
   schema: S;
-  /** What it changes in the records. */
+  /** Returns the patches that the entry applies to records. */
   patches(payload: z.output<S>): Patch[];
-  /** What a person would say it changed: its record, the account's settings, nothing, or what the function finds. */
+  /** The user-visible object that the entry changes: a category, `nothing`, or a function that lists the objects. */
   thing: ThingKind | 'nothing' | ((payload: z.output<S>, account: string) => Thing[]);
-  /** Every blob that it names: those are replicated, and kept. */
+  /** Lists the blobs that the entry references, which are then replicated and retained. */
   blobs: 'none' | ((payload: z.output<S>) => NamedBlob[]);
 }
 
-/** Gives the functions of an entry the type of its schema. */
+/** Identity function that infers the payload type of an entry definition from its schema. */
 export function entry<S extends z.ZodObject>(definition: EntryDefinition<S>): EntryDefinition<S> {
   return definition;
 }
 
-/** What every record has. */
+/** Fields common to all records. */
 export interface Folded {
   id: string;
-  /** Milliseconds; when this node applied the last change to this record; never falling within a node, and shared in a burst. */
+  /**
+   * When this node last applied a change to the record, in ms. Monotonic per node; a burst of changes may share a
+   * value.
+   */
   applied: number;
-  /** Milliseconds; when its newest value was written, by its writer's clock: the same at every node. */
+  /** When the record's newest value was written, in ms by the writer's clock. Identical on all nodes. */
   writtenAt: number;
 }
 
-/** In `listedFor`: what is published. */
+/** The `listedFor` index key for published records. */
 export const EVERYBODY = 'everybody';
 
-/** [epoch, attempt] of a run. */
+/** The precedence of a job run: the highest [epoch, attempt] wins. */
 export type Rank = [epoch: number, attempt: number];
 
 type RequiredKeys<R> = { [K in keyof R]-?: object extends Pick<R, K> ? never : K }[keyof R];
@@ -84,30 +90,34 @@ export interface KindDefinition<
   Created = unknown,
   E extends { [type: string]: EntryDefinition } = { [type: string]: EntryDefinition },
 > {
-  /** The fields that a record always has although its creation does not name them. */
+  /** Default values for required fields that the creation entry does not set. */
   defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof Folded>>;
   entries: E;
-  /** Others may ask for one by its id alone, so whose it is is looked up by the id. */
+  /** Whether other users can request such a record by id alone, which requires an index from id to owner. */
   isShareable?: true;
-  /** Who finds it in a list of hers: accounts, `EVERYBODY`, and a node whose files are linked. Only of shareable kinds. */
+  /**
+   * Returns the index keys under which a shareable record is listed: account ids, `EVERYBODY`, or a node with linked
+   * files.
+   */
   listedFor?(record: R): string[];
   /**
-   * The blobs that it needs now: bytes that no record needs are deleted by and by (protocol/log/blob-needs.ts). Asked when an
-   * entry creates it, or changes it by the rules `once` and `best`. Its creation may not have arrived.
+   * Returns the blobs that the record currently needs. Unneeded blobs are eventually deleted
+   * (protocol/log/blob-needs.ts). Called when an entry creates the record or changes a `once` or `best` field, possibly
+   * before the creation entry has arrived.
    */
   needs?(record: Partial<R>, outcomeOf: (job: string) => MadeFiles | undefined): NamedBlob[];
   /** Derives fields from the lists that were written in parts. The record's creation may not have arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
-  /** Never there: it carries the type of the records. */
+  /** Phantom property that carries the record type. Never set at runtime. */
   readonly record?: R;
 }
 
-/** A kind whose records are `R`, made by an entry with the payload `Created`. */
+/** Defines a kind of record of type `R`, whose creation entry has the payload `Created`. */
 export function defineKind<R extends Folded, Created>() {
   return <E extends { [type: string]: EntryDefinition }>(definition: KindDefinition<R, Created, E>) => definition;
 }
 
-/** Everything but the id of a payload becomes fields with the rule `last`. Undefined means "not said". */
+/** Builds a patch that sets each payload field except `id`, with last-writer-wins. Undefined fields are skipped. */
 export function upsert(
   kind: string,
   payload: { id: string },

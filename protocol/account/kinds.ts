@@ -1,4 +1,4 @@
-/** Every kind of record that an account's log makes. A new kind is a file under `kinds/` and a line here. */
+/** All record kinds of the account log. To add one, create a file under `kinds/` and list it here. */
 
 import type { JsonObject } from './entry.js';
 import { copyOfJson } from './json.js';
@@ -65,12 +65,12 @@ export type Records = { [K in RecordKind]: RecordOf<(typeof KINDS)[K]> };
 
 type RecordOf<D extends { record?: unknown }> = NonNullable<D['record']>;
 
-/** Undefined: a newer version's. */
+/** Returns the definition of a record kind, or undefined for a kind that a newer version introduced. */
 export function kindOf(kind: string): KindDefinition<Folded> | undefined {
   return Object.hasOwn(KINDS, kind) ? (KINDS[kind as RecordKind] as unknown as KindDefinition<Folded>) : undefined;
 }
 
-/** The fields that a record has although no entry named them. */
+/** Returns a copy of the default field values of a record kind. */
 export function defaultsOf(kind: string): JsonObject {
   return copyOfJson((kindOf(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
 }

@@ -6,14 +6,16 @@ import { z } from 'zod';
 export const referenceSchema = z.object({
   table: z.string().max(255),
   key: z.string().max(1024),
-  /** Absent for work that an earlier release accepted: any line with the key then meets the need. */
+  /**
+   * Digest of the reference data. Absent for work accepted by an earlier release; any row with the key then matches.
+   */
   digest: z.string().max(64).optional(),
 });
 export type Reference = z.output<typeof referenceSchema>;
 
 /** `DIGEST@NODE`: the digest of a tool's wrapper and scripts, and the `nodeTag` of the node that accepted the work. */
 export const toolCodeSchema = z.string().max(64);
-/** The digest of every tool that comes with the product, so that an upgrade strands no work. */
+/** The fixed code digest of all bundled tools, so that pending jobs can still run after an upgrade. */
 export const BUNDLED_CODE = 'bundled';
 
 export const needSchema = z.discriminatedUnion('kind', [
@@ -27,28 +29,28 @@ export const needSchema = z.discriminatedUnion('kind', [
 ]);
 export type Need = z.output<typeof needSchema>;
 
-/** A text that is equal for equal needs on every node. */
+/** Returns a canonical key for a requirement, identical on all nodes. */
 export function needKey(need: Need): string {
   const name = need.kind === 'tool' ? [need.id, need.version] : [need.table, need.key];
   return JSON.stringify([need.kind, ...name, need.digest ?? '']);
 }
 
-/** The short name of a node within a digest. */
+/** Returns the 8-digit hash that identifies a node in a `DIGEST@NODE` value. */
 export function nodeTag(peerId: string): string {
   return hash('sha256', peerId).slice(0, 8);
 }
 
-/** The tag of the node that accepted the work, and that alone can replace this digest. */
+/** Returns the tag of the node that accepted the work. Only that node can replace the digest. */
 export function acceptorOf({ digest }: Pick<Need, 'digest'>): string | undefined {
   return digest?.split('@')[1];
 }
 
-/** The digest without the node. */
+/** Returns the digest without its `@NODE` suffix. */
 export function bareDigest({ digest }: Pick<Need, 'digest'>): string | undefined {
   return digest?.split('@')[0];
 }
 
-/** The need as part of a sentence for users. */
+/** Describes a requirement as a noun phrase for user-facing messages. */
 export function describeNeed(need: Need): string {
   return need.kind === 'tool'
     ? `version ${need.version} of the tool "${need.id}"`
@@ -57,7 +59,9 @@ export function describeNeed(need: Need): string {
 
 /** A digest with this prefix identifies files that were not hashed yet. Only the node that made it can match it. */
 export const LOCAL_DIGEST = 'local:';
-/** A local digest of a tree that is too large to list. It identifies the place and not the content. */
+/**
+ * Digest prefix for a folder tree that is too large to list. Such a digest identifies the location, not the content.
+ */
 export const UNLISTED_DIGEST = `${LOCAL_DIGEST}unlisted:`;
 
 /** Whether hashing can still replace the digest by one that other nodes can match. */
@@ -68,13 +72,16 @@ export function isProvisional({ digest = '' }: Reference): boolean {
 export const REFERENCES_MAX = 500;
 export const referencesSchema = z.array(referenceSchema).max(REFERENCES_MAX);
 
-/** The needs of a workflow. `steps` are positions in the list of its steps, each followed by those of its subworkflow. */
+/**
+ * The tools and reference data that a workflow requires. `steps` are indexes into its depth-first list of steps,
+ * including those of subworkflows.
+ */
 export const stepNeedsSchema = z
   .array(z.object({ need: needSchema, steps: z.array(z.number().int().nonnegative()).max(10_000) }))
   .max(10_000);
 export type StepNeeds = z.output<typeof stepNeedsSchema>;
 
-/** Every node runs uploads, and a user's own tool, whose id is a UUID, is in her log. */
+/** Tool ids that need no installation: uploads, and user-defined tools (UUIDs), which are stored in the account log. */
 const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
 
 interface JobTool {
@@ -92,7 +99,10 @@ export function needsOfJob(job: JobTool & { references?: Reference[] | undefined
   return NEEDS_NO_TOOL.test(job.tool) ? references : [toolNeed(job), ...references];
 }
 
-/** The needs of all steps, including those of subworkflows. Only the outermost invocation has them, since 0.3.0. */
+/**
+ * Returns the requirements of all steps, including subworkflows. Recorded since 0.3.0, on the outermost invocation
+ * only.
+ */
 export function needsOfInvocation(invocation: { needs?: StepNeeds | undefined }): Need[] {
   return (invocation.needs ?? []).map(({ need }) => need);
 }

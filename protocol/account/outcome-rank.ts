@@ -1,29 +1,32 @@
 /**
- * Which outcome of a job counts when there are several: that of the highest (epoch, attempt). Below all of them ranks the
- * word of a node that only lacked what the job needed (`unable`): uploaded bytes, the tool. A home that took over says so
- * in a higher epoch than the node that had it all, and must not win over what that one did.
+ * Ranks competing outcomes of a job: the highest (epoch, attempt) wins. An `unable` outcome, from a node that lacked
+ * the upload or the tool, ranks lowest. Otherwise a new home node, with its higher epoch, would override the result of
+ * the node that could run the job.
  * Since 0.3.0 every failure is written with epoch 0 (node/jobs/handover/ranked-outcome.ts).
  */
 
-/** What of an outcome decides it. Entries as they lie in a log have values of any kind. */
-interface Told {
+/** The outcome fields that affect ranking. They are `unknown` because stored entries are not validated. */
+interface RankingFields {
   state?: unknown;
   startedAt?: unknown;
   message?: unknown;
   unable?: unknown;
 }
 
-/** Attempts begin at 1. The epoch is what versions that do not know the mark go by: no run in a network has it. */
-const UNABLE: [number, number] = [0, 0];
+/**
+ * The lowest rank, since attempts start at 1. Versions that ignore `unable` compare the epoch, which is never 0 for a
+ * run in a network.
+ */
+const UNABLE_RANK: [number, number] = [0, 0];
 
-/** How entries without the mark say it, all from before there was one. */
-const UNMARKED = /^The uploaded bytes (are no longer on this node|cannot be had any more)\b/;
+/** Matches the failure messages of outcomes written before the `unable` flag existed. */
+const LEGACY_UNABLE_MESSAGE = /^The uploaded bytes (are no longer on this node|cannot be had any more)\b/;
 
-export function isUnable({ state, startedAt, message, unable }: Told): boolean {
+export function isUnable({ state, startedAt, message, unable }: RankingFields): boolean {
   if (unable === true) return true;
-  return state === 'error' && startedAt === null && typeof message === 'string' && UNMARKED.test(message);
+  return state === 'error' && startedAt === null && typeof message === 'string' && LEGACY_UNABLE_MESSAGE.test(message);
 }
 
-export function outcomeRank(outcome: Told & { epoch: number; attempt: number }): [number, number] {
-  return isUnable(outcome) ? UNABLE : [outcome.epoch, outcome.attempt];
+export function outcomeRank(outcome: RankingFields & { epoch: number; attempt: number }): [number, number] {
+  return isUnable(outcome) ? UNABLE_RANK : [outcome.epoch, outcome.attempt];
 }

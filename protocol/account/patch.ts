@@ -1,13 +1,11 @@
 /**
- * The order-free fold: an entry becomes patches, patches merge into records, and merging is commutative, associative
- * and idempotent, so any permutation and duplication of entries gives the same record.
- *
- * Per field one of four rules:
+ * Conflict-free merging: each entry becomes patches, which merge into records. Merging is commutative, associative and
+ * idempotent, so reordered or duplicated entries give the same record. Each field has one of four rules:
  * - `last`: the highest stamp wins;
- * - `keys`: an object, each key with the rule `last` (null removes);
- * - `once`: true for ever after it was true once;
- * - `best`: the value with the highest rank [epoch, attempt] wins, among equals the earliest stamp (what was shown stays).
- *   Values with a `variant` are not lost: the best of each other variant stays as a rival.
+ * - `keys`: an object whose keys each follow `last` (null removes a key);
+ * - `once`: stays true once set;
+ * - `best`: the highest [epoch, attempt] wins, then the earliest stamp, so that a displayed value is stable. The best
+ *   value of each other `variant` is retained in `rivals`.
  */
 import type { JsonObject, JsonValue, Stamp } from './entry.js';
 
@@ -16,7 +14,7 @@ export type MergeRule = 'last' | 'keys' | 'once' | 'best';
 export interface Patch {
   kind: string;
   id: string;
-  /** This entry creates the record. A record without a creation is kept, and not shown. */
+  /** Whether the patch creates the record. A record is stored but hidden until its creation arrives. */
   creates?: boolean;
   last?: JsonObject;
   keys?: { [field: string]: JsonObject };
@@ -31,7 +29,7 @@ export interface RankedValue {
   variant?: string;
 }
 
-/** A record as it is stored: each value with the stamp that decides over it. */
+/** The stored form of a record, in which each value carries the stamp used to resolve conflicts. */
 export interface StoredRecord {
   kind: string;
   id: string;
@@ -41,6 +39,6 @@ export interface StoredRecord {
   keys: { [field: string]: { [key: string]: [Stamp, JsonValue] } };
   once: { [field: string]: true };
   best: { [field: string]: RankedValue & { rivals?: RankedValue[] } };
-  /** Local and outside the view's equality: when this node applied the last change, milliseconds. See ChangeTimes. */
+  /** When this node applied the last change, in ms. Node-local, and ignored when comparing views. See `ChangeTimes`. */
   applied: number;
 }

@@ -1,4 +1,4 @@
-/** The user's things as the API reads them: what folding the entries gives. Only records whose creation has arrived. */
+/** An account's records as the API reads them. A record is visible only once its creation entry has been applied. */
 
 import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 import type { ViewChanges } from './changes.js';
@@ -29,40 +29,40 @@ export type { VisualizationRecord, VisualizationRevisionRecord } from './kinds/v
 export type { WorkflowRecord, WorkflowVersionRecord } from './kinds/workflow.js';
 export type { RecordKind, Records } from './kinds.js';
 
-/** One account's folded state, in memory. Reads are synchronous and see every append that was begun on this node. */
+/** The in-memory state of one account. Reads are synchronous and reflect every append started on this node. */
 export interface AccountView {
   readonly account: string;
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined;
-  /** In order of creation: by id, and revisions by their place in the log. */
+  /** Lists the records of a kind in creation order: by id, or by log position for revisions. */
   list<K extends RecordKind>(kind: K): Iterable<Records[K]>;
-  /** Datasets and collections of one history, without order. The datasets are read when they are first asked for. */
+  /** Returns a history's datasets and collections, unordered. Datasets are loaded on first access. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
-  /** Their ids, without reading a record. `get` gives nothing for one whose creation has not arrived. */
+  /** Returns a history's item ids without loading records. Includes items whose creation entry has not arrived. */
   itemIds(history: string, kind: 'dataset' | 'collection'): string[];
-  /** The largest `applied` of the history and everything in it: what the client's poll compares. 0 when unknown. */
+  /** Returns when a history or any of its items last changed on this node, for client polling; 0 if unknown. */
   changedAt(history: string): number;
-  /** The largest hid seen in that history + 1. */
+  /** Returns the next item number (hid) of a history: the highest seen plus one. */
   nextHid(history: string): number;
-  /** Jobs without an outcome, in order of creation: without looking at those that have one. */
+  /** Returns the unfinished jobs in creation order, without loading finished ones. */
   openJobs(): JobRecord[];
-  /** Ids of the jobs that have had `outcomeRivals`. Absent from a view that is made for one use. */
+  /** Returns the ids of jobs whose runs produced conflicting results. Not available on temporary views. */
   jobsWithRivals?(): ReadonlySet<string>;
-  /** Datasets that name this job, also where their creation has not arrived. */
+  /** Returns the ids of the datasets that refer to this job, even if their creation entry has not arrived. */
   madeBy(job: string): string[];
-  /** Bytes of everything that is not purged, each blob once; and every tag, sorted. */
+  /** Returns the total size of unpurged data, counting each blob once, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] };
-  /** Histories in which two items have one number. */
+  /** Returns the histories in which two items have the same number (hid). */
   historiesWithCollisions(): Iterable<string>;
-  /** Absent from a view that is made for one use. */
+  /** Change tracking for this view. Not available on temporary views. */
   readonly changes?: ViewChanges;
 }
 
 /**
- * What a dataset holds now: the outcome's word, or its own when it is a copy; undefined while a job is under way. Peek,
- * words and metadata are those of the datatype that it was given since.
+ * Returns a dataset's current content, from its job's outcome or, for a copy, from its own record. Undefined while the
+ * job is unfinished. The peek, blurb and metadata reflect any later datatype change.
  */
 export function contentOf(view: AccountView, dataset: DatasetRecord): Content | undefined {
-  const made = madeContent(view, dataset);
+  const made = getOriginalContent(view, dataset);
   const seen = dataset.inspected;
   if (made === undefined || seen === undefined || seen.extension !== dataset.extension) return made;
   if (mainFile(made)?.id !== seen.blob) return made;
@@ -75,13 +75,13 @@ export function contentOf(view: AccountView, dataset: DatasetRecord): Content | 
   };
 }
 
-/** The datatype's metadata: what the bytes say, and over it what users say. */
+/** Returns a dataset's detected metadata, overridden by the user's edits. */
 export function metadataOf(content: Content | undefined, record: Pick<DatasetRecord, 'metadata'>): JsonObject {
   const all: JsonObject = { ...content?.metadata, ...record.metadata };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''));
 }
 
-function madeContent(view: AccountView, dataset: DatasetRecord): Content | undefined {
+function getOriginalContent(view: AccountView, dataset: DatasetRecord): Content | undefined {
   const { content, job, output, made } = dataset;
   if (content) return withMoreFiles(content, dataset, made);
   if (job === undefined || output === undefined) return undefined;
@@ -90,7 +90,7 @@ function madeContent(view: AccountView, dataset: DatasetRecord): Content | undef
   return decided && withMoreFiles(decided, dataset, outcome);
 }
 
-/** Those of another run than the content's are none of it: that run lost, or its content has not arrived. */
+/** Appends the files from `dataset.files` entries to the content, but only if both come from the same job run. */
 function withMoreFiles(
   content: Content,
   { moreFiles, moreFilesRank: rank }: DatasetRecord,
@@ -100,7 +100,7 @@ function withMoreFiles(
   return { ...content, files: [...content.files, ...moreFiles] };
 }
 
-/** Every blob that a record of the account needs now; one that several need comes several times. */
+/** Yields every blob that the account's records currently need, possibly with duplicates. */
 export function* blobsNeededBy(view: AccountView): Generator<NamedBlob, void, undefined> {
   const outcomeOf = (job: string) => view.get('job', job)?.outcome;
   for (const kind of Object.keys(KINDS) as RecordKind[]) {
@@ -109,7 +109,7 @@ export function* blobsNeededBy(view: AccountView): Generator<NamedBlob, void, un
   }
 }
 
-/** By what the directory knows an account: its API keys, and its identities. */
+/** Returns the hashes of an account's API keys and linked identities, by which the directory looks it up. */
 export function keyHashesOf(view: Pick<AccountView, 'list'>): { hash: string; revoked: boolean }[] {
   return [...view.list('key'), ...view.list('identity')];
 }
@@ -123,14 +123,14 @@ export function hidOf(item: { hid: number; settledHid?: number }): number {
 }
 
 /**
- * When these were last changed, as people are shown it. A clock that runs ahead moves all later times of its account, and
- * nobody is shown a time to come.
+ * Returns the records' latest modification time for display. Capped at the time this node applied the change, because a
+ * fast clock advances all later timestamps of an account into the future.
  */
 export function lastChange(...records: readonly Pick<Folded, 'writtenAt' | 'applied'>[]): number {
   return Math.max(...records.map(({ writtenAt, applied }) => Math.min(writtenAt, applied)));
 }
 
-/** The time of creation that is shown. Nothing was created after its last change, whatever a wrong clock wrote. */
+/** Returns the creation time for display. If a wrong clock put it after the last change, returns that change's time. */
 export function creationTime({ createdAt, applied }: { createdAt: number; applied: number }): number {
   return applied > 0 && createdAt > applied + WRONG_CLOCK_MS ? applied : createdAt;
 }

@@ -1,6 +1,6 @@
 /**
- * What a person would say an entry changed: a dataset, a collection, a history, a job, her settings. An upload is one
- * dataset and not the four entries that make it; that a job started, or an item got another number, is nothing of its own.
+ * Maps log entries to the objects that users see: datasets, collections, histories, jobs and settings. For example, the
+ * four entries of an upload count as one dataset, and a job start or a renumbering is not counted.
  */
 
 import { definitionOf } from './entries.js';
@@ -9,7 +9,7 @@ import { THING_KINDS, type Thing, type ThingKind } from './kind.js';
 
 export { THING_KINDS, type Thing, type ThingKind } from './kind.js';
 
-/** How many of each. */
+/** The number of changed objects in each category. */
 export type ThingCounts = Record<ThingKind, number>;
 
 export function thingsOf({ account, type, payload }: Pick<Entry, 'account' | 'type' | 'payload'>): Thing[] {
@@ -19,10 +19,10 @@ export function thingsOf({ account, type, payload }: Pick<Entry, 'account' | 'ty
   return [{ kind: thing, id: thing === 'settings' ? account : String(payload.id) }];
 }
 
-export function countThings(things: Iterable<Thing>): ThingCounts {
+export function countThings(objects: Iterable<Thing>): ThingCounts {
   const counts: ThingCounts = { dataset: 0, collection: 0, history: 0, job: 0, settings: 0 };
   const seen = new Set<string>();
-  for (const { kind, id } of things) {
+  for (const { kind, id } of objects) {
     const name = `${kind}/${id}`;
     if (!seen.has(name)) counts[kind] += 1;
     seen.add(name);
@@ -35,10 +35,10 @@ const PLURALS: Record<ThingKind, [one: string, many: string]> = {
   collection: ['1 collection', 'collections'],
   history: ['1 history', 'histories'],
   job: ['1 job', 'jobs'],
-  settings: ['1 change of your settings', 'changes of your settings'],
+  settings: ['1 change to your settings', 'changes to your settings'],
 };
 
-/** "2 datasets and 1 history"; empty when there is nothing. */
+/** Formats the counts, for example "2 datasets and 1 history". Returns an empty string if all are zero. */
 export function describeThings(counts: ThingCounts): string {
   const parts = THING_KINDS.filter((kind) => counts[kind] > 0).map((kind) => {
     const [one, many] = PLURALS[kind];

@@ -1,20 +1,20 @@
-/** Who may have which blob: asked of whoever knows accounts and placement. And what is told about a peer that lied. */
+/** Interfaces for authorising blob transfers and for reporting peers that send corrupt data. */
 import type { BlobId, BlobRef } from './blob.js';
 
 export type AccessVerdict = { allowed: true } | { allowed: false; reason: string };
 
 export interface BlobAccess {
-  /** Whether this peer may read the blob, or learn that it is here. */
+  /** Whether the peer may read the blob or learn that this node has it. */
   mayServe(peer: string, id: BlobId): AccessVerdict | Promise<AccessVerdict>;
-  /** Why a peer that may ask for the blob does not get its bytes. */
+  /** Returns the reason for withholding a blob's content from a peer that passed `mayServe`, if there is one. */
   whyNotGiven?(peer: string, id: BlobId): Promise<string | undefined>;
-  /** Whether this peer may leave the blob here. */
+  /** Whether the peer may store the blob on this node. */
   mayHold(peer: string, ref: BlobRef): AccessVerdict | Promise<AccessVerdict>;
 }
 
 export interface WrongBytes {
   peer: string;
   id: BlobId;
-  /** Undefined: the manifest itself was wrong. */
+  /** Index of the corrupt chunk, or undefined if the manifest was invalid. */
   chunk: number | undefined;
 }

@@ -1,13 +1,11 @@
 /**
- * Small blobs whose files are not synced yet. Their bytes stand in a row of the store, written in the batch of their record,
- * so that they cost no sync of their own. See docs/decisions/048-small-blobs.md.
- *
- *   with a row → settled       file and folder are synced, the file is held against its name, and then the row goes
- *              → deleted       the row goes in the batch of the record
- *              → damaged       the row stays, for `reinstate`
- *
- * Files are settled a minute or two later, when the system has written them by itself, and at a stop. A start settles what a crash
- * has left, and so makes the files again that a power cut has taken, emptied or filled with something else.
+ * Deferred fsync for small blobs. Their content is committed to a store row in the same batch as their record, so they
+ * need no fsync of their own. See docs/decisions/048-small-blobs.md. A pending blob becomes:
+ * - flushed: the file and folder are synced, the file is verified, and then the row is deleted;
+ * - deleted: the row is deleted together with the record;
+ * - damaged: the row is retained for `reinstate`.
+ * Files are flushed after a minute or two, when the OS has already written them, and at shutdown. Startup flushes what
+ * a crash left, and recreates files that a power failure lost or corrupted.
  */
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -21,16 +19,19 @@ import { type Disk, writeSealed } from './disk.js';
 import type { Keeping } from './keeping.js';
 import { describeSmall } from './manifest.js';
 
-export const NOT_REMADE = 'its file could not be written again';
+export const NOT_REMADE = 'its file could not be recreated';
 export const SETTLE_MS = 60_000;
-/** What a start or a stop may find to do. Settling begins at half of it, and beyond it each file is synced as it comes. */
+/**
+ * Limits on unsynced small blobs, which bound startup and shutdown work. Flushing starts at half the limit. Above the
+ * limit, each new file is synced immediately.
+ */
 export const BACKLOG_MAX = { blobs: 16_384, bytes: 64 * 2 ** 20 };
-/** What is not settled by then is left to the next start. */
+/** Time limit for flushing at shutdown. Remaining files are flushed at the next start. */
 const STOP_MS = 5000;
-/** They share the syncs of the 256 folders, and one batch. */
+/** Maximum number of blobs per flush round. A round shares its folder syncs and one store batch. */
 const ROUND_MAX = 2048;
-/** Node has four threads for files, and the store needs one of them. */
-const SYNCS_AT_ONCE = 3;
+/** Maximum concurrent fsyncs. Node has four I/O threads, and the store needs one. */
+const SYNC_CONCURRENCY = 3;
 
 export interface BacklogDeps {
   index: Pick<BlobIndex, 'has' | 'size' | 'noteDamage' | 'rowIds' | 'row' | 'dropRows'>;
@@ -47,12 +48,12 @@ interface Entry extends BlobRef {
 }
 
 export class Backlog {
-  /** The oldest first. */
+  /** Unsynced blobs, oldest first. */
   private readonly entries = new Map<BlobId, Entry>();
   private bytes = 0;
-  private readonly syncs = new Limit(SYNCS_AT_ONCE);
+  private readonly syncs = new Limit(SYNC_CONCURRENCY);
   private cancelTimer: Cancel | undefined;
-  private settling: Promise<void> | undefined;
+  private flushing: Promise<void> | undefined;
   private pausedUntilMs = Number.NEGATIVE_INFINITY;
   private stopByMs: number | undefined;
 
@@ -65,21 +66,26 @@ export class Backlog {
     return !this.isFilledTo(1);
   }
 
-  /** Its file stands, and it is recorded with its row. */
+  /** Queues a blob for syncing, after its file was written and its record and content row were committed. */
   add({ blob, size }: BlobRef): void {
     this.forget(blob);
     this.entries.set(blob, { blob, size, dueMs: this.deps.clock.monotonic() + SETTLE_MS });
     this.bytes += size;
-    this.plan();
+    this.schedule();
   }
 
-  /** Called before a blob gets a new file: what was synced of an earlier one must not take the new row away. */
+  /**
+   * Removes a blob from the queue. Call before rewriting its file, so that a sync of the old file cannot delete the new
+   * content row.
+   */
   forget(blob: BlobId): void {
     this.bytes -= this.entries.get(blob)?.size ?? 0;
     this.entries.delete(blob);
   }
 
-  /** Before any file is read. A full disk does not keep the process from starting. */
+  /**
+   * Flushes the blobs that a crash left unsynced. Call before reading any file. A full disk does not prevent startup.
+   */
   async recover(): Promise<void> {
     const { index } = this.deps;
     const found: Entry[] = [];
@@ -91,7 +97,7 @@ export class Backlog {
       this.entries.set(entry.blob, entry);
       this.bytes += entry.size;
     }
-    const failed = await this.settle(found);
+    const failed = await this.flush(found);
     for (const { blob, size } of failed) {
       index.noteDamage({ id: blob, size, reason: NOT_REMADE });
     }
@@ -100,8 +106,8 @@ export class Backlog {
   async stop(): Promise<void> {
     this.stopByMs ??= this.deps.clock.monotonic() + STOP_MS;
     this.cancelTimer?.();
-    await this.settling;
-    await this.settleDue();
+    await this.flushing;
+    await this.flushDue();
   }
 
   private isFilledTo(share: number): boolean {
@@ -112,45 +118,49 @@ export class Backlog {
     return this.stopByMs !== undefined && this.deps.clock.monotonic() >= this.stopByMs;
   }
 
-  private plan(): void {
-    if (this.settling !== undefined || this.stopByMs !== undefined || this.entries.size === 0) return;
+  private schedule(): void {
+    if (this.flushing !== undefined || this.stopByMs !== undefined || this.entries.size === 0) return;
     const { clock } = this.deps;
     const begin = () => {
       this.cancelTimer?.();
       this.cancelTimer = undefined;
-      this.settling = this.settleDue().then((isWell) => {
-        this.settling = undefined;
-        // After a failure the next blob sets the timer: it shows that the disk takes bytes again. None comes while it is full.
-        if (!isWell) this.pausedUntilMs = clock.monotonic() + SETTLE_MS;
-        if (isWell || !this.hasRoom) this.plan();
+      this.flushing = this.flushDue().then((succeeded) => {
+        this.flushing = undefined;
+        // After a failure, let the next blob restart the timer, since it proves that the disk is writable. A full
+        // backlog receives no blobs, so it retries by itself.
+        if (!succeeded) this.pausedUntilMs = clock.monotonic() + SETTLE_MS;
+        if (succeeded || !this.hasRoom) this.schedule();
       });
     };
     if (this.isFilledTo(0.5) && clock.monotonic() >= this.pausedUntilMs) begin();
     else this.cancelTimer ??= clock.after(SETTLE_MS, begin);
   }
 
-  /** False: something is left that was due. */
-  private async settleDue(): Promise<boolean> {
+  /** Flushes all blobs that are due. Returns false if one could not be flushed. */
+  private async flushDue(): Promise<boolean> {
     for (let round = this.due(); round.length > 0 && !this.isLate; round = this.due()) {
-      await this.settle(round);
+      await this.flush(round);
       if (round.some((entry) => this.entries.get(entry.blob) === entry)) return false;
     }
     return true;
   }
 
   private due(): Entry[] {
-    const isPressed = this.stopByMs !== undefined || this.isFilledTo(0.5);
+    const isUrgent = this.stopByMs !== undefined || this.isFilledTo(0.5);
     const now = this.deps.clock.monotonic();
     const round: Entry[] = [];
     for (const entry of this.entries.values()) {
-      if (round.length === ROUND_MAX || (!isPressed && entry.dueMs > now)) break;
+      if (round.length === ROUND_MAX || (!isUrgent && entry.dueMs > now)) break;
       round.push(entry);
     }
     return round;
   }
 
-  /** Never rejects. Gives those whose files are not known to be whole; what is not settled stays in the backlog. */
-  private async settle(round: readonly Entry[]): Promise<Entry[]> {
+  /**
+   * Syncs the blobs' files and deletes their content rows. Never rejects; unflushed blobs stay queued.
+   * @returns The blobs whose files are not known to be intact.
+   */
+  private async flush(round: readonly Entry[]): Promise<Entry[]> {
     const { index, disk, path, log } = this.deps;
     const failed: Entry[] = [];
     const synced: Entry[] = [];
@@ -167,7 +177,7 @@ export class Backlog {
         }
       }
     };
-    await Promise.all(Array.from({ length: SYNCS_AT_ONCE }, work));
+    await Promise.all(Array.from({ length: SYNC_CONCURRENCY }, work));
     try {
       const folders = new Set(synced.map(({ blob }) => dirname(path(blob))));
       await Promise.all([...folders].map((folder) => this.syncs.run(() => disk.syncFolder(folder))));
@@ -178,7 +188,10 @@ export class Backlog {
       failure ??= error;
     }
     if (failure !== undefined) {
-      log.warn({ reason: describeError(failure) }, 'small files could not be synced; the store keeps their bytes');
+      log.warn(
+        { reason: describeError(failure) },
+        'failed to sync small blob files; their content remains in the store',
+      );
     }
     return failed;
   }
@@ -187,17 +200,20 @@ export class Backlog {
     const { keeping, index, disk, path, tempFile, log } = this.deps;
     const { blob } = ref;
     if (await syncIfWhole(path(blob), ref)) return;
-    // A file that was made again while its blob is deleted would be taken in by the next start.
+    // Block deletion meanwhile: the next start would restore a deleted blob whose file had been recreated.
     await keeping.whileKept(blob, async () => {
       const bytes = await index.row(blob);
       if (bytes === undefined) return;
       await remake(disk, { file: path(blob), aside: tempFile(), bytes });
-      log.info({ blob }, 'a small file was made again from the store');
+      log.info({ blob }, 'recreated a small blob file from the store');
     });
   }
 }
 
-/** True: the file is this blob, on the disk. A sync alone would not tell: the system forgets a failed write with its pages. */
+/**
+ * Syncs a file and returns whether it matches the blob. An fsync alone is not enough, because the OS forgets a failed
+ * write when it evicts the pages.
+ */
 export async function syncIfWhole(path: string, { blob, size }: BlobRef): Promise<boolean> {
   try {
     const file = await open(path, 'r');
@@ -213,7 +229,7 @@ export async function syncIfWhole(path: string, { blob, size }: BlobRef): Promis
   }
 }
 
-/** Afterwards the file has these bytes on the disk, and its folder is still to be synced. */
+/** Atomically replaces a file with synced content, via the temporary path `aside`. The caller must sync the folder. */
 export async function remake(
   disk: Pick<Disk, 'write'>,
   { file, aside, bytes }: { file: string; aside: string; bytes: Uint8Array },

@@ -1,4 +1,4 @@
-/** Which chunks of a blob are there: one bit each, the lowest bit of byte 0 is chunk 0. Bits past the end are zero. */
+/** Tracks which chunks of a blob are present. The lowest bit of byte 0 is chunk 0; padding bits are zero. */
 
 export class Bitmap {
   private constructor(
@@ -18,7 +18,7 @@ export class Bitmap {
     return bitmap;
   }
 
-  /** Undefined when the bytes cannot be a bitmap of that length. */
+  /** Parses a serialised bitmap. Returns undefined if the bytes are not valid for that length. */
   static parse(length: number, bytes: Uint8Array): Bitmap | undefined {
     if (bytes.length !== bitmapBytes(length)) return undefined;
     const spare = bytes.length * 8 - length;
@@ -42,7 +42,8 @@ export class Bitmap {
   }
 
   add(index: number): void {
-    if (!(index >= 0 && index < this.length)) throw new RangeError(`bit ${index} of ${this.length}`);
+    if (!(index >= 0 && index < this.length))
+      throw new RangeError(`bit ${index} is out of range for a bitmap of length ${this.length}`);
     if (this.has(index)) return;
     this.bytes[index >>> 3] = (this.bytes[index >>> 3] as number) | (1 << (index & 7));
     this.set += 1;
@@ -62,7 +63,7 @@ export class Bitmap {
     for (let index = 0; index < this.length; index++) if (this.has(index)) yield index;
   }
 
-  /** The other way round: what lacks becomes what is there. */
+  /** Returns a copy with every bit flipped. */
   inverted(): Bitmap {
     return Bitmap.of(this.length, this.missing());
   }

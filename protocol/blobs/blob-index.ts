@@ -1,7 +1,7 @@
 /**
- * Which blobs are here: records in the Store, and the ids with their sizes in memory so that `has` needs no disk (about
- * 130 bytes each; a million fit). Manifests stand in a namespace of their own, so that a start does not read them; a
- * manifest of a very large blob is cut into pieces. A small blob has a row with its bytes until its file is synced (backlog.ts).
+ * The index of local blobs. Records are in the store; ids and sizes are also in memory (about 130 bytes each), so `has`
+ * needs no disk access. Manifests have their own namespace so that startup does not read them, and very large ones are
+ * split. A small blob's content is also stored in a row until its file is synced (backlog.ts).
  */
 import { z } from 'zod';
 import type { Store, StoreOp } from '../runtime/store/store.js';
@@ -13,15 +13,15 @@ import type { SmallFiles } from './small-files.js';
 export const BLOB_NAMESPACE = 'blob';
 export const MANIFEST_NAMESPACE = 'blob-manifest';
 export const BYTES_NAMESPACE = 'blob-bytes';
-/** A blob of at most so many bytes is small: writing them twice costs less than syncing its file and its folder. */
+/** Maximum size of a small blob, for which writing the content twice is cheaper than syncing its file and folder. */
 export const SMALL_BYTES_MAX = 32 * 1024;
 const PIECE_BYTES = 1024 * 1024;
-/** A promise that follows another so soon is not written down again. */
-const PROMISE_MS = 60_000;
+/** Minimum interval between updates of a blob's retention timestamp. */
+const RENEWAL_INTERVAL_MS = 60_000;
 
 const recordSchema = z.object({
   size: z.number().int().min(0),
-  /** When it came here, or somebody was last told that it is here and stays. */
+  /** When the blob was stored, or last confirmed to a caller that relies on it. */
   addedAt: z.number(),
   state: z.enum(['here', 'quarantined']),
   reason: z.string().optional(),
@@ -31,7 +31,7 @@ type BlobRecord = z.output<typeof recordSchema>;
 
 export interface NewBlob extends BlobRef {
   manifest: Uint8Array;
-  /** Given when its file is not synced. */
+  /** The blob's content, if its file has not been synced. */
   bytes?: Uint8Array;
 }
 
@@ -85,7 +85,7 @@ export class BlobIndex {
     return [...this.damages.values()];
   }
 
-  /** One fsynced batch for all of them. */
+  /** Records new blobs in one fsynced batch. */
   async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
     const ops: StoreOp[] = [];
     for (const { blob, size, manifest, bytes } of blobs) {
@@ -110,13 +110,13 @@ export class BlobIndex {
     const pieces: Uint8Array[] = [];
     for (let start = 0, piece = 0; start < length; start += PIECE_BYTES, piece++) {
       const bytes = await this.get(MANIFEST_NAMESPACE, pieceKey(id, piece), size);
-      if (bytes === undefined) throw blobErrors('bad-manifest', { blob: id, reason: 'a part of it is missing' });
+      if (bytes === undefined) throw blobErrors('bad-manifest', { blob: id, reason: 'part of it is missing' });
       pieces.push(bytes);
     }
     return pieces.length === 1 ? (pieces[0] as Uint8Array) : new Uint8Array(Buffer.concat(pieces));
   }
 
-  /** The bytes of a small blob whose file may not be synced. A row that does not match its name counts as none. */
+  /** Returns a small blob's content from its store row. Undefined if there is no row or it does not match the id. */
   async row(id: BlobId): Promise<Uint8Array | undefined> {
     const bytes = await this.deps.store.get(BYTES_NAMESPACE, id);
     return bytes !== undefined && describeSmall(bytes).blob === id ? bytes : undefined;
@@ -130,23 +130,23 @@ export class BlobIndex {
     if (ids.length > 0) await this.deps.store.commit(ids.map((key) => ({ ns: BYTES_NAMESPACE, key, delete: true })));
   }
 
-  /** When it came, or was last promised to stay. Undefined: it is not here. */
+  /** Returns when the blob was stored or its retention was last renewed. Undefined if the blob is absent. */
   async keptAt(id: BlobId): Promise<number | undefined> {
     const size = this.sizes.get(id);
     const value = size === undefined ? undefined : await this.get(BLOB_NAMESPACE, id, size);
     return value && readRecord(id, value).addedAt;
   }
 
-  /** They stay for a while from now on, whatever happens. */
+  /** Renews the blobs' retention timestamps, which protects them from deletion for a grace period. */
   async promise(ids: readonly BlobId[], now: number): Promise<void> {
     const due: BlobId[] = [];
     for (const id of ids) {
       const keptAt = await this.keptAt(id);
-      if (keptAt !== undefined && Math.abs(now - keptAt) >= PROMISE_MS) due.push(id);
+      if (keptAt !== undefined && Math.abs(now - keptAt) >= RENEWAL_INTERVAL_MS) due.push(id);
     }
     const ops = due.flatMap((id): StoreOp[] => {
       const size = this.sizes.get(id);
-      // Moved aside as damaged since it was read.
+      // The blob was quarantined after its record was read.
       if (size === undefined) return [];
       const record: BlobRecord = { size, addedAt: now, state: 'here' };
       return [{ ns: BLOB_NAMESPACE, key: id, value: JSON.stringify(record) }];
@@ -154,7 +154,7 @@ export class BlobIndex {
     if (ops.length > 0) await this.deps.store.commit(ops);
   }
 
-  /** Not here any more from the first moment, and on disk when it resolves. */
+  /** Removes a blob from the index: immediately in memory, and durably once the promise resolves. */
   async forget(id: BlobId): Promise<void> {
     const size = this.sizes.get(id);
     if (size === undefined) return;
@@ -175,14 +175,14 @@ export class BlobIndex {
     this.damages.delete(id);
   }
 
-  /** The record stays as a note that this blob should be here. */
+  /** Marks a blob as quarantined. The record is retained to show that this node should have the blob. */
   async recordDamage(damage: DamagedBlob, addedAt: number): Promise<void> {
     const record: BlobRecord = { size: damage.size, addedAt, state: 'quarantined', reason: damage.reason };
     await this.deps.store.commit([{ ns: BLOB_NAMESPACE, key: damage.id, value: JSON.stringify(record) }]);
     this.noteDamage(damage);
   }
 
-  /** In memory only: a file that is missing may be back at the next start (a disk mounted late). */
+  /** Marks a blob as damaged in memory only, since a missing file may reappear at the next start (a late mount). */
   noteDamage(damage: DamagedBlob): void {
     const size = this.sizes.get(damage.id);
     if (size !== undefined) this.total -= size;
@@ -190,7 +190,7 @@ export class BlobIndex {
     this.damages.set(damage.id, damage);
   }
 
-  /** In order of id. Blobs added while it runs may or may not be among them. */
+  /** Lists blobs in id order. Blobs added during iteration may or may not be included. */
   async *list(after?: BlobId): AsyncGenerator<KeptBlob, void, undefined> {
     const range = after === undefined ? {} : { gt: after };
     for await (const [blob, value] of this.deps.store.iterate(BLOB_NAMESPACE, range)) {
@@ -199,12 +199,12 @@ export class BlobIndex {
     }
   }
 
-  /** Small blobs come by the thousand, and their rows are read as their files are. */
+  /** Reads a store row, synchronously for small blobs where that is faster, since they are read in large numbers. */
   private get(ns: string, key: string, blobSize: number): Promise<Uint8Array | undefined> {
     const { store, files } = this.deps;
     const inThread = () => store.get(ns, key);
     if (blobSize > SMALL_BYTES_MAX || store.getSync === undefined || files === undefined) return inThread();
-    // Only `get` waits while the store is opened again.
+    // Fall back to the asynchronous `get`, which waits if the store is being reopened.
     return files.either(() => store.getSync?.(ns, key), inThread).catch(inThread);
   }
 
@@ -215,12 +215,12 @@ export class BlobIndex {
   }
 }
 
-/** The blob that a row of the store says should be here, be it whole or damaged; undefined for every other row. */
+/** Returns the blob, intact or damaged, that a store row records. Undefined if the row is not a blob record. */
 export function recordedBlob({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
   return ns === BLOB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
 }
 
-/** The small blob whose bytes a row of the store holds; undefined for every other row. */
+/** Returns the id of the small blob whose content a store row holds. Undefined for other rows. */
 export function blobInRow({ ns, key }: { ns: string; key: string }): BlobId | undefined {
   return ns === BYTES_NAMESPACE ? key : undefined;
 }

@@ -1,11 +1,11 @@
 /**
- * The blobs of one process: plain read-only files named by content, because tools open paths; records and manifests in
- * the Store. Folder: `<last two letters of the id>/<id>`, `tmp/` (emptied at each start), `partial/` (fetches that go
- * on after a crash), `quarantine/` (damaged files, for a person to look at).
- *
- * Order of every way in: write aside, fsync, rename, fsync the folder, record; shelf.ts has a shorter one for small blobs.
- * Rejected: chunks as files, or only as values of the key-value store (tools could not open them), and hard links to files
- * that someone may still write.
+ * This folder stores blobs and transfers them between peers. This file implements the local blob store. Blobs are
+ * content-addressed read-only files, because tools open paths; records and manifests are in the key-value store.
+ * Layout: `<last two letters of the id>/<id>`, `tmp/` (emptied at startup), `partial/` (resumable fetches) and
+ * `quarantine/` (damaged files, retained for inspection).
+ * Every write goes: temporary file, fsync, rename, fsync the folder, record. Small blobs take a shortcut
+ * (blob-committer.ts). Rejected alternatives: one file or store value per chunk (tools could not open them), and hard
+ * links to files that may still be modified.
  */
 
 import { open, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -48,9 +48,9 @@ import { type Reservation, Space, type SpaceOptions } from './space.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
-/** Files of one chunk that are written and synced at the same time. */
-const WRITES_AT_ONCE = 32;
-/** A smaller blob costs the page cache little, and many of them are written faster through it. */
+/** Maximum number of single-chunk files that are written and synced concurrently. */
+const WRITE_CONCURRENCY = 32;
+/** Minimum blob size for direct I/O. Smaller blobs use little page cache and are written faster through it. */
 const DIRECT_BYTES_MIN = 16 * 1024 * 1024;
 
 export interface BlobStoreDeps {
@@ -58,21 +58,23 @@ export interface BlobStoreDeps {
   clock: Clock;
   log: Logger;
   random: Random;
-  /** Given by tests that want a full disk; the real one otherwise. */
+  /** Replaces the real disk, for tests that simulate a full one. */
   disk?: Disk;
-  /** Keeps the blobs; the folder is a cache then. Paths are not to be relied on. */
+  /** Object storage for the blobs. If set, the folder is only a cache, and a blob's path may not exist. */
   bucket?: Bucket | undefined;
 }
 
 export interface BlobStoreOptions extends SpaceOptions {
   folder: string;
-  /** With a bucket: what may stay in the folder, bytes. */
+  /** Maximum size of the local cache in bytes, if a bucket is used. */
   cacheBytes?: number;
-  /** `folder` is this node's subfolder of a shared one. Uploads and outputs are written in `workFolder` before they come here. */
+  /**
+   * Set if `folder` is this node's subfolder of a shared folder. Uploads and outputs are first written to `workFolder`.
+   */
   shared?: { workFolder: string } | undefined;
 }
 
-/** Creates the folder when it is new; brings files and records together after a crash before it resolves. */
+/** Opens the blob store, creating its folder if necessary and reconciling files with records after a crash. */
 export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptions): Promise<BlobStore> {
   const folder = resolve(options.folder);
   const files = new SmallFiles(deps.clock);
@@ -84,14 +86,14 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   const offsite =
     bucket && new Offsite({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
   const backlog: Backlog = new Backlog({ index, keeping, disk, path, tempFile: () => shelf.tempFile(), clock, log });
-  // Siblings link to a file and count on it, and a bucket is given a file before it is recorded.
+  // Fsync cannot be deferred if other nodes hard-link the file, or if it is uploaded to a bucket before it is recorded.
   const create = bucket === undefined && options.shared === undefined ? disk.create?.bind(disk) : undefined;
   const small = create && { backlog, create };
   const shelf = new Shelf({ index, keeping, disk, clock, random, log, offsite, small }, folder);
   await shelf.createFolders();
-  const elsewhere = await recover({ index, shelf, backlog, clock, log, offsite }, folder);
+  const bucketOnly = await recover({ index, shelf, backlog, clock, log, offsite }, folder);
   if (offsite !== undefined) {
-    offsite.start([...index.ids()].filter((id) => !elsewhere.has(id)));
+    offsite.start([...index.ids()].filter((id) => !bucketOnly.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
   const blobs = new FileBlobStore(
@@ -114,7 +116,7 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
 class FileBlobStore implements BlobStore {
   private readonly space: Space;
   private readonly partials = new Map<BlobId, PartialBlob | undefined>();
-  private readonly writes = new Limit(WRITES_AT_ONCE);
+  private readonly writes = new Limit(WRITE_CONCURRENCY);
   private readonly direct: DirectWrites | undefined;
   private readonly intake: Intake;
   readonly open?: (id: BlobId) => Promise<BlobFile>;
@@ -125,7 +127,7 @@ class FileBlobStore implements BlobStore {
   private readonly integrity?: Integrity;
   readonly siblings?: Siblings;
   readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
-  /** New bytes wait for these, since a quarantine that is under way would move their file aside. */
+  /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
   private readonly quarantining = new Map<BlobId, Promise<void>>();
   private stopped = false;
   private readonly running = new Set<Promise<unknown>>();
@@ -143,7 +145,7 @@ class FileBlobStore implements BlobStore {
     private readonly options: BlobStoreOptions,
   ) {
     const { disk, index, offsite } = deps;
-    // A bucket is given the file at once, from the cache.
+    // Skip direct I/O with a bucket: the upload reads the file back from the page cache immediately.
     this.direct = offsite === undefined && suitsDirectWrites(options.folder) ? new DirectWrites(disk) : undefined;
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
@@ -152,19 +154,19 @@ class FileBlobStore implements BlobStore {
     } else {
       const integrity = new Integrity(this, deps.clock);
       this.integrity = integrity;
-      this.wasDamaged = (...given) => integrity.wasDamaged(...given);
-      this.verify = (...given) => integrity.verify(...given);
+      this.wasDamaged = (...args) => integrity.wasDamaged(...args);
+      this.verify = (...args) => integrity.verify(...args);
       deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
       deps.shelf.checkExisting = (id) =>
         this.quarantining.get(id) ?? (this.has(id) ? integrity.verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
       const siblings = new Siblings(
-        { ...deps, tempFile: () => deps.shelf.tempFile(), copy: (...given) => this.intake.copyAside(...given) },
+        { ...deps, tempFile: () => deps.shelf.tempFile(), copy: (...args) => this.intake.copyAside(...args) },
         options.folder,
       );
       this.siblings = siblings;
-      this.takeFromSibling = (...given) => siblings.take(...given);
+      this.takeFromSibling = (...args) => siblings.take(...args);
       deps.shelf.onAdded((ref) => void this.track(siblings.added(ref)));
     }
     this.space = new Space(
@@ -215,10 +217,10 @@ class FileBlobStore implements BlobStore {
     this.deps.keeping.refer(ids);
   }
 
-  remove(id: BlobId, mayGo: (kept: KeptBlob) => Promise<boolean>): Promise<boolean> {
+  remove(id: BlobId, canDelete: (kept: KeptBlob) => Promise<boolean>): Promise<boolean> {
     if (this.stopped) return Promise.resolve(false);
     const size = this.size(id) ?? 0;
-    return this.track(this.deps.keeping.remove(id, mayGo, () => this.deleteFile(id, size)));
+    return this.track(this.deps.keeping.remove(id, canDelete, () => this.deleteFile(id, size)));
   }
 
   async removeRemnants(id: BlobId): Promise<boolean> {
@@ -287,7 +289,7 @@ class FileBlobStore implements BlobStore {
         const buffer = new Uint8Array(Math.min(READ_BYTES, end - position));
         const length = await readFully(file, buffer, position);
         if (length < buffer.length) {
-          await this.quarantine(id, `it ends at byte ${position + length} of ${size}`);
+          await this.quarantine(id, `it is truncated at byte ${position + length} of ${size}`);
           throw blobErrors('damaged', { blob: id, reason: 'it is too short' });
         }
         position += length;
@@ -298,13 +300,13 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  /** Unfinished work is given up (uploads) or kept for the next try (partial blobs). */
+  /** Stops the store. Uploads are aborted, and partial blobs are saved so that they can resume. */
   async stop(): Promise<void> {
     this.stopped = true;
     this.intake.stop();
     for (const partial of this.partials.values()) {
       await partial?.release().catch((error: unknown) => {
-        this.deps.log.warn({ blob: partial.id, err: error }, 'the progress of a blob could not be saved');
+        this.deps.log.warn({ blob: partial.id, err: error }, 'failed to save the progress of a partial blob');
       });
     }
     await this.deps.offsite?.stop();
@@ -361,7 +363,7 @@ class FileBlobStore implements BlobStore {
     return partial;
   }
 
-  /** When there is no room, unfinished fetches that nobody goes on with are given up, the oldest first. */
+  /** Reserves space for a replica. If space is short, deletes idle partial fetches, oldest first. */
   private async reserveCopy(bytes: number): Promise<Reservation> {
     try {
       return this.space.reserve(bytes, 'copy');
@@ -391,12 +393,12 @@ class FileBlobStore implements BlobStore {
     const size = this.size(id);
     if (size === undefined) return;
     if (await this.deps.offsite?.drop(id)) {
-      this.deps.log.warn({ blob: id, reason }, 'a damaged file was dropped: the bucket has the blob');
+      this.deps.log.warn({ blob: id, reason }, 'evicted a damaged cache file; the blob is still in the bucket');
       return;
     }
-    // Recorded first: a crash in between finds a file without a valid record and looks at its bytes again.
+    // Record the damage before moving the file. After a crash in between, recovery verifies the file again.
     await this.deps.index.recordDamage({ id, size, reason }, this.deps.clock.now());
-    this.deps.log.error({ blob: id, reason }, 'a damaged blob was moved aside');
+    this.deps.log.error({ blob: id, reason }, 'quarantined a damaged blob');
     try {
       await rename(this.deps.shelf.path(id), this.deps.shelf.quarantinePath(id));
     } catch (error) {
@@ -408,11 +410,13 @@ class FileBlobStore implements BlobStore {
     await this.siblings?.removed(id);
     await this.deps.offsite
       ?.remove(id, size)
-      .catch((error: unknown) => this.deps.log.warn({ blob: id, err: error }, 'a deleted blob is still in the bucket'));
+      .catch((error: unknown) =>
+        this.deps.log.warn({ blob: id, err: error }, 'failed to delete a blob from the bucket'),
+      );
     await rm(this.deps.shelf.path(id), { force: true }).catch((error: unknown) =>
       this.deps.log.warn(
         { blob: id, err: error },
-        'a deleted blob is still on the disk; the next start takes it in again',
+        'failed to delete a blob file; it will be indexed again at the next start',
       ),
     );
   }
@@ -426,7 +430,7 @@ class FileBlobStore implements BlobStore {
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') throw error;
       const size = this.size(id);
-      // Deleted since it was asked for.
+      // The blob was deleted after it was requested.
       if (size === undefined) throw blobErrors('not-found', { blob: id });
       if (offsite !== undefined) return offsite.open(id, size);
       await this.quarantine(id, 'its file is missing');

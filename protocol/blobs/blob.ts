@@ -1,63 +1,69 @@
-/** What the rest of the project knows of blobs: immutable files named by the hash of their manifest. */
+/** Public types for blobs: immutable files identified by the hash of their manifest. */
 import type { Part } from '../runtime/lifecycle.js';
 
-/** CIDv1 in base32: raw codec of the manifest bytes, BLAKE3 (0x1e). */
+/** A blob's content address: the base32 CIDv1 of its manifest, with the raw codec and BLAKE3 (0x1e). */
 export type BlobId = string;
 
 export interface BlobRef {
   blob: BlobId;
-  /** Bytes. */
+  /** Size in bytes. */
   size: number;
 }
 
 export interface KeptBlob extends BlobRef {
-  /** When it came here, or somebody was last told that it is here, ms since 1970. */
+  /** When the blob was stored, or last confirmed to a caller that relies on it, in Unix milliseconds. */
   keptAt: number;
 }
 
-/** In one piece, or in the pieces in which they came over the network: to be hashed and written without a copy. */
+/** One buffer, or a list of buffers as received from the network, which can be hashed and written without copying. */
 export type Bytes = Uint8Array | readonly Uint8Array[];
 
 export interface Manifest {
   size: number;
-  /** 1 MiB, for ever: equal bytes must give equal ids. */
+  /** Always 1 MiB, because identical content must have identical ids. */
   chunkSize: number;
-  /** BLAKE3, 32 bytes each. */
+  /** The 32-byte BLAKE3 hash of each chunk. */
   chunks: Uint8Array[];
 }
 
-/** A blob on its way in; survives a restart with the chunks it has. */
+/** A blob that is being received. Its verified chunks survive a restart. */
 export interface PartialBlob {
   readonly id: BlobId;
   readonly manifest: Manifest;
   has(chunk: number): boolean;
   missing(): number[];
-  /** Verifies before it writes; a wrong chunk throws `blobs/wrong-bytes` and changes nothing. */
+  /**
+   * Verifies and writes a chunk.
+   * @throws `blobs/wrong-bytes`, without writing anything
+   */
   write(chunk: number, bytes: Bytes): Promise<void>;
   /**
-   * A chunk that it has, verified again; undefined once the file has gone to the shelf. A chunk that the disk has changed
-   * throws `blobs/damaged`, and is missing from then on.
+   * Reads and re-verifies a received chunk. Returns undefined once the finished file has been moved into the store.
+   * @throws `blobs/damaged` if the chunk was corrupted on disk; it then counts as missing
    */
   read(chunk: number): Promise<Uint8Array | undefined>;
-  /** All chunks there: fsync, rename, record. Errors: `blobs/incomplete`. */
+  /**
+   * Syncs the complete file, moves it into the store and records it.
+   * @throws `blobs/incomplete`
+   */
   finish(): Promise<void>;
-  /** Closes the file; what is verified stays for the next try. */
+  /** Closes the file and retains the verified chunks for the next attempt. */
   release(): Promise<void>;
 }
 
-/** A blob that is being fetched, for those who read it meanwhile. */
+/** Read access to a blob while it is still being fetched. */
 export interface ComingBlob {
   /**
-   * A verified chunk, which is fetched before others if it is missing. Undefined when the whole blob is in the store.
-   * Errors: those of the fetch, the signal's reason.
+   * Returns a verified chunk, fetching it with priority if necessary. Undefined once the whole blob is in the store.
+   * @throws The fetch's error, or the signal's reason
    */
   chunk(index: number, signal: AbortSignal): Promise<Uint8Array | undefined>;
 }
 
-/** Called when a source has given the manifest. */
-export type OnComing = (coming: ComingBlob) => void;
+/** Called when a blob's manifest has arrived, so that reading can start during the fetch. */
+export type OnComing = (incoming: ComingBlob) => void;
 
-/** An open file of a blob, or what reads like one. */
+/** A readable handle to a blob's file or bucket object. */
 export interface BlobFile {
   read(buffer: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
   close(): Promise<void>;
@@ -71,82 +77,95 @@ export interface DamagedBlob {
 
 export type Reinstated = 'whole' | 'wrong' | 'unreadable';
 
-/** Told which blob a file becomes, before it leaves its place. When it throws, the file stays. */
+/** Called with a file's blob id before the file is moved into the store. If it throws, the file is not moved. */
 export type OnNamed = (ref: BlobRef) => void;
 
-/** A job can wait for a thorough check of its input; a download or a preview cannot. */
+/** The consumer for which a blob is verified. A job can wait for a full check; a download or preview cannot. */
 export type BlobUser = 'job' | 'reader';
 
 export interface BlobStore extends Part {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
-  /** Absolute path of the plain read-only (0444) file. Throws `blobs/not-found`. Never hard-link it into a writable place. */
+  /**
+   * Returns the absolute path of the blob's read-only (0444) file. Never hard-link it into a writable location.
+   * @throws `blobs/not-found`
+   */
   path(id: BlobId): string;
-  /** Only where a blob may be elsewhere than in a file here: reads it wherever it is. */
+  /** Opens a blob from the local cache or the bucket. Only available with a bucket. */
   open?(id: BlobId): Promise<BlobFile>;
-  /** Only there: why nothing new is taken now; null: it is. */
+  /** Returns why the bucket cannot accept new blobs, or null if it can. Only available with a bucket. */
   problem?(): string | null;
-  /** Only there: whether records and bucket are being compared, and how many blobs that has found missing since the start. */
+  /**
+   * Returns whether the index is being reconciled with the bucket, and the number of blobs found missing since startup.
+   * Only available with a bucket.
+   */
   comparison?(): { isUnderWay: boolean; missing: number };
   /**
-   * Only in a shared folder: makes a sibling's file of the blob this store's own, once it is verified. False: no sibling has a
-   * whole one. Errors: the signal's reason.
+   * Verifies and imports a blob from another node that uses the same shared folder. Returns false if none has an intact
+   * copy.
+   * @throws The signal's reason
    */
-  takeFromSibling?(id: BlobId, signal: AbortSignal, onComing?: OnComing): Promise<boolean>;
+  takeFromSibling?(id: BlobId, signal: AbortSignal, onIncoming?: OnComing): Promise<boolean>;
   manifest(id: BlobId): Promise<Manifest>;
-  /** The short way to all bytes of a small blob, unchecked. Undefined: read it as any other, which tells what is wrong. */
+  /** Fast, unverified read of a small blob. If it returns undefined, use `read`, which reports any error. */
   readSmall?(id: BlobId): Promise<Uint8Array | undefined>;
-  /** Streams into the store; fsynced when it resolves. Errors: `blobs/no-space`, `blobs/too-large`. Half-written never shows. */
+  /**
+   * Stores a stream as a blob, atomically and durably.
+   * @throws `blobs/no-space`, `blobs/too-large`
+   */
   put(source: AsyncIterable<Uint8Array>, options?: { sizeMax?: number; signal?: AbortSignal }): Promise<BlobRef>;
   /**
-   * Takes a file over (renamed when on the same file system, else copied): it is gone from its place afterwards. The
-   * caller must have closed it. Errors: `blobs/not-a-file` (a symbolic link, a folder), `blobs/changed`.
+   * Moves a closed file into the store, by renaming it or, across file systems, by copying it.
+   * @throws `blobs/not-a-file` (a symbolic link or folder), `blobs/changed`
    */
-  adopt(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef>;
-  /** Bytes from `start` up to, not including, `end`. Errors: `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`. */
+  adopt(file: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef>;
+  /**
+   * Reads a blob, or the range from `start` to `end` (exclusive).
+   * @throws `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`
+   */
   read(id: BlobId, range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
   /**
-   * Reserves the declared size first. Errors: `blobs/exists` (it is here), `blobs/busy` (it is coming already),
-   * `blobs/no-space`, `blobs/bad-manifest`. `isCold`: nobody here waits to read it.
+   * Reserves space and starts receiving a blob. `isCold` means that no local reader is waiting for it.
+   * @throws `blobs/exists`, `blobs/busy` (already being received), `blobs/no-space`, `blobs/bad-manifest`
    */
   partial(id: BlobId, manifestBytes: Uint8Array, options?: { isCold?: boolean }): Promise<PartialBlob>;
   /**
-   * Whether the blob's file is here and intact; see integrity.ts. A damaged one is quarantined, so that it can be fetched again.
-   * Callers share one check, so `signal` should abort only when the program stops. Absent with a bucket.
+   * Whether the blob's file is present and intact (integrity.ts). A damaged file is quarantined so that it can be
+   * fetched again. Callers share one check, so `signal` should abort only at shutdown. Not available with a bucket.
    */
   verify?(id: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean>;
   /**
-   * Whether one of the files that a run has read in the last `ranMs` is damaged, or was in that time and has been replaced.
-   * Absent with a bucket.
+   * Whether any of a job's input blobs is damaged, or was damaged and replaced in the last `ranMs`. Not available with
+   * a bucket.
    */
   wasDamaged?(ids: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean>;
   /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
-  /** Reads the file of a damaged blob once more, and serves it again if it is whole. */
+  /** Re-verifies a damaged blob's file, and serves the blob again if the file is intact. */
   reinstate(id: BlobId): Promise<Reinstated>;
-  /** Blobs that were here and are not served: quarantined, or their file is missing. To be fetched again. */
+  /** Lists the blobs that must be fetched again because they are quarantined or their file is missing. */
   damaged(): readonly DamagedBlob[];
-  /** In order of id, those after the given one. */
+  /** Lists blobs in id order, starting after the given id. */
   list(after?: BlobId): AsyncIterable<KeptBlob>;
   /**
-   * Which of them are here. Whoever is told so may count on it: each is kept as if it had just come, and that is on disk when
-   * this resolves.
+   * Returns which of the blobs are present, and durably restarts their retention period so that the caller can rely on
+   * them.
    */
   keep(ids: readonly BlobId[]): Promise<Set<BlobId>>;
-  /** Something refers to them from now on: a removal that has not begun to delete is called off. */
+  /** Reports new references to the blobs, which cancels any removal that has not started deleting. */
   refer(ids: readonly BlobId[]): void;
   /**
-   * Deletes a blob if `mayGo` says so, and nobody brings it, is promised it or refers to it meanwhile. Returns whether it
-   * went. A crash leaves it whole, or gone.
+   * Deletes a blob if `canDelete` agrees and the blob is not stored, confirmed or referenced meanwhile. Returns whether
+   * it was deleted. A crash leaves the blob either intact or deleted.
    */
-  remove(id: BlobId, mayGo: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
-  /** Deletes the quarantined and the partly fetched copy of a blob. False while the blob is here or being fetched. */
+  remove(id: BlobId, canDelete: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
+  /** Deletes a blob's quarantined and partial files. Returns false if the blob is stored or being fetched. */
   removeRemnants?(id: BlobId): Promise<boolean>;
-  /** For a backup: nothing is removed from when it resolves until what it gives is called, once. */
+  /** Suspends all deletions, for a backup. Call the returned function exactly once to resume them. */
   holdAll?(): Promise<() => void>;
-  /** `freeBytes`: how much more it would take of other nodes' data. */
+  /** Returns storage statistics. `freeBytes` is the space left for other nodes' data. */
   usage(): { blobs: number; bytes: number; freeBytes: number };
-  /** What may still be written for users of this node, bytes. */
+  /** Returns the free space for this node's own users, in bytes. */
   room(): number;
   onAdded(listener: (ref: BlobRef) => void): () => void;
 }

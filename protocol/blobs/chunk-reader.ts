@@ -1,7 +1,6 @@
 /**
- * Reads chunks of blobs here for sending, and checks each before it leaves: a disk that rotted is noticed by its owner,
- * not by everyone who asks. Several reads may run at once; the last blob's file stays open, because chunks are asked for
- * in order.
+ * Reads chunks of local blobs and verifies them before sending, so that the owner detects disk corruption first. Reads
+ * may run concurrently. The last blob's file stays open, because chunks are requested in order.
  */
 import { open } from 'node:fs/promises';
 import type { ByteStream } from '../runtime/p2p/host.js';
@@ -24,12 +23,15 @@ interface OpenBlob {
 
 export class ChunkReader {
   private current: OpenBlob | undefined;
-  /** No more than were read ahead at one time. */
+  /** Reusable chunk buffers. The pool never exceeds the read-ahead depth. */
   private readonly spare: Uint8Array[] = [];
 
   constructor(private readonly blobs: ReadableBlobs) {}
 
-  /** Errors: `blobs/damaged`, after which the blob is in quarantine; `blobs/not-found`. */
+  /**
+   * Reads and verifies one chunk.
+   * @throws `blobs/not-found`, or `blobs/damaged` after quarantining the blob
+   */
   async read(id: BlobId, manifest: Manifest, chunk: number): Promise<Uint8Array> {
     const small = manifest.chunks.length === 1 ? await this.blobs.readSmall?.(id) : undefined;
     if (small !== undefined && chunkMatches(manifest, chunk, small)) return small;
@@ -37,7 +39,7 @@ export class ChunkReader {
     blob.reads += 1;
     try {
       const length = chunkLength(manifest.size, chunk);
-      // Twice: what is read wrongly once (memory, cable) is no reason to condemn a copy that may be the last.
+      // Read twice, so that a transient fault (memory, cable) does not quarantine what may be the last copy.
       for (let attempt = 0; attempt < 2; attempt++) {
         const bytes = await readOnce(blob, chunk, this.memoryFor(length));
         if (bytes !== undefined && chunkMatches(manifest, chunk, bytes)) return bytes;
@@ -46,14 +48,14 @@ export class ChunkReader {
       blob.reads -= 1;
       if (!blob.isCurrent) await closeUnused(blob);
     }
-    const reason = `chunk ${chunk} does not have the bytes of its manifest`;
+    const reason = `chunk ${chunk} does not match its hash in the manifest`;
     await this.blobs.quarantine(id, reason);
     throw blobErrors('damaged', { blob: id, reason });
   }
 
   /**
-   * An it-pipe transform before `toPackets`. Where the stream is done with what was written, a whole chunk's memory takes
-   * the next one: fresh memory costs a page fault for every 4 KiB.
+   * Returns an it-pipe transform, placed before `toPackets`, that recycles chunk buffers if the stream copies its
+   * writes. Fresh memory costs a page fault per 4 KiB.
    */
   reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
     const { spare } = this;
@@ -66,7 +68,7 @@ export class ChunkReader {
     };
   }
 
-  /** When no read runs any more. */
+  /** Closes the open file. Call after all reads have finished. */
   async close(): Promise<void> {
     const last = this.current;
     this.current = undefined;
@@ -80,7 +82,7 @@ export class ChunkReader {
   private use(id: BlobId): OpenBlob {
     if (this.current?.id === id) return this.current;
     const path = this.blobs.path(id);
-    // A failure to close is one of reading, which the reads themselves have told.
+    // Ignore close errors: the reads have already reported any problem with the file.
     if (this.current !== undefined) retire(this.current).catch(() => {});
     const opened: Promise<BlobFile> = this.blobs.open?.(id) ?? open(path, 'r');
     const file = opened.catch((error: unknown) => {

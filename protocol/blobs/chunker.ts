@@ -1,11 +1,11 @@
-/** Cuts what comes in into chunks of 1 MiB, whatever the sizes in which it comes. */
+/** Splits a byte stream into 1 MiB chunks. */
 import { CHUNK_BYTES } from '../wire/limits.js';
 
 const FIRST_BUFFER_BYTES = 16 * 1024;
 
 /**
- * Each chunk is a view of one buffer that the next chunk overwrites: use it before asking for the next. The buffer
- * starts small, because a node takes in many small files at once.
+ * Splits a stream into 1 MiB chunks. All chunks share a buffer, so consume each before requesting the next. The buffer
+ * starts small, because many small files may be stored concurrently.
  */
 export async function* chunksOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   let buffer = new Uint8Array(FIRST_BUFFER_BYTES);
@@ -14,7 +14,7 @@ export async function* chunksOf(source: AsyncIterable<Uint8Array>): AsyncGenerat
     let taken = 0;
     while (taken < part.length) {
       const step = Math.min(part.length - taken, CHUNK_BYTES - filled);
-      buffer = withRoom(buffer, filled, filled + step);
+      buffer = ensureCapacity(buffer, filled, filled + step);
       buffer.set(part.subarray(taken, taken + step), filled);
       filled += step;
       taken += step;
@@ -27,14 +27,14 @@ export async function* chunksOf(source: AsyncIterable<Uint8Array>): AsyncGenerat
   if (filled > 0) yield buffer.subarray(0, filled);
 }
 
-function withRoom(buffer: Uint8Array<ArrayBuffer>, filled: number, needed: number): Uint8Array<ArrayBuffer> {
+function ensureCapacity(buffer: Uint8Array<ArrayBuffer>, filled: number, needed: number): Uint8Array<ArrayBuffer> {
   if (needed <= buffer.length) return buffer;
   const larger = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(needed, buffer.length * 2)));
   larger.set(buffer.subarray(0, filled));
   return larger;
 }
 
-/** The same items, ending with the signal's reason when it aborts, even while the source is silent. */
+/** Wraps an iterable so that it throws the signal's reason on abort, even while waiting for an item. */
 export async function* abortable<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, undefined> {
   const iterator = source[Symbol.asyncIterator]();
   let ended = false;
@@ -48,12 +48,14 @@ export async function* abortable<T>(source: AsyncIterable<T>, signal: AbortSigna
       yield next.value;
     }
   } finally {
-    // Not awaited: a source that hangs in next() would hang here as well.
+    // Not awaited, because a source that hangs in `next()` would also hang in `return()`.
     if (!ended) iterator.return?.().then(undefined, () => {});
   }
 }
 
-/** A listener per item: racing one long-lived promise would keep a reaction for each item until the end. */
+/**
+ * Awaits the next item or the abort. Uses one listener per item, since racing a long-lived promise would leak memory.
+ */
 function nextOrAbort<T>(iterator: AsyncIterator<T>, signal: AbortSignal): Promise<IteratorResult<T>> {
   if (signal.aborted) return Promise.reject(signal.reason);
   return new Promise((resolve, reject) => {

@@ -1,6 +1,6 @@
 /**
- * Writes whole chunks past the system's page cache (`O_DIRECT`), for copies that nobody here is about to read. Filling the
- * cache costs more than decrypting and verifying do, and pushes out what jobs are reading (decision 056).
+ * Writes full chunks with `O_DIRECT`, for replicas that this node is not about to read. Filling the page cache costs
+ * more than decryption and verification, and evicts the data that jobs are reading (decision 056).
  */
 import { constants, statfsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -9,13 +9,16 @@ import { CHUNK_BYTES } from '../wire/limits.js';
 import type { Bytes } from './blob.js';
 import { type Disk, errnoOf } from './disk.js';
 
-/** Each holds one of Node's four threads until the disk has taken it, and syncs and commits need threads too. */
-const AT_ONCE = 2;
+/** Maximum concurrent direct writes. Each blocks one of Node's four I/O threads, which syncs and commits also need. */
+const CONCURRENCY = 2;
 const WASM_PAGE_BYTES = 64 * 1024;
-/** Linux's numbers for ext4, XFS, Btrfs and overlays. On a network's file system each write would wait for a round trip. */
+/**
+ * Linux file system type ids of ext4, XFS, Btrfs and overlayfs. On a network file system, each direct write would cost
+ * a round trip.
+ */
 const LOCAL_FILE_SYSTEMS = [0xef53, 0x58465342, 0x9123683e, 0x794c7630];
 
-/** Node's types have no WebAssembly. */
+/** Declared locally because Node's type definitions lack `WebAssembly`. */
 declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer } };
 
 export function suitsDirectWrites(folder: string): boolean {
@@ -23,30 +26,33 @@ export function suitsDirectWrites(folder: string): boolean {
 }
 
 export class DirectWrites {
-  private readonly limit = new Limit(AT_ONCE);
-  /** Made for the first file. */
+  private readonly limit = new Limit(CONCURRENCY);
+  /** Unused page-aligned buffers, allocated when the first file is opened. */
   private free: Uint8Array[] | undefined;
-  /** The file system or the memory of this process does not allow them, which holds for every file of the store. */
-  private isRefused = false;
+  /**
+   * Whether direct I/O is disabled for the whole store, because the file system rejected it or buffer allocation
+   * failed.
+   */
+  private isUnsupported = false;
 
   constructor(private readonly disk: Pick<Disk, 'write'>) {}
 
-  /** A second handle on a file that exists. Undefined: it is to be written through the cache. */
+  /** Opens an existing file for direct I/O. Returns undefined if the caller must use buffered writes. */
   async open(path: string): Promise<FileHandle | undefined> {
-    if (this.isRefused) return undefined;
+    if (this.isUnsupported) return undefined;
     try {
       this.free ??= alignedBuffers();
       return await open(path, constants.O_WRONLY | constants.O_DIRECT);
     } catch (error) {
-      this.isRefused = this.free === undefined || errnoOf(error) === 'EINVAL';
+      this.isUnsupported = this.free === undefined || errnoOf(error) === 'EINVAL';
       return undefined;
     }
   }
 
-  /** `bytes` are a whole chunk. False: it is to be written through the cache. Syncing the file is still the caller's. */
+  /** Writes one full chunk without syncing. Returns false if the caller must use a buffered write instead. */
   write(file: FileHandle, bytes: Bytes, position: number): Promise<boolean> {
     return this.limit.run(async () => {
-      const buffer = this.isRefused ? undefined : this.free?.pop();
+      const buffer = this.isUnsupported ? undefined : this.free?.pop();
       if (buffer === undefined) return false;
       try {
         let filled = 0;
@@ -58,7 +64,7 @@ export class DirectWrites {
         return true;
       } catch (error) {
         if (errnoOf(error) !== 'EINVAL') throw error;
-        this.isRefused = true;
+        this.isUnsupported = true;
         return false;
       } finally {
         this.free?.push(buffer);
@@ -67,9 +73,9 @@ export class DirectWrites {
   }
 }
 
-/** The system wants memory that begins at a page, and WebAssembly's is the only such memory that Node offers. */
+/** Allocates page-aligned buffers, as `O_DIRECT` requires. Only WebAssembly memory offers that in Node. */
 function alignedBuffers(): Uint8Array[] {
-  const pages = (AT_ONCE * CHUNK_BYTES) / WASM_PAGE_BYTES;
+  const pages = (CONCURRENCY * CHUNK_BYTES) / WASM_PAGE_BYTES;
   const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
-  return Array.from({ length: AT_ONCE }, (_, index) => new Uint8Array(buffer, index * CHUNK_BYTES, CHUNK_BYTES));
+  return Array.from({ length: CONCURRENCY }, (_, index) => new Uint8Array(buffer, index * CHUNK_BYTES, CHUNK_BYTES));
 }

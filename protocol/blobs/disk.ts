@@ -1,7 +1,4 @@
-/**
- * What the blob store asks of the disk and a test wants to fail on purpose: room, writing, syncing a folder. Everything
- * else goes to node:fs directly.
- */
+/** The blob store's disk operations into which tests inject faults. All others use node:fs directly. */
 import { statfsSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
@@ -14,14 +11,14 @@ export interface Disk {
   freeBytes(folder: string): number;
   /** Writes all of `bytes` at `position`. */
   write(file: FileHandle, bytes: Bytes, position: number): Promise<void>;
-  /** After it a rename inside the folder survives a power cut. */
+  /** Syncs a folder, so that earlier renames in it survive a power failure. */
   syncFolder(folder: string): Promise<void>;
   /**
-   * Makes a read-only file that does not exist yet, and syncs nothing. When it fails, nothing new is left. A disk without it
-   * has each file synced before it is recorded.
+   * Creates a new read-only file without syncing, and removes it on failure. If this method is absent, each file is
+   * synced before it is recorded.
    */
   create?(path: string, bytes: Uint8Array): Promise<void>;
-  /** Gives a file a second name. Absent: the system's own call. */
+  /** Creates a hard link. Defaults to the system call. */
   link?(file: string, name: string): Promise<void>;
 }
 
@@ -59,10 +56,10 @@ export const READ_ONLY = 0o444;
 
 async function fill(disk: Pick<Disk, 'write'>, file: FileHandle, bytes: Bytes): Promise<void> {
   await disk.write(file, bytes, 0);
-  await file.chmod(READ_ONLY); // whatever the umask took away
+  await file.chmod(READ_ONLY); // Restore permission bits that the umask removed.
 }
 
-/** Makes a read-only file that does not exist yet, fsynced when it resolves. */
+/** Creates a new read-only file and syncs it. */
 export async function writeSealed(disk: Pick<Disk, 'write'>, path: string, bytes: Bytes): Promise<void> {
   const file = await open(path, 'wx', READ_ONLY);
   try {
@@ -73,7 +70,7 @@ export async function writeSealed(disk: Pick<Disk, 'write'>, path: string, bytes
   }
 }
 
-/** What the system takes in one call. */
+/** Maximum number of buffers in one `writev` call. */
 const VECTORS_MAX = 1024;
 
 function withoutFirst(parts: readonly Uint8Array[], bytes: number): Uint8Array[] {
@@ -87,7 +84,7 @@ function withoutFirst(parts: readonly Uint8Array[], bytes: number): Uint8Array[]
   return rest;
 }
 
-/** A full disk has one name here, whoever noticed it. */
+/** Converts any disk-full error to `blobs/no-space`. Returns other errors unchanged. */
 export function asSpaceError(error: unknown, needed: number): unknown {
   const code = errnoOf(error);
   const isFull = code === 'ENOSPC' || code === 'EDQUOT' || isDomainError(error, 'store/full');

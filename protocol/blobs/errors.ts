@@ -1,21 +1,21 @@
-/** What can go wrong with blobs, here and on the way to another node. */
+/** Errors of blob storage and transfer. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const blobErrors = defineErrors('blobs', {
   'not-found': {
     kind: 'not-found',
     say: 'The blob {blob} is not on this node.',
-    mend: 'Fetch it from a holder first.',
+    mend: 'Fetch the blob from a node that holds a copy.',
   },
   'malformed-id': {
     kind: 'malformed-id',
-    say: '"{blob}" is not the id of a blob.',
-    mend: 'Ids of blobs begin with "bafkr4i" and have 59 characters.',
+    say: '"{blob}" is not a valid blob id.',
+    mend: 'Blob ids start with "bafkr4i" and are 59 characters long.',
   },
   'bad-manifest': {
     kind: 'corrupt',
     say: 'The manifest of blob {blob} is not valid: {reason}.',
-    mend: 'Fetch it from another holder.',
+    mend: 'Fetch the blob from another holder.',
   },
   'bad-record': {
     kind: 'corrupt',
@@ -24,102 +24,102 @@ export const blobErrors = defineErrors('blobs', {
   },
   'wrong-bytes': {
     kind: 'corrupt',
-    say: 'Chunk {chunk} of blob {blob} does not have the bytes that its manifest promises.',
-    mend: 'Nothing was stored; it is fetched from another holder.',
+    say: 'Chunk {chunk} of blob {blob} does not match its hash in the manifest.',
+    mend: 'The chunk was discarded and will be fetched from another holder.',
   },
   'bad-range': {
     kind: 'bad-request',
-    say: 'Bytes {start} to {end} are not inside blob {blob}, which has {size}.',
-    mend: 'Ask for a range inside the blob.',
+    say: 'The byte range {start} to {end} is outside blob {blob}, whose size is {size}.',
+    mend: 'Request a range within the size of the blob.',
   },
   incomplete: {
     kind: 'conflict',
-    say: 'Blob {blob} still lacks {missing} of its chunks.',
+    say: 'Blob {blob} is still missing {missing} of its chunks.',
     mend: 'Write the missing chunks first.',
   },
   exists: {
     kind: 'conflict',
-    say: 'Blob {blob} is already here.',
+    say: 'Blob {blob} is already stored on this node.',
     mend: 'Nothing needs to be done.',
   },
   busy: {
     kind: 'conflict',
-    say: 'Blob {blob} is being received already.',
-    mend: 'Wait until that has ended and ask again.',
+    say: 'Blob {blob} is already being received.',
+    mend: 'Wait for that transfer to finish, then try again.',
   },
   'bucket-away': {
     kind: 'unavailable',
-    say: 'The bucket that keeps the data does not take it now: {reason}.',
-    mend: 'Nothing is lost: whoever has the data brings them again. Look whether the bucket can be reached with the options repository.s3.*.',
+    say: 'The storage bucket is unavailable: {reason}.',
+    mend: 'No data was lost; the senders will retry. Check the repository.s3.* options and that the bucket is reachable.',
   },
   'no-space': {
     kind: 'no-space',
-    say: 'There is no room for {needed} more bytes of data on this node.',
-    mend: 'Free some space on the disk or raise storage.capacityBytes; it goes on by itself afterwards.',
+    say: 'This node does not have enough free space for {needed} more bytes.',
+    mend: 'Free up disk space or raise storage.capacityBytes. Work then resumes automatically.',
   },
   'too-large': {
     kind: 'too-large',
     say: 'The data is larger than {sizeMax} bytes.',
-    mend: 'Split it, or ask the administrator for a larger limit.',
+    mend: 'Split the data into smaller files, or ask the administrator to raise the limit.',
   },
   'not-a-file': {
     kind: 'bad-request',
-    say: '{file} is not a plain file: {reason}.',
+    say: '{file} is not a regular file: {reason}.',
     mend: 'Give the path of a regular file.',
   },
   changed: {
     kind: 'conflict',
-    say: '{file} changed while it was taken in.',
+    say: '{file} was modified while it was being stored.',
     mend: 'Close the file in every program and try again.',
   },
   damaged: {
     kind: 'corrupt',
     say: 'The file of blob {blob} on this node is damaged: {reason}.',
-    mend: 'It was moved aside; fetch the blob from another holder.',
+    mend: 'The file was quarantined. Fetch the blob from another holder.',
   },
   unavailable: {
     kind: 'unavailable',
-    say: 'Blob {blob} could not be had from any of {sources} sources: {reasons}.',
-    mend: 'Try again when a holder can be reached.',
+    say: 'Blob {blob} could not be fetched (sources tried: {sources}): {reasons}.',
+    mend: 'Try again when a node that holds a copy is reachable.',
   },
   'not-allowed': {
     kind: 'forbidden',
-    say: 'The other node does not take or give blob {blob}: {reason}.',
-    mend: 'Ask a node that holds data of this account.',
+    say: 'The other node refused to transfer blob {blob}: {reason}.',
+    mend: "Send the request to a node that holds this account's data.",
   },
   'too-many': {
     kind: 'too-many',
-    say: 'Too many requests for blobs at once.',
-    mend: 'Go on more slowly.',
+    say: 'There are too many concurrent blob requests.',
+    mend: 'Wait for some transfers to finish, then try again.',
   },
   refused: {
     kind: 'unavailable',
     say: '{reason} ({code})',
-    mend: 'Another holder is asked.',
+    mend: 'Another holder will be tried.',
   },
   protocol: {
     kind: 'bad-request',
-    say: 'The other node broke the blob protocol: {reason}.',
-    mend: 'Both nodes may need the same version.',
+    say: 'The other node violated the blob protocol: {reason}.',
+    mend: 'Check that both nodes run the same version.',
   },
   stalled: {
     kind: 'timeout',
-    say: 'Nothing came from the other node for {seconds} seconds.',
-    mend: 'It is tried again, or another holder is asked.',
+    say: 'The transfer with the other node made no progress for {seconds} seconds.',
+    mend: 'The transfer will be retried, possibly with another holder.',
   },
   failed: {
     kind: 'internal',
     say: 'Blob {blob} could not be stored or read on the other node.',
-    mend: "The cause is in that node's log.",
+    mend: "See the other node's log for the cause.",
   },
   'given-up': {
     kind: 'unavailable',
-    say: 'The sender gave up blob {blob}: {reason}.',
-    mend: 'It is fetched from another holder.',
+    say: 'The sender aborted the transfer of blob {blob}: {reason}.',
+    mend: 'The blob will be fetched from another holder.',
   },
   stopped: {
     kind: 'unavailable',
     say: 'The blob store is stopping.',
-    mend: 'Try again when the node runs.',
+    mend: 'Try again after the node has restarted.',
   },
 });

@@ -1,8 +1,8 @@
 /**
- * A conversation of `/galaxy/blob/1` on a TLS connection of its own, which costs half the processor time of Noise and yamux.
- * Each side gives the other a key over libp2p. The receiver of the bytes dials; where it cannot, the sender does; where
- * neither can, the caller stays on libp2p. The stream on which they agreed stays open, and its end ends the lane: so
- * whatever cuts a peer off (a revocation, a game day, a dead line) cuts its lanes too.
+ * The fast transfer channel ("lane") runs `/galaxy/blob/1` over a dedicated TLS connection, which needs half the CPU
+ * time of Noise and yamux. The peers exchange keys over libp2p. The receiver dials first, then the sender; if both
+ * fail, the transfer stays on libp2p. The channel closes with its libp2p control stream, so anything that disconnects a
+ * peer (revocation, a failure drill, a dead link) also closes its channels.
  */
 import type { Clock } from '../runtime/clock.js';
 import { asError, isDomainError, printable, reasonText } from '../runtime/errors.js';
@@ -17,7 +17,7 @@ import { broken } from './frames.js';
 import { LANE_ADDRESSES_MAX, LANE_KEY_BYTES, LANE_NAME_BYTES, laneChannel } from './lane-messages.js';
 
 export interface FastLaneDeps {
-  /** Without `lanes` (switched off, or a host in memory) there is never a lane. */
+  /** The peer-to-peer host. Without `lanes` (disabled, or an in-memory host), no fast channel is opened. */
   host: Pick<Host, 'openStream' | 'handle' | 'addresses' | 'lanes'>;
   clock: Clock;
   random: Random;
@@ -28,18 +28,18 @@ interface Invitation {
   name: string;
   key: string;
   addresses: string[];
-  /** Releases before 0.3.0 ignore and omit it, and use one connection. */
+  /** Number of parallel connections. Releases before 0.3.0 ignore and omit it, and use one. */
   stripes?: number | undefined;
 }
 
-/** The stream on which a lane is agreed, as both sides see it. */
+/** The libp2p stream on which both peers negotiate a fast channel. */
 interface Control {
   readonly peer: string;
   send(message: { type: 'dialled'; ok: boolean }): Promise<void>;
   receive(signal?: AbortSignal): Promise<{ type: string; ok?: boolean } | undefined>;
 }
 
-interface Meeting {
+interface Negotiation {
   lanes: Lanes;
   control: Control;
   expected: ExpectedLane;
@@ -47,84 +47,85 @@ interface Meeting {
   receives: boolean;
 }
 
-/** The line is to blame for these, and not the caller who gave up. */
-const LINE_FAULTS = ['stream/closed', 'wire/truncated', 'blobs/stalled', 'blobs/protocol'];
+/** Error codes that indicate a connection failure, as opposed to cancellation by the caller. */
+const CONNECTION_ERROR_CODES = ['stream/closed', 'wire/truncated', 'blobs/stalled', 'blobs/protocol'];
 
 export function isLineFault(error: unknown): boolean {
-  return isDomainError(error) && LINE_FAULTS.includes(error.code);
+  return isDomainError(error) && CONNECTION_ERROR_CODES.includes(error.code);
 }
 
 export class FastLane {
-  /** Until when a peer is not asked for a lane. */
-  private readonly resting = new Recent<string, number>(PEERS_MAX);
-  /** Until when a peer is not dialled, and why; it may still dial us. */
-  private readonly undialled = new Recent<string, { until: number; reason: string }>(PEERS_MAX);
+  /** For each peer, the time before which no new fast channel is requested. */
+  private readonly backoffUntil = new Recent<string, number>(PEERS_MAX);
+  /** For each peer that could not be dialled, the back-off deadline and reason. The peer may still dial this node. */
+  private readonly dialFailures = new Recent<string, { until: number; reason: string }>(PEERS_MAX);
 
   constructor(private readonly deps: FastLaneDeps) {}
 
-  /** Whether asking the peer is worth a try. */
+  /** Whether fast channels are enabled and the peer is not in a back-off period. */
   mayOpen(peer: string): boolean {
-    return this.deps.host.lanes !== undefined && (this.resting.get(peer) ?? 0) <= this.deps.clock.monotonic();
+    return this.deps.host.lanes !== undefined && (this.backoffUntil.get(peer) ?? 0) <= this.deps.clock.monotonic();
   }
 
-  /** Undefined when there is no lane to this peer, or the signal has aborted. Never rejects. */
+  /** Opens a fast channel to a peer. Returns undefined on failure or abort; never rejects. */
   async open(peer: string, role: 'receiver' | 'sender', signal?: AbortSignal): Promise<ByteStream | undefined> {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined || !this.mayOpen(peer)) return undefined;
     try {
       return await within(clock, LIMITS.lane.deadlineMs, signal, (limit) =>
-        this.ask(lanes, peer, role === 'receiver', limit),
+        this.request(lanes, peer, role === 'receiver', limit),
       );
     } catch (error) {
       if (signal?.aborted) return undefined;
-      // A peer that is not there says nothing about lanes, and the caller is about to find that out itself.
-      const isAway = isDomainError(error) && error.code.startsWith('host/') && error.code !== 'host/not-supported';
-      if (!isAway) this.rest(lanes, peer, error);
+      // Do not back off if the peer is unreachable altogether: that is not a failure of the fast channel.
+      const isUnreachable =
+        isDomainError(error) && error.code.startsWith('host/') && error.code !== 'host/not-supported';
+      if (!isUnreachable) this.backOff(lanes, peer, error);
       return undefined;
     }
   }
 
-  /** `converse` is what serves a stream of `/galaxy/blob/1`. */
-  async serve(converse: (stream: ByteStream) => Promise<void>): Promise<void> {
+  /** Accepts fast channels and passes each to the given `/galaxy/blob/1` stream handler. */
+  async serve(handleStream: (stream: ByteStream) => Promise<void>): Promise<void> {
     const { host, clock } = this.deps;
     const { lanes } = host;
     if (lanes === undefined) return;
     await serveChannel({ host, clock }, laneChannel, async (control) => {
       const lane = await within(clock, LIMITS.lane.deadlineMs, undefined, async (limit) => {
         const theirs = await control.receive(limit);
-        if (theirs?.type !== 'ask') throw broken('a lane begins with asking for it');
+        if (theirs?.type !== 'ask') throw broken('fast channel negotiation must start with an "ask" message');
         return this.invite(lanes, control.peer, theirs.stripes ?? 1, async (ours, expected) => {
           await control.send({ type: 'agree', ...ours });
-          return this.meet({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
+          return this.connect({ lanes, control, expected, theirs, receives: !theirs.receives }, limit);
         });
       });
-      const tied = tie(lane, control);
+      const tied = bindToControlStream(lane, control);
       try {
-        await converse(lane);
-        // Who has asked ends the stream, once it has read everything.
+        await handleStream(lane);
+        // The initiator closes the control stream after it has read all data.
         await waitAtMost(clock, LIMITS.lane.deadlineMs, Promise.all([lane.closeWrite(), tied]));
       } finally {
-        lane.abort(new Error('the conversation is over'));
+        lane.abort(new Error('the blob exchange has finished'));
       }
     });
   }
 
-  private async ask(lanes: Lanes, peer: string, receives: boolean, limit: AbortSignal): Promise<Lane> {
+  private async request(lanes: Lanes, peer: string, receives: boolean, limit: AbortSignal): Promise<Lane> {
     const { host, clock } = this.deps;
     const control = await openChannel(host, peer, laneChannel, limit, clock);
     try {
       const lane = await this.invite(lanes, peer, lanes.stripesFor?.(peer) ?? 1, async (ours, expected) => {
         await control.send({ type: 'ask', receives, ...ours });
         const theirs = await control.receive(limit);
-        if (theirs?.type !== 'agree') throw broken('a lane was neither agreed to nor refused');
+        if (theirs?.type !== 'agree') throw broken('the fast channel request was neither accepted nor rejected');
         expected.narrow?.(theirs.stripes ?? 1);
-        return this.meet({ lanes, control, expected, theirs, receives }, limit);
+        return this.connect({ lanes, control, expected, theirs, receives }, limit);
       });
-      void tie(lane, control);
+      void bindToControlStream(lane, control);
       void lane.ended.then((failure) => {
         if (failure === undefined) return control.close().catch((error: unknown) => control.abort(asError(error)));
-        if (isLineFault(failure)) this.rest(lanes, peer, failure, LANE_BROKEN_MS);
+        if (isLineFault(failure)) this.backOff(lanes, peer, failure, LANE_BROKEN_MS);
         return control.abort(failure);
       });
       return lane;
@@ -134,7 +135,10 @@ export class FastLane {
     }
   }
 
-  /** Our key is good while `agree` runs. A lane that came in by it stays only if it is the one agreed on. */
+  /**
+   * Creates a one-time key that is valid while `agree` runs. An inbound connection that used it is closed unless it is
+   * the agreed channel.
+   */
   private async invite(
     lanes: Lanes,
     peer: string,
@@ -148,7 +152,7 @@ export class FastLane {
       addresses: host.addresses().slice(0, LANE_ADDRESSES_MAX),
       ...(stripes > 1 && { stripes }),
     };
-    const expected = lanes.expect(peer, PROTOCOLS.blob, passOf(ours));
+    const expected = lanes.expect(peer, PROTOCOLS.blob, toCredentials(ours));
     let isTaken = false;
     try {
       const { lane, hasComeIn } = await agree(ours, expected);
@@ -159,59 +163,70 @@ export class FastLane {
     }
   }
 
-  /** Only the word of who has dialled counts, so that both agree when a handshake ends just as its time is up. */
-  private async meet(meeting: Meeting, limit: AbortSignal): Promise<{ lane: Lane; hasComeIn: boolean }> {
-    const { control, expected, receives } = meeting;
+  /**
+   * Lets each side dial in turn. Only the dialler's report counts, so both sides agree even if a handshake completes at
+   * the deadline.
+   */
+  private async connect(negotiation: Negotiation, limit: AbortSignal): Promise<{ lane: Lane; hasComeIn: boolean }> {
+    const { control, expected, receives } = negotiation;
     for (const isOurTurn of [receives, !receives]) {
       if (isOurTurn) {
-        const lane = await this.dial(meeting, limit);
+        const lane = await this.dial(negotiation, limit);
         await control.send({ type: 'dialled', ok: lane !== undefined }).catch((error: unknown) => {
           lane?.abort(asError(error));
           throw error;
         });
         if (lane !== undefined) return { lane, hasComeIn: false };
       } else {
-        const word = await control.receive(limit);
-        if (word?.type !== 'dialled') throw broken('it does not say whether it has dialled');
-        if (word.ok) return { lane: await orAborted(expected.arrived, limit), hasComeIn: true };
+        const report = await control.receive(limit);
+        if (report?.type !== 'dialled') throw broken('the peer did not report its dial result');
+        if (report.ok) return { lane: await orAborted(expected.arrived, limit), hasComeIn: true };
       }
     }
-    throw new Error(`neither side reaches the other; from here: ${this.undialled.get(control.peer)?.reason}`);
+    throw new Error(
+      `neither peer can reach the other; local dial error: ${this.dialFailures.get(control.peer)?.reason}`,
+    );
   }
 
-  private async dial({ lanes, control: { peer }, theirs }: Meeting, signal: AbortSignal): Promise<Lane | undefined> {
+  private async dial(
+    { lanes, control: { peer }, theirs }: Negotiation,
+    signal: AbortSignal,
+  ): Promise<Lane | undefined> {
     const { clock } = this.deps;
-    if ((this.undialled.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
+    if ((this.dialFailures.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
     try {
       return await within(clock, LANE_DIAL_MS, signal, (limit) =>
-        lanes.dial(peer, PROTOCOLS.blob, { ...passOf(theirs), addresses: theirs.addresses }, limit),
+        lanes.dial(peer, PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
       );
     } catch (error) {
       signal.throwIfAborted();
-      this.undialled.set(peer, { until: clock.monotonic() + LANE_REST_MS, reason: reasonText(error) });
+      this.dialFailures.set(peer, { until: clock.monotonic() + LANE_REST_MS, reason: reasonText(error) });
       return undefined;
     }
   }
 
-  private rest(lanes: Lanes, peer: string, error: unknown, ms = LANE_REST_MS): void {
+  private backOff(lanes: Lanes, peer: string, error: unknown, ms = LANE_REST_MS): void {
     const { clock, log } = this.deps;
     lanes.counts.missed += 1;
     if (this.mayOpen(peer)) {
       const data = { peer, reason: printable(reasonText(error)), minutes: ms / 60_000 };
-      log.info(data, 'no fast lane to this peer; large files go through libp2p for a while');
+      log.info(data, 'fast transfer channel unavailable for this peer; using libp2p for large files temporarily');
     }
-    this.resting.set(peer, clock.monotonic() + ms);
+    this.backoffUntil.set(peer, clock.monotonic() + ms);
   }
 }
 
-/** Whatever happens next on the control stream ends the lane, its proper end too: else a peer could untie it. */
-function tie(lane: Lane, control: Control): Promise<void> {
+/**
+ * Aborts the fast channel on any further control stream event, even a clean close, so that it cannot outlive that
+ * stream.
+ */
+function bindToControlStream(lane: Lane, control: Control): Promise<void> {
   return control.receive().then(
-    () => lane.abort(broken('the stream that the lane belongs to has ended')),
+    () => lane.abort(broken('the control stream of the fast channel was closed')),
     (error: unknown) => lane.abort(asError(error)),
   );
 }
 
-function passOf({ name, key, stripes }: Invitation) {
+function toCredentials({ name, key, stripes }: Invitation) {
   return { name, key: Buffer.from(key, 'hex'), stripes };
 }

@@ -1,17 +1,16 @@
 /**
- * Which source brings which chunks of one blob. Pure. Runs of chunks are handed out in order; what a dropped source did
- * not bring is handed out again; and when nothing is left to hand out, an idle source is given chunks that another one
- * still owes, so that the slowest does not decide when the blob is whole. Chunks that readers wait for go before all
- * others, and the order goes on from them.
+ * Assigns the chunks of one blob to sources, without I/O. Ranges are assigned in order, and a dropped source's chunks
+ * are reassigned. When none are left, idle sources duplicate outstanding requests, so that the slowest source does not
+ * delay completion. Chunks that readers wait for have priority, and assignment continues from there.
  */
 import type { Bitmap } from './bitmap.js';
 
-/** Sources that may be asked for the same chunk. */
-const HOLDERS_MAX = 2;
+/** Maximum number of sources from which the same chunk is requested. */
+const SOURCES_PER_CHUNK_MAX = 2;
 
 /**
- * A reader's chunk is asked of one more source when so many others have come since it was asked for: its source hangs, or
- * is far slower than the rest. A time in place of this count would fetch everything twice on a slow line.
+ * A chunk that a reader waits for is also requested from another source once this many other chunks have arrived first.
+ * A timeout instead of a count would fetch everything twice on a slow link.
  */
 export const OVERTAKEN_CHUNKS = 24;
 
@@ -22,18 +21,18 @@ export interface Run {
 
 export class FetchPlan {
   private cursor = 0;
-  /** Received or handed out at least once. */
-  private readonly handed: Bitmap;
+  /** Chunks that were received or assigned at least once. */
+  private readonly assigned: Bitmap;
   private readonly received: Bitmap;
-  /** Handed out and not received, the longest waiting first. */
-  private readonly owed = new Map<number, string[]>();
-  /** For each owed chunk, how many had been received when it was last handed out. */
-  private readonly handedAt = new Map<number, number>();
+  /** The sources of each assigned chunk that has not arrived, oldest first. */
+  private readonly outstanding = new Map<number, string[]>();
+  /** For each outstanding chunk, the number of received chunks at the time of its last assignment. */
+  private readonly assignedAt = new Map<number, number>();
   private returned: number[] = [];
   private readonly wanted = new Set<{ chunk: number }>();
 
   constructor(present: Bitmap) {
-    this.handed = present.copy();
+    this.assigned = present.copy();
     this.received = present.copy();
   }
 
@@ -41,28 +40,28 @@ export class FetchPlan {
     return this.received.isFull;
   }
 
-  /** Chunks that lack. */
+  /** The number of missing chunks. */
   get left(): number {
     return this.received.length - this.received.count;
   }
 
-  /** Chunks that lack and that nobody was asked for. */
+  /** The number of missing chunks that are not assigned to a source. */
   get unasked(): number {
-    return this.handed.length - this.handed.count + this.returned.length;
+    return this.assigned.length - this.assigned.count + this.returned.length;
   }
 
   has(chunk: number): boolean {
     return this.received.has(chunk);
   }
 
-  /** A reader waits for the chunk. Returns what ends that. */
+  /** Prioritises a chunk that a reader is waiting for. Returns a function that removes the priority. */
   want(chunk: number): () => void {
-    const wish = { chunk };
-    this.wanted.add(wish);
-    return () => this.wanted.delete(wish);
+    const request = { chunk };
+    this.wanted.add(request);
+    return () => this.wanted.delete(request);
   }
 
-  /** The next chunks for a source to bring; undefined when there is nothing for it to do now. */
+  /** Assigns the next chunk range to a source. Returns undefined if there is currently no work for it. */
   take(source: string, countMax: number): Run | undefined {
     return (
       this.takeWanted(source, countMax) ??
@@ -72,26 +71,27 @@ export class FetchPlan {
     );
   }
 
-  /** Chunks that a source brings without having been asked by `take`. */
+  /** Assigns to a source the chunks that were requested from it outside of `take`. */
   claim(source: string, { start, count }: Run): void {
-    for (let chunk = start; chunk < start + count; chunk++) if (!this.received.has(chunk)) this.owe(source, chunk);
+    for (let chunk = start; chunk < start + count; chunk++)
+      if (!this.received.has(chunk)) this.assignChunk(source, chunk);
   }
 
   got(chunk: number): void {
     this.received.add(chunk);
-    this.handed.add(chunk);
-    this.owed.delete(chunk);
-    this.handedAt.delete(chunk);
+    this.assigned.add(chunk);
+    this.outstanding.delete(chunk);
+    this.assignedAt.delete(chunk);
   }
 
-  /** The source brings nothing more. */
+  /** Removes a source and makes its outstanding chunks available for reassignment. */
   drop(source: string): void {
-    for (const [chunk, sources] of this.owed) {
+    for (const [chunk, sources] of this.outstanding) {
       if (!sources.includes(source)) continue;
       const others = sources.filter((other) => other !== source);
-      if (others.length > 0) this.owed.set(chunk, others);
+      if (others.length > 0) this.outstanding.set(chunk, others);
       else {
-        this.owed.delete(chunk);
+        this.outstanding.delete(chunk);
         this.returned.push(chunk);
       }
     }
@@ -100,16 +100,16 @@ export class FetchPlan {
 
   private takeWanted(source: string, countMax: number): Run | undefined {
     const isOvertaken = (chunk: number) =>
-      this.owed.get(chunk)?.includes(source) === false &&
-      this.received.count - (this.handedAt.get(chunk) ?? 0) >= OVERTAKEN_CHUNKS;
+      this.outstanding.get(chunk)?.includes(source) === false &&
+      this.received.count - (this.assignedAt.get(chunk) ?? 0) >= OVERTAKEN_CHUNKS;
     for (const { chunk } of this.wanted) {
-      if (!this.handed.has(chunk)) {
+      if (!this.assigned.has(chunk)) {
         this.cursor = chunk;
         return this.takeNew(source, countMax);
       }
       let count = 0;
       while (count < countMax && isOvertaken(chunk + count)) count += 1;
-      if (count > 0) return this.hand(source, chunk, count);
+      if (count > 0) return this.assignRange(source, chunk, count);
     }
     return undefined;
   }
@@ -121,42 +121,42 @@ export class FetchPlan {
     let count = 1;
     while (count < countMax && this.returned[count] === start + count) count += 1;
     this.returned.splice(0, count);
-    return this.hand(source, start, count);
+    return this.assignRange(source, start, count);
   }
 
   private takeNew(source: string, countMax: number): Run | undefined {
-    if (this.handed.isFull) return undefined;
-    while (this.handed.has(this.cursor)) this.cursor = (this.cursor + 1) % this.handed.length;
+    if (this.assigned.isFull) return undefined;
+    while (this.assigned.has(this.cursor)) this.cursor = (this.cursor + 1) % this.assigned.length;
     const start = this.cursor;
     let count = 1;
-    while (count < countMax && start + count < this.handed.length && !this.handed.has(start + count)) count += 1;
-    return this.hand(source, start, count);
+    while (count < countMax && start + count < this.assigned.length && !this.assigned.has(start + count)) count += 1;
+    return this.assignRange(source, start, count);
   }
 
   private steal(source: string, countMax: number): Run | undefined {
     const isFree = (chunk: number) => {
-      const sources = this.owed.get(chunk);
-      return sources !== undefined && sources.length < HOLDERS_MAX && !sources.includes(source);
+      const sources = this.outstanding.get(chunk);
+      return sources !== undefined && sources.length < SOURCES_PER_CHUNK_MAX && !sources.includes(source);
     };
-    for (const start of this.owed.keys()) {
+    for (const start of this.outstanding.keys()) {
       if (!isFree(start)) continue;
       let count = 1;
       while (count < countMax && isFree(start + count)) count += 1;
-      return this.hand(source, start, count);
+      return this.assignRange(source, start, count);
     }
     return undefined;
   }
 
-  private hand(source: string, start: number, count: number): Run {
-    for (let chunk = start; chunk < start + count; chunk++) this.owe(source, chunk);
+  private assignRange(source: string, start: number, count: number): Run {
+    for (let chunk = start; chunk < start + count; chunk++) this.assignChunk(source, chunk);
     return { start, count };
   }
 
-  private owe(source: string, chunk: number): void {
-    this.handed.add(chunk);
-    this.handedAt.set(chunk, this.received.count);
-    const sources = this.owed.get(chunk);
-    if (sources === undefined) this.owed.set(chunk, [source]);
+  private assignChunk(source: string, chunk: number): void {
+    this.assigned.add(chunk);
+    this.assignedAt.set(chunk, this.received.count);
+    const sources = this.outstanding.get(chunk);
+    if (sources === undefined) this.outstanding.set(chunk, [source]);
     else if (!sources.includes(source)) sources.push(source);
   }
 }

@@ -1,9 +1,7 @@
 /**
- * The fetch of one blob, from all its sources.
- *
- * asking (no manifest yet) → running → done | failed
- * The first source is asked for the manifest and the first chunks in one request. Another joins when nothing came for
- * `BLOB_HEDGE_MS`, when one fails, or when there is enough left for several.
+ * The fetch of one blob from all its sources. States: awaiting manifest → running → done | failed.
+ * One request gets the manifest and first chunks from the first source. Another source is added after `BLOB_HEDGE_MS`
+ * without progress, when a source fails, or when enough chunks remain.
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { isDomainError, printable, reasonText } from '../runtime/errors.js';
@@ -45,20 +43,22 @@ export interface FetchDeps {
 }
 
 const BUSY_RETRY_MS = 250;
-/** With less left than this for each, another source costs more than it brings. */
+/** Minimum number of remaining chunks per source for which an additional source is worthwhile. */
 const CHUNKS_PER_SOURCE_MIN = 4;
-/** Asked for together with the manifest, before it is known what an earlier try has left. */
+/** Number of chunks requested with the manifest, before the progress of earlier attempts is known. */
 const FIRST_CHUNKS = 4;
-/** Runs are short while somebody reads: a chunk that she jumps to waits behind those that are asked for already. */
+/** Chunks per request while a reader is active. Small, because a seek has to wait behind earlier requests. */
 const READ_RUN_CHUNKS = 2;
-/** Short runs leave a long line idle. Each wait this long for an answer adds a request under way, up to the second number. */
-const IDLE_LINE_MS = 30;
+/**
+ * Each response slower than this adds one pipelined request, up to `READ_GETS_MAX`, to keep a high-latency link busy.
+ */
+const SLOW_RESPONSE_MS = 30;
 const READ_GETS_MAX = 8;
-/** While a reader waits for the manifest, one more source is asked this often. */
+/** Interval at which another source is added while a reader waits for the manifest. */
 const READ_HEDGE_MS = 250;
 
 export class Flight implements ComingBlob {
-  /** Settles when the blob is here or cannot be had; cleaning up goes on a little longer. */
+  /** Settles when the fetch succeeds or fails. Cleanup may still be running. */
   readonly ended: Promise<BlobRef>;
   private settle: { resolve: (ref: BlobRef) => void; reject: (error: unknown) => void } | undefined;
   private readonly stop = new AbortController();
@@ -74,10 +74,10 @@ export class Flight implements ComingBlob {
   private isFinishing = false;
   private isStarted = false;
   private cancelHedge: Cancel | undefined;
-  private hasMoved = false;
-  /** Idle sources that wait for work to come back from a dropped one. */
-  private readonly workBack = new Listeners();
-  /** Readers hear of the manifest, of each chunk, and of the end. */
+  private hasProgressed = false;
+  /** Wakes idle sources when chunks become available for reassignment. */
+  private readonly workAvailable = new Listeners();
+  /** Notifies readers when the manifest or a chunk arrives, and when the fetch finishes. */
   private readonly progress = new Listeners();
   private isRead = false;
 
@@ -85,7 +85,7 @@ export class Flight implements ComingBlob {
     private readonly deps: FetchDeps,
     private readonly id: BlobId,
     private readonly expectedSize: number | undefined,
-    /** Given for a blob that is expected to be small. */
+    /** The shared stream to use if the blob is expected to be small. */
     private readonly smallGets?: SmallGets,
   ) {
     this.ended = new Promise((resolve, reject) => {
@@ -103,21 +103,22 @@ export class Flight implements ComingBlob {
     if (this.isStarted) this.advance();
   }
 
-  addReader(onComing: OnComing): void {
+  addReader(onIncoming: OnComing): void {
     this.isRead = true;
-    if (this.plan !== undefined) onComing(this);
+    if (this.plan !== undefined) onIncoming(this);
     else if (this.settle !== undefined) {
       const cancel = this.deps.clock.every(READ_HEDGE_MS, () => this.startAnother());
       void this.progress.next().then(() => {
         cancel();
-        if (this.plan !== undefined) onComing(this);
+        if (this.plan !== undefined) onIncoming(this);
       });
     }
   }
 
   async chunk(index: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const { plan, partial, id, size } = this;
-    if (plan === undefined || partial === undefined) throw new Error('a blob was read before its manifest came');
+    if (plan === undefined || partial === undefined)
+      throw new Error('cannot read a blob before its manifest has arrived');
     if (partial.manifest.chunks[index] === undefined) {
       const start = index * partial.manifest.chunkSize;
       throw blobErrors('bad-range', { blob: id, start, end: start + 1, size });
@@ -128,7 +129,7 @@ export class Flight implements ComingBlob {
     } finally {
       unwant();
     }
-    // Once all chunks are here the reader waits for the store, so a download that has ended has left a copy.
+    // Once all chunks have arrived, wait until the blob is stored, so that a completed download implies a local copy.
     if (this.settle !== undefined && !this.isFinishing) {
       const bytes = await partial.read(index).catch((error: unknown) => {
         this.fail(error);
@@ -140,7 +141,7 @@ export class Flight implements ComingBlob {
     return undefined;
   }
 
-  /** A caller that gives up takes the fetch with it only when it was the last. */
+  /** Waits for the fetch. It is cancelled only when all waiting callers have aborted. */
   join(signal: AbortSignal | undefined): Promise<BlobRef> {
     this.callers += 1;
     return new Promise((resolve, reject) => {
@@ -156,19 +157,19 @@ export class Flight implements ComingBlob {
     });
   }
 
-  /** Resolves when nothing of it runs any more. */
+  /** Runs the fetch. Resolves after all transfers and cleanup have finished. */
   async run(): Promise<void> {
     this.isStarted = true;
     this.hedge();
     this.advance();
     await this.ended.catch(() => {});
     this.cancelHedge?.();
-    this.stop.abort(new Error('the fetch has ended'));
-    this.workBack.tell();
+    this.stop.abort(new Error('the fetch has finished'));
+    this.workAvailable.tell();
     await Promise.all(this.running.values());
     await this.opening?.catch(() => {});
     await this.partial?.release().catch((error: unknown) => {
-      this.deps.log.warn({ blob: this.id, err: error }, 'the progress of a fetch could not be saved');
+      this.deps.log.warn({ blob: this.id, err: error }, 'failed to save the progress of a fetch');
     });
   }
 
@@ -184,7 +185,7 @@ export class Flight implements ComingBlob {
     this.progress.tell();
   }
 
-  /** Looks at where things stand and does what is due. Called after every change. */
+  /** Advances the state machine: finishes the blob, starts more sources or fails. Called after every change. */
   private advance(): void {
     if (this.settle === undefined || this.isFinishing) return;
     if (this.plan?.isComplete) {
@@ -203,8 +204,8 @@ export class Flight implements ComingBlob {
 
   private hedge(): void {
     this.cancelHedge = this.deps.clock.every(BLOB_HEDGE_MS, () => {
-      if (!this.hasMoved) this.startAnother();
-      this.hasMoved = false;
+      if (!this.hasProgressed) this.startAnother();
+      this.hasProgressed = false;
     });
   }
 
@@ -217,58 +218,58 @@ export class Flight implements ComingBlob {
     const source = this.reserve.shift();
     if (source === undefined) return;
     const { peer } = source;
-    const work = (this.smallGets ? this.useShared(source, this.smallGets) : this.use(source))
+    const work = (this.smallGets ? this.fetchBatched(source, this.smallGets) : this.fetchFromSource(source))
       .catch((error: unknown) => {
         if (this.settle !== undefined) this.reasons.set(peer, printable(reasonText(error)));
       })
       .finally(() => {
         this.running.delete(peer);
         this.plan?.drop(peer);
-        this.workBack.tell();
+        this.workAvailable.tell();
         this.advance();
       });
     this.running.set(peer, work);
   }
 
-  private async useShared(source: BlobSource, smallGets: SmallGets): Promise<void> {
-    const answer = await smallGets.get(source, this.id, this.stop.signal, () => {
-      this.hasMoved = true;
+  private async fetchBatched(source: BlobSource, smallGets: SmallGets): Promise<void> {
+    const response = await smallGets.get(source, this.id, this.stop.signal, () => {
+      this.hasProgressed = true;
     });
-    if (answer.is === 'large') return this.use(source);
-    if (answer.is === 'refused') throw blobErrors('refused', { ...answer.refusal });
-    this.checkSize(answer.bytes.length);
-    await this.takeManifest(source.peer, answer.manifest);
-    if (this.size > 0) await this.keep(source.peer, 0, answer.bytes);
+    if (response.is === 'large') return this.fetchFromSource(source);
+    if (response.is === 'refused') throw blobErrors('refused', { ...response.refusal });
+    this.checkSize(response.bytes.length);
+    await this.acceptManifest(source.peer, response.manifest);
+    if (this.size > 0) await this.storeChunk(source.peer, 0, response.bytes);
   }
 
-  /** One source, from dialling to its last chunk. Throws when it can bring nothing more. */
-  private async use(source: BlobSource, isLaneWanted = true): Promise<void> {
+  /** Dials a source and fetches chunks from it. Throws if the source fails. */
+  private async fetchFromSource(source: BlobSource, isLaneWanted = true): Promise<void> {
     const { clock, fastLane } = this.deps;
     const { peer } = source;
     const { signal } = this.stop;
     const stream = await dialSource(this.deps, source, signal);
     const lane = new ComingLane(isLaneWanted ? fastLane : undefined, peer);
     try {
-      await onLine(stream, { clock, signal }, async (line) => {
-        if (this.plan === undefined) await this.begin(line);
-        if ((this.plan?.left ?? 0) * CHUNK_BYTES >= LANE_BYTES_MIN) lane.ask(() => this.workBack.tell());
-        await this.bring(line, lane);
+      await onLine(stream, { clock, signal }, async (connection) => {
+        if (this.plan === undefined) await this.begin(connection);
+        if ((this.plan?.left ?? 0) * CHUNK_BYTES >= LANE_BYTES_MIN) lane.ask(() => this.workAvailable.tell());
+        await this.fetchChunks(connection, lane);
       });
       const fast = lane.stream;
       if (fast === undefined) return;
-      await onLine(fast, { clock, signal }, (line) => this.bring(line)).catch((error: unknown) => {
+      await onLine(fast, { clock, signal }, (connection) => this.fetchChunks(connection)).catch((error: unknown) => {
         if (this.settle === undefined || this.plan?.isComplete || !isLineFault(error)) throw error;
-        // The peer may be well, and only something on the way dislikes TLS.
+        // Retry over libp2p: the peer may be healthy, with only a middlebox blocking TLS.
         this.plan?.drop(peer);
-        this.workBack.tell();
-        return this.use(source, false);
+        this.workAvailable.tell();
+        return this.fetchFromSource(source, false);
       });
     } finally {
       await lane.end();
     }
   }
 
-  /** Manifest and first chunks in one exchange: a small blob costs one round trip. */
+  /** Requests the manifest and first chunks together, so that a small blob needs one round trip. */
   private async begin({ peer, stream, reader }: SourceLine): Promise<void> {
     await writeFrame(
       stream,
@@ -276,14 +277,14 @@ export class Flight implements ComingBlob {
     );
     const reply = await this.reply(reader, FIRST_CHUNKS);
     const given = Math.min(FIRST_CHUNKS, chunkCount(reply.size));
-    if (reply.count !== given) throw broken('fewer chunks than were asked for');
-    await this.takeManifest(peer, await reader.readExactly(manifestLength(reply.size)));
+    if (reply.count !== given) throw broken('received fewer chunks than requested');
+    await this.acceptManifest(peer, await reader.readExactly(manifestLength(reply.size)));
     const run = { start: 0, count: reply.count };
     this.plan?.claim(peer, run);
     await this.receive(peer, reader, run);
   }
 
-  private async takeManifest(peer: string, manifest: Uint8Array): Promise<void> {
+  private async acceptManifest(peer: string, manifest: Uint8Array): Promise<void> {
     try {
       verifyManifest(this.id, manifest);
     } catch (error) {
@@ -292,12 +293,15 @@ export class Flight implements ComingBlob {
     }
     this.opening ??= this.open(manifest);
     await this.opening.catch((error: unknown) => {
-      this.fail(error); // a failure of this node, not of the source
+      this.fail(error); // This is a local failure, so trying another source would not help.
       throw error;
     });
   }
 
-  /** Errors: those of `BlobStore.partial`, but waits while the blob is being pushed here. */
+  /**
+   * Opens the partial blob, waiting while a peer is pushing the same blob.
+   * @throws The errors of `BlobStore.partial`
+   */
   private async open(manifest: Uint8Array): Promise<void> {
     const until = this.deps.clock.monotonic() + LIMITS.blob.deadlineMs;
     while (true) {
@@ -317,37 +321,38 @@ export class Flight implements ComingBlob {
     const { size, chunks } = this.partial.manifest;
     this.size = size;
     this.plan = new FetchPlan(Bitmap.of(chunks.length, this.partial.missing()).inverted());
-    this.hasMoved = true;
+    this.hasProgressed = true;
     this.advance();
     this.progress.tell();
   }
 
-  /** Until the blob is whole, or `lane` can take over. Nobody waits for a lane: chunks come here meanwhile. */
-  private async bring({ peer, stream, reader }: SourceLine, lane?: ComingLane): Promise<void> {
-    const asked: Run[] = [];
+  /** Fetches chunks on this stream until the blob is complete or the fast channel `lane` is ready to take over. */
+  private async fetchChunks({ peer, stream, reader }: SourceLine, lane?: ComingLane): Promise<void> {
+    const requested: Run[] = [];
     let depth = BLOB_GETS_AT_ONCE;
     while (!this.stop.signal.aborted) {
-      while (asked.length < depth && lane?.stream === undefined) {
+      while (requested.length < depth && lane?.stream === undefined) {
         const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
         if (run === undefined) break;
         await writeFrame(stream, encodeRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
-        asked.push(run);
+        requested.push(run);
       }
-      const run = asked.shift();
+      const run = requested.shift();
       if (run === undefined) {
         if (this.plan?.isComplete !== false || lane?.stream !== undefined) return;
-        await this.workBack.next();
+        await this.workAvailable.next();
         continue;
       }
       const since = this.deps.clock.monotonic();
       const reply = await this.reply(reader, run.count);
-      if (this.isRead && this.deps.clock.monotonic() - since > IDLE_LINE_MS) depth = Math.min(READ_GETS_MAX, depth + 1);
-      if (reply.count !== run.count) throw broken('fewer chunks than were asked for');
+      if (this.isRead && this.deps.clock.monotonic() - since > SLOW_RESPONSE_MS)
+        depth = Math.min(READ_GETS_MAX, depth + 1);
+      if (reply.count !== run.count) throw broken('received fewer chunks than requested');
       await this.receive(peer, reader, run);
     }
   }
 
-  /** Shorter towards the end, so that all sources end together. */
+  /** Returns the number of chunks per request. It shrinks towards the end, so that all sources finish together. */
   private runLength(): number {
     const share = Math.ceil((this.plan?.unasked ?? 0) / (2 * Math.max(1, this.running.size)));
     return Math.max(1, Math.min(this.isRead ? READ_RUN_CHUNKS : BLOB_GET_CHUNKS_MAX, share));
@@ -362,22 +367,22 @@ export class Flight implements ComingBlob {
 
   private checkSize(size: number): void {
     const expected = this.partial?.manifest.size ?? this.expectedSize;
-    if (expected !== undefined && size !== expected) throw broken(`a size of ${size} and not ${expected}`);
+    if (expected !== undefined && size !== expected) throw broken(`the blob size is ${size}, expected ${expected}`);
   }
 
   private async receive(peer: string, reader: FrameReader, { start, count }: Run): Promise<void> {
     for (let chunk = start; chunk < start + count; chunk++) {
       const piece = await readPiece(reader);
       if (piece.givenUp !== undefined) throw blobErrors('refused', { ...piece.givenUp });
-      if (piece.chunk !== chunk) throw broken('a chunk that was not asked for');
+      if (piece.chunk !== chunk) throw broken('received a chunk that was not requested');
       const parts = await reader.readParts(chunkLength(this.size, chunk));
-      await this.keep(peer, chunk, parts);
-      // A blob of one chunk may still be in memory until it is finished.
+      await this.storeChunk(peer, chunk, parts);
+      // Do not recycle the buffers of a single-chunk blob, which may use them until it is finished.
       if (this.size > CHUNK_BYTES) reader.giveBack(parts);
     }
   }
 
-  private async keep(peer: string, chunk: number, bytes: Bytes): Promise<void> {
+  private async storeChunk(peer: string, chunk: number, bytes: Bytes): Promise<void> {
     if (this.partial === undefined || this.isFinishing || this.plan?.has(chunk)) return;
     try {
       await this.partial.write(chunk, bytes);
@@ -386,19 +391,22 @@ export class Flight implements ComingBlob {
       else this.fail(error);
       throw error;
     }
-    this.hasMoved = true;
+    this.hasProgressed = true;
     this.plan?.got(chunk);
-    if (this.plan?.isComplete) this.workBack.tell();
+    if (this.plan?.isComplete) this.workAvailable.tell();
     this.advance();
     this.progress.tell();
   }
 
   private report(report: WrongBytes): void {
-    this.deps.log.warn({ peer: report.peer, blob: report.id, chunk: report.chunk }, 'a source sent wrong bytes');
+    this.deps.log.warn(
+      { peer: report.peer, blob: report.id, chunk: report.chunk },
+      'received corrupt data from a source',
+    );
     try {
       this.deps.onWrongBytes?.(report);
     } catch (error) {
-      this.deps.log.error({ err: error }, 'a report of wrong bytes failed');
+      this.deps.log.error({ err: error }, 'failed to report corrupt data');
     }
   }
 

@@ -1,4 +1,4 @@
-/** The messages of `/galaxy/blob/1` as frames, with a bound on each list, and pieces gathered into packets. */
+/** Encodes and decodes `/galaxy/blob/1` frames, enforces list limits and batches chunks into packets. */
 import { isDomainError } from '../runtime/errors.js';
 import { encodeFrame, type FrameReader } from '../wire/bulk.js';
 import {
@@ -22,7 +22,7 @@ import type { BlobId } from './blob.js';
 import { blobErrors } from './errors.js';
 import { BLOB_BYTES_MAX, chunkCount, isBlobId, manifestLength } from './manifest.js';
 
-/** A piece's header and its bytes leave together, and small pieces leave many at a time. */
+/** Target packet size. Small chunks and their headers are batched up to this size. */
 const PACKET_BYTES = 64 * 1024;
 const REASON_LENGTH_MAX = 1000;
 const STORE_ID_LENGTH_MAX = 64;
@@ -35,7 +35,7 @@ export type Request =
 export interface OfferItem {
   id: BlobId;
   size: number;
-  /** Undefined: it follows raw. */
+  /** The inline manifest. If undefined, the manifest follows the frame as raw bytes. */
   manifest: Uint8Array | undefined;
 }
 
@@ -50,7 +50,11 @@ interface Decoder<T> {
 
 export function encodeRequest(request: Request): Uint8Array {
   if (request.kind === 'offer') {
-    const items = request.items.map(({ id, size, manifest }) => ({ id, size, manifest: manifest && own(manifest) }));
+    const items = request.items.map(({ id, size, manifest }) => ({
+      id,
+      size,
+      manifest: manifest && asUnshared(manifest),
+    }));
     return BlobRequest.encode({ offer: { items } });
   }
   if (request.kind === 'have') return BlobRequest.encode({ have: { ids: request.ids } });
@@ -58,24 +62,28 @@ export function encodeRequest(request: Request): Uint8Array {
   return BlobRequest.encode({ get: { id, manifest, start, count } });
 }
 
-/** Undefined when the other side has nothing more to ask. Errors: `blobs/protocol`. */
+/**
+ * Reads the next request. Returns undefined at the end of the stream.
+ * @throws `blobs/protocol`
+ */
 export async function readRequest(reader: FrameReader): Promise<Request | undefined> {
   const limits = { offer: { items: BLOB_OFFER_ITEMS_MAX }, have: { ids: BLOB_HAVE_IDS_MAX } };
   const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
   if (frame === undefined) return undefined;
   const { offer, get, have } = decode(BlobRequest, frame, limits);
-  if ([offer, get, have].filter((part) => part !== undefined).length !== 1) throw broken('a request asks one thing');
+  if ([offer, get, have].filter((part) => part !== undefined).length !== 1)
+    throw broken('a request must contain exactly one operation');
   if (offer !== undefined) {
-    const items = offer.items.map(checkedItem);
+    const items = offer.items.map(validateOfferItem);
     const chunks = items.reduce((sum, { size }) => sum + chunkCount(size), 0);
-    if (chunks > BLOB_OFFER_CHUNKS_MAX) throw broken(`${chunks} chunks in one offer`);
+    if (chunks > BLOB_OFFER_CHUNKS_MAX) throw broken(`too many chunks in one offer (${chunks})`);
     return { kind: 'offer', items };
   }
-  if (have !== undefined) return { kind: 'have', ids: have.ids.map(checkedId) };
-  if (get === undefined) throw broken('a request asks one thing');
-  if (get.count > BLOB_GET_CHUNKS_MAX) throw broken(`${get.count} chunks in one request`);
+  if (have !== undefined) return { kind: 'have', ids: have.ids.map(validateBlobId) };
+  if (get === undefined) throw broken('a request must contain exactly one operation');
+  if (get.count > BLOB_GET_CHUNKS_MAX) throw broken(`too many chunks in one request (${get.count})`);
   const { manifest, start, count } = get;
-  return { kind: 'get', id: checkedId(get.id), manifest, start, count };
+  return { kind: 'get', id: validateBlobId(get.id), manifest, start, count };
 }
 
 export function encodeOfferReply(storeId: string, verdicts: readonly Verdict[]): Uint8Array {
@@ -83,69 +91,72 @@ export function encodeOfferReply(storeId: string, verdicts: readonly Verdict[]):
     storeId,
     verdicts: verdicts.map((verdict) => {
       if (verdict.kind === 'refused') return { refusal: verdict.refusal };
-      return verdict.kind === 'missing' ? { missing: own(verdict.missing.bytes) } : {};
+      return verdict.kind === 'missing' ? { missing: asUnshared(verdict.missing.bytes) } : {};
     }),
   });
 }
 
-/** Errors: `blobs/protocol` when it does not fit the offer. */
+/**
+ * Reads the receiver's decision on each offered blob.
+ * @throws `blobs/protocol` if the reply does not match the offer
+ */
 export async function readOfferReply(
   reader: FrameReader,
   sizes: readonly number[],
 ): Promise<{ storeId: string; verdicts: Verdict[] }> {
   const reply = await readMessage(reader, BlobOfferReply, { verdicts: BLOB_OFFER_ITEMS_MAX });
-  if (reply.verdicts.length !== sizes.length) throw broken('not one verdict for each blob');
+  if (reply.verdicts.length !== sizes.length) throw broken('the reply must contain one decision per offered blob');
   const verdicts = reply.verdicts.map(({ missing, refusal }, index): Verdict => {
-    if (refusal !== undefined) return { kind: 'refused', refusal: shortened(refusal) };
+    if (refusal !== undefined) return { kind: 'refused', refusal: truncateRefusal(refusal) };
     if (missing === undefined) return { kind: 'held' };
     const bitmap = Bitmap.parse(chunkCount(sizes[index] as number), missing);
-    if (bitmap === undefined) throw broken('a bitmap of the wrong length');
+    if (bitmap === undefined) throw broken('the chunk bitmap has the wrong length');
     return { kind: 'missing', missing: bitmap };
   });
-  return { storeId: checkedStore(reply.storeId), verdicts };
+  return { storeId: validateStoreId(reply.storeId), verdicts };
 }
 
 export interface Piece {
   item: number;
   chunk: number;
-  /** Bytes of the chunk, or why no more of this item comes. */
+  /** The chunk's data, or the reason why the sender aborted this blob. */
   content: Uint8Array | BlobRefusal;
 }
 
-/** The frame that goes before a piece's bytes. */
+/** Encodes the header frame that precedes a chunk's data. */
 export function pieceHeader({ item, chunk, content }: Piece): Uint8Array {
   return encodeFrame(
     BlobPiece.encode(content instanceof Uint8Array ? { item, chunk } : { item, chunk, givenUp: content }),
   );
 }
 
-/** The header of a piece; its bytes follow on the stream. */
+/** Reads a chunk header. The chunk's data follows on the stream. */
 export async function readPiece(reader: FrameReader): Promise<BlobPiece> {
-  return pieceIn(reader, await nextFrame(reader));
+  return decodeChunkHeader(reader, await nextFrame(reader));
 }
 
-/** The same without waiting; undefined when it has not come yet. */
+/** Reads a chunk header if it is already buffered. Otherwise returns undefined. */
 export function heldPiece(reader: FrameReader): BlobPiece | undefined {
   const frame = reader.heldFrame();
-  return frame && pieceIn(reader, frame);
+  return frame && decodeChunkHeader(reader, frame);
 }
 
-function pieceIn(reader: FrameReader, frame: Uint8Array): BlobPiece {
-  const piece = headerIn(reader, BlobPiece, frame);
-  return piece.givenUp === undefined ? piece : { ...piece, givenUp: shortened(piece.givenUp) };
+function decodeChunkHeader(reader: FrameReader, frame: Uint8Array): BlobPiece {
+  const piece = decodeHeader(reader, BlobPiece, frame);
+  return piece.givenUp === undefined ? piece : { ...piece, givenUp: truncateRefusal(piece.givenUp) };
 }
 
-/** An it-pipe transform: once an item is given up, nothing more of it. */
+/** An it-pipe transform that drops the remaining chunks of a blob after it was aborted. */
 export async function* untilGivenUp(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece, void, undefined> {
-  const gone = new Set<number>();
+  const aborted = new Set<number>();
   for await (const piece of pieces) {
-    if (gone.has(piece.item)) continue;
-    if (!(piece.content instanceof Uint8Array)) gone.add(piece.item);
+    if (aborted.has(piece.item)) continue;
+    if (!(piece.content instanceof Uint8Array)) aborted.add(piece.item);
     yield piece;
   }
 }
 
-/** An it-pipe transform: pieces → packets. */
+/** An it-pipe transform that frames chunks and batches small ones into packets. */
 export async function* toPackets(pieces: AsyncIterable<Piece>): AsyncGenerator<Uint8Array, void, undefined> {
   let parts: Uint8Array[] = [];
   let length = 0;
@@ -184,7 +195,9 @@ export function encodeConfirm(items: Confirmation[]): Uint8Array {
 
 export async function readConfirm(reader: FrameReader): Promise<Confirmation[]> {
   const { items } = await readMessage(reader, BlobConfirm, { items: BLOB_OFFER_ITEMS_MAX });
-  return items.map(({ item, failure }) => (failure === undefined ? { item } : { item, failure: shortened(failure) }));
+  return items.map(({ item, failure }) =>
+    failure === undefined ? { item } : { item, failure: truncateRefusal(failure) },
+  );
 }
 
 export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; count: number }): Uint8Array {
@@ -192,28 +205,28 @@ export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; cou
 }
 
 export async function readGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
-  const reply = headerIn(reader, BlobGetReply, await nextFrame(reader));
-  if (reply.refusal !== undefined) return { ...reply, refusal: shortened(reply.refusal) };
-  if (!isSize(reply.size)) throw broken(`a blob of ${reply.size} bytes`);
-  if (reply.count > countMax) throw broken('more chunks than were asked for');
+  const reply = decodeHeader(reader, BlobGetReply, await nextFrame(reader));
+  if (reply.refusal !== undefined) return { ...reply, refusal: truncateRefusal(reply.refusal) };
+  if (!isSize(reply.size)) throw broken(`invalid blob size ${reply.size}`);
+  if (reply.count > countMax) throw broken('received more chunks than requested');
   return reply;
 }
 
 export function encodeHaveReply(storeId: string, held: Bitmap): Uint8Array {
-  return BlobHaveReply.encode({ storeId, held: own(held.bytes) });
+  return BlobHaveReply.encode({ storeId, held: asUnshared(held.bytes) });
 }
 
 export async function readHaveReply(reader: FrameReader, ids: number): Promise<{ storeId: string; held: Bitmap }> {
   const { storeId, held } = await readMessage(reader, BlobHaveReply);
   const bitmap = Bitmap.parse(ids, held);
-  if (bitmap === undefined) throw broken('a bitmap of the wrong length');
-  return { storeId: checkedStore(storeId), held: bitmap };
+  if (bitmap === undefined) throw broken('the bitmap of held blobs has the wrong length');
+  return { storeId: validateStoreId(storeId), held: bitmap };
 }
 
-/** How an error is told to the other side: its code and its sentence, nothing of what only this side may know. */
+/** Converts an error to a code and message for the peer, without exposing internal details. */
 export function refusalOf(error: unknown): BlobRefusal {
   if (isDomainError(error)) return { code: error.code, reason: error.message };
-  return { code: 'blobs/failed', reason: 'it failed on the other side, whose log says why' };
+  return { code: 'blobs/failed', reason: 'internal error on the other node; see its log' };
 }
 
 export function broken(reason: string): Error {
@@ -228,8 +241,8 @@ async function readMessage<T>(
   return decode(codec, await nextFrame(reader), limits);
 }
 
-/** A message between chunks. It has only numbers and texts, so nothing of it points into its frame. */
-function headerIn<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Array): T {
+/** Decodes a header and recycles its buffer. This is safe because headers contain only numbers and strings. */
+function decodeHeader<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Array): T {
   const header = decode(codec, frame, {});
   reader.giveBack([frame]);
   return header;
@@ -237,7 +250,7 @@ function headerIn<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Array):
 
 async function nextFrame(reader: FrameReader): Promise<Uint8Array> {
   const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
-  if (frame === undefined) throw broken('it ended in the middle');
+  if (frame === undefined) throw broken('the stream ended unexpectedly');
   return frame;
 }
 
@@ -245,30 +258,30 @@ function decode<T>(codec: Decoder<T>, frame: Uint8Array, limits: Record<string, 
   try {
     return codec.decode(frame, { limits });
   } catch (cause) {
-    throw blobErrors('protocol', { reason: 'a message cannot be read' }, { cause });
+    throw blobErrors('protocol', { reason: 'a message could not be decoded' }, { cause });
   }
 }
 
-function checkedItem({ id, size, manifest }: { id: string; size: number; manifest?: Uint8Array }): OfferItem {
-  if (!isSize(size)) throw broken(`a blob of ${size} bytes`);
+function validateOfferItem({ id, size, manifest }: { id: string; size: number; manifest?: Uint8Array }): OfferItem {
+  if (!isSize(size)) throw broken(`invalid blob size ${size}`);
   if (manifest !== undefined && manifest.length !== manifestLength(size))
-    throw broken('a manifest of the wrong length');
-  return { id: checkedId(id), size, manifest };
+    throw broken('the manifest has the wrong length');
+  return { id: validateBlobId(id), size, manifest };
 }
 
-function checkedId(id: string): BlobId {
-  if (!isBlobId(id)) throw broken('what should be the id of a blob is none');
+function validateBlobId(id: string): BlobId {
+  if (!isBlobId(id)) throw broken('invalid blob id');
   return id;
 }
 
-/** It is noted with every blob that the peer confirms. */
-function checkedStore(storeId: string): string {
-  if (storeId.length > STORE_ID_LENGTH_MAX) throw broken(`the id of a store has ${storeId.length} characters`);
+/** Limits the length of a peer's store id, which is saved with every blob that the peer confirms. */
+function validateStoreId(storeId: string): string {
+  if (storeId.length > STORE_ID_LENGTH_MAX) throw broken(`the store id is too long (${storeId.length} characters)`);
   return storeId;
 }
 
-/** What the generated code asks for by its type: no memory shared between threads, of which there is none here. */
-function own(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+/** Casts to the non-shared buffer type that the generated code requires. This module never uses shared memory. */
+function asUnshared(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return bytes as Uint8Array<ArrayBuffer>;
 }
 
@@ -276,6 +289,6 @@ function isSize(size: number): boolean {
   return Number.isSafeInteger(size) && size >= 0 && size <= BLOB_BYTES_MAX;
 }
 
-function shortened({ code, reason }: BlobRefusal): BlobRefusal {
+function truncateRefusal({ code, reason }: BlobRefusal): BlobRefusal {
   return { code: code.slice(0, 100), reason: reason.slice(0, REASON_LENGTH_MAX) };
 }

@@ -1,17 +1,17 @@
 /**
- * A stream that is aborted when nothing moves for the deadline, in either direction, while someone waits. Progress in
- * one direction counts for both: whoever waits for a confirmation while a terabyte goes out is not stalled.
+ * A stream wrapper that aborts when a pending operation makes no progress before the deadline. Progress in either
+ * direction counts, so waiting for a confirmation during a long upload does not time out.
  */
 import type { Cancel, Clock } from '../runtime/clock.js';
 import type { ByteStream } from '../runtime/p2p/host.js';
 import { blobErrors } from './errors.js';
 
-/** Larger writes are cut, so that a slow link shows progress. */
+/** Maximum size of one write. Larger writes are split, so that progress is visible on a slow link. */
 const WRITE_BYTES = 256 * 1024;
 
 export class GuardedStream implements ByteStream {
   private waits = 0;
-  private movedAt = 0;
+  private lastProgressAt = 0;
   private cancel: Cancel | undefined;
   private stalled: Error | undefined;
 
@@ -70,15 +70,15 @@ export class GuardedStream implements ByteStream {
 
   private async guard<T>(wait: Promise<T>): Promise<T> {
     this.waits += 1;
-    this.movedAt = this.clock.monotonic();
-    this.cancel ??= this.clock.after(this.deadlineMs, () => this.look());
+    this.lastProgressAt = this.clock.monotonic();
+    this.cancel ??= this.clock.after(this.deadlineMs, () => this.checkStalled());
     try {
       return await wait;
     } catch (error) {
       throw this.stalled ?? error;
     } finally {
       this.waits -= 1;
-      this.movedAt = this.clock.monotonic();
+      this.lastProgressAt = this.clock.monotonic();
       if (this.waits === 0) {
         this.cancel?.();
         this.cancel = undefined;
@@ -86,10 +86,13 @@ export class GuardedStream implements ByteStream {
     }
   }
 
-  /** One timer while anybody waits, because setting it anew at each step costs as much as the step. */
-  private look(): void {
-    const leftMs = this.movedAt + this.deadlineMs - this.clock.monotonic();
-    if (leftMs > 0) this.cancel = this.clock.after(leftMs, () => this.look());
+  /**
+   * Aborts the stream if it has stalled, or re-arms the timer. Resetting the timer on every operation would be too
+   * costly.
+   */
+  private checkStalled(): void {
+    const leftMs = this.lastProgressAt + this.deadlineMs - this.clock.monotonic();
+    if (leftMs > 0) this.cancel = this.clock.after(leftMs, () => this.checkStalled());
     else this.stall();
   }
 

@@ -1,4 +1,4 @@
-/** Asks a peer which of some blobs it holds, complete and ready to serve. */
+/** Queries a peer for complete blobs that it can serve. */
 
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
@@ -15,7 +15,10 @@ export interface HeldReport {
   held: Set<BlobId>;
 }
 
-/** The peer must be connected. Errors: `blobs/stalled`, `blobs/protocol`, the host's, the signal's reason. */
+/**
+ * Asks a connected peer which of the given blobs it holds.
+ * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
+ */
 export async function askHeld(
   deps: { host: Pick<Host, 'openStream'>; clock: Clock },
   request: { peer: string; ids: readonly BlobId[] },

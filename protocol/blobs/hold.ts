@@ -1,9 +1,8 @@
 /**
- * The receiving end of a push: verdicts, then chunks as they come, each verified before it is written, then a
- * confirmation for each blob that is fsynced and recorded. Never confirms what a power cut could still take away.
- *
- * An offered blob is: held | refused | coming → held | failed. After `failed` the rest of it is read and thrown away,
- * until the sender notices and gives it up; the other blobs of the offer go on.
+ * The receiving side of a push. It decides on each offered blob, verifies and writes chunks, and confirms each blob
+ * only after it is fsynced and recorded.
+ * States of an offered blob: held | refused | receiving → held | failed. After a failure, the blob's remaining chunks
+ * are discarded until the sender aborts it. The other blobs of the offer continue.
  */
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -42,9 +41,9 @@ export interface HoldDeps {
   onWrongBytes?: (report: WrongBytes) => void;
 }
 
-type Right = AccessVerdict | 'held';
+type Permission = AccessVerdict | 'held';
 
-interface Coming {
+interface IncomingItem {
   index: number;
   partial: PartialBlob;
   /** Chunks that the sender has yet to send. */
@@ -54,11 +53,11 @@ interface Coming {
   failed: boolean;
 }
 
-/** One offer, from its verdicts to its last confirmation. */
+/** Receives the blobs of one push offer, from the initial decisions to the last confirmation. */
 export class Holding {
-  private readonly coming = new Map<number, Coming>();
+  private readonly incoming = new Map<number, IncomingItem>();
   private readonly writing = new Window({ bytesMax: BLOB_UNWRITTEN_BYTES_MAX, worksMax: BLOB_UNWRITTEN_MAX });
-  /** Apart from the writing, so that the network does not stand still while the disk syncs. */
+  /** Limits concurrent syncs separately from writes, so that receiving continues while the disk syncs. */
   private readonly finishing = new Window({ bytesMax: BLOB_UNSYNCED_BYTES_MAX, worksMax: BLOB_UNSYNCED_MAX });
   private unconfirmed: Confirmation[] = [];
   private confirming: Promise<void> = Promise.resolve();
@@ -71,32 +70,38 @@ export class Holding {
 
   async run(items: readonly OfferItem[]): Promise<void> {
     try {
-      const verdicts: Verdict[] = [];
-      // All at once: a promise is written down before it is given.
+      const decisions: Verdict[] = [];
+      // Renew the retention of all present blobs in one batch, before confirming them to the sender.
       const held = await this.deps.blobs.keep(items.map(({ id }) => id));
-      const slices = new Slices('judging an offer of blobs');
-      const rights = await this.rightsOf(items, held, slices);
+      const slices = new Slices('evaluating a blob offer');
+      const permissions = await this.checkPermissions(items, held, slices);
       for (const [index, item] of items.entries()) {
-        verdicts.push(await this.judge(index, item, rights[index] as Right));
+        decisions.push(await this.decide(index, item, permissions[index] as Permission));
         if (slices.isDue()) await slices.pause();
       }
-      await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, verdicts));
-      for (const coming of this.coming.values()) if (coming.unsent === 0) await this.startFinishing(coming);
+      await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, decisions));
+      for (const coming of this.incoming.values()) if (coming.unsent === 0) await this.startFinishing(coming);
       await this.receive();
       await this.drained();
       await this.confirming;
     } finally {
       await this.drained();
-      for (const { partial } of this.coming.values()) await this.release(partial);
+      for (const { partial } of this.incoming.values()) await this.release(partial);
     }
   }
 
-  /** The checks run together, so that those which ask the repository share a call. */
-  private async rightsOf(items: readonly OfferItem[], held: ReadonlySet<string>, slices: Slices): Promise<Right[]> {
+  /** Checks access for all offered blobs concurrently, so that checks that query the repository share one call. */
+  private async checkPermissions(
+    items: readonly OfferItem[],
+    held: ReadonlySet<string>,
+    slices: Slices,
+  ): Promise<Permission[]> {
     const peer = this.wire.stream.remotePeer;
-    const checks: Promise<Right>[] = [];
+    const checks: Promise<Permission>[] = [];
     for (const { id, size } of items) {
-      const check = Promise.resolve<Right>(held.has(id) ? 'held' : this.deps.access.mayHold(peer, { blob: id, size }));
+      const check = Promise.resolve<Permission>(
+        held.has(id) ? 'held' : this.deps.access.mayHold(peer, { blob: id, size }),
+      );
       check.catch(() => {}); // `Promise.all` reports the failure.
       checks.push(check);
       if (slices.isDue()) await slices.pause();
@@ -104,12 +109,13 @@ export class Holding {
     return Promise.all(checks);
   }
 
-  private async judge(index: number, item: OfferItem, right: Right): Promise<Verdict> {
+  private async decide(index: number, item: OfferItem, permission: Permission): Promise<Verdict> {
     const { blobs } = this.deps;
     const refuse = (error: unknown): Verdict => ({ kind: 'refused', refusal: refusalOf(error) });
     let early: Verdict | undefined;
-    if (right === 'held') early = { kind: 'held' };
-    else if (!right.allowed) early = refuse(blobErrors('not-allowed', { blob: item.id, reason: right.reason }));
+    if (permission === 'held') early = { kind: 'held' };
+    else if (!permission.allowed)
+      early = refuse(blobErrors('not-allowed', { blob: item.id, reason: permission.reason }));
     if (early !== undefined) {
       if (item.manifest === undefined) await this.skip(manifestLength(item.size));
       return early;
@@ -119,35 +125,36 @@ export class Holding {
       const partial = await blobs.partial(item.id, manifest, { isCold: true });
       if (partial.manifest.size !== item.size) {
         await partial.release();
-        return refuse(blobErrors('bad-manifest', { blob: item.id, reason: 'its size is not the one offered' }));
+        return refuse(blobErrors('bad-manifest', { blob: item.id, reason: 'its size differs from the offered size' }));
       }
       const missing = Bitmap.of(partial.manifest.chunks.length, partial.missing());
       const unsent = missing.count;
-      this.coming.set(index, { index, partial, expected: missing.copy(), unsent, unwritten: unsent, failed: false });
+      this.incoming.set(index, { index, partial, expected: missing.copy(), unsent, unwritten: unsent, failed: false });
       return { kind: 'missing', missing };
     } catch (error) {
-      // It came from somebody else meanwhile: just now, so that it stays.
+      // The blob has just arrived from another source, so its retention period is fresh.
       if (isDomainError(error, 'blobs/exists')) return { kind: 'held' };
-      if (!isDomainError(error)) this.deps.log.error({ blob: item.id, err: error }, 'an offered blob was refused');
+      if (!isDomainError(error)) this.deps.log.error({ blob: item.id, err: error }, 'failed to accept an offered blob');
       return refuse(error);
     }
   }
 
-  /** Takes pieces in the order in which they come. Several are written at once, so that a disk's latency is hidden. */
+  /** Receives chunks in arrival order, and writes several concurrently to hide disk latency. */
   private async receive(): Promise<void> {
     const { reader } = this.wire;
-    let open = [...this.coming.values()].filter(({ unsent }) => unsent > 0).length;
+    let open = [...this.incoming.values()].filter(({ unsent }) => unsent > 0).length;
     while (open > 0) {
       const piece = heldPiece(reader) ?? (await readPiece(reader));
-      const coming = this.coming.get(piece.item);
-      if (coming === undefined || coming.unsent === 0) throw broken('a piece of a blob that was not asked for');
+      const coming = this.incoming.get(piece.item);
+      if (coming === undefined || coming.unsent === 0)
+        throw broken('received a chunk of a blob that was not requested');
       if (piece.givenUp !== undefined) {
         coming.unsent = 0;
         open -= 1;
         await this.fail(coming, blobErrors('given-up', { blob: coming.partial.id, reason: piece.givenUp.reason }));
         continue;
       }
-      if (!coming.expected.has(piece.chunk)) throw broken('a chunk that was not asked for');
+      if (!coming.expected.has(piece.chunk)) throw broken('received a chunk that was not requested');
       coming.expected.delete(piece.chunk);
       coming.unsent -= 1;
       if (coming.unsent === 0) open -= 1;
@@ -161,7 +168,7 @@ export class Holding {
     }
   }
 
-  private async write(coming: Coming, chunk: number, parts: readonly Uint8Array[]): Promise<void> {
+  private async write(coming: IncomingItem, chunk: number, parts: readonly Uint8Array[]): Promise<void> {
     if (coming.failed) return;
     try {
       await coming.partial.write(chunk, parts);
@@ -169,15 +176,15 @@ export class Holding {
       if (isDomainError(error, 'blobs/wrong-bytes')) this.report(coming.partial.id, chunk);
       return this.fail(coming, error);
     }
-    // A blob of one chunk may still be in memory until it is finished.
+    // Do not recycle the buffers of a single-chunk blob, which may use them until it is finished.
     if (coming.partial.manifest.chunks.length > 1) this.wire.reader.giveBack(parts);
     coming.unwritten -= 1;
     if (coming.unwritten > 0) return;
-    // Whoever finds this window full keeps its place in the other: a disk slow to sync slows the sender down.
+    // Hold the write slot while waiting for a sync slot, so that slow syncs apply backpressure to the sender.
     await this.startFinishing(coming);
   }
 
-  private startFinishing(coming: Coming): Promise<void> {
+  private startFinishing(coming: IncomingItem): Promise<void> {
     return this.finishing.add(coming.partial.manifest.size, () => this.finish(coming));
   }
 
@@ -186,7 +193,7 @@ export class Holding {
     await this.finishing.drained();
   }
 
-  private async finish(coming: Coming): Promise<void> {
+  private async finish(coming: IncomingItem): Promise<void> {
     try {
       await coming.partial.finish();
     } catch (error) {
@@ -195,17 +202,17 @@ export class Holding {
     this.confirm({ item: coming.index });
   }
 
-  private async fail(coming: Coming, error: unknown): Promise<void> {
+  private async fail(coming: IncomingItem, error: unknown): Promise<void> {
     if (coming.failed) return;
     coming.failed = true;
     const blob = coming.partial.id;
-    if (isDomainError(error)) this.deps.log.debug({ blob, code: error.code }, 'a blob was not taken');
-    else this.deps.log.error({ blob, err: error }, 'a blob could not be written');
+    if (isDomainError(error)) this.deps.log.debug({ blob, code: error.code }, 'rejected a pushed blob');
+    else this.deps.log.error({ blob, err: error }, 'failed to write a pushed blob');
     this.confirm({ item: coming.index, failure: refusalOf(error) });
     await this.release(coming.partial);
   }
 
-  /** Those that gather while a frame is being written share the next one. */
+  /** Queues a confirmation. Confirmations that accumulate during a write are sent in one frame. */
   private confirm(confirmation: Confirmation): void {
     this.unconfirmed.push(confirmation);
     if (this.unconfirmed.length > 1) return;
@@ -213,17 +220,17 @@ export class Holding {
       const items = this.unconfirmed.splice(0, BLOB_OFFER_ITEMS_MAX);
       await writeFrame(this.wire.stream, encodeConfirm(items));
     });
-    // Told where it is awaited, at the end; the stream is broken then and the reading stage fails as well.
+    // The error is thrown when `run` awaits this promise. Reading from the broken stream fails too.
     this.confirming.catch(() => {});
   }
 
   private report(id: string, chunk: number): void {
     const peer = this.wire.stream.remotePeer;
-    this.deps.log.warn({ peer, blob: id, chunk }, 'a peer sent wrong bytes');
+    this.deps.log.warn({ peer, blob: id, chunk }, 'received corrupt data from a peer');
     try {
       this.deps.onWrongBytes?.({ peer, id, chunk });
     } catch (error) {
-      this.deps.log.error({ err: error }, 'a report of wrong bytes failed');
+      this.deps.log.error({ err: error }, 'failed to report corrupt data');
     }
   }
 
@@ -235,7 +242,7 @@ export class Holding {
     try {
       await partial.release();
     } catch (error) {
-      this.deps.log.warn({ blob: partial.id, err: error }, 'the progress of a blob could not be saved');
+      this.deps.log.warn({ blob: partial.id, err: error }, 'failed to save the progress of a partial blob');
     }
   }
 }

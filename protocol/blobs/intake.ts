@@ -1,6 +1,5 @@
 /**
- * The ways in for this node's own data: a stream of bytes, and a file that is taken over. What is small goes to the shelf as
- * bytes, and the rest as a synced file.
+ * Turns this node's own streams and files into blobs. Small blobs are committed from memory, others from a synced file.
  */
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, realpath, rm } from 'node:fs/promises';
@@ -27,7 +26,7 @@ export interface IntakeDeps {
   space: Pick<Space, 'reserve' | 'room'>;
   disk: Pick<Disk, 'write'>;
   files: Pick<SmallFiles, 'lstat' | 'realpath' | 'read' | 'unlink'>;
-  /** Bounds the files of one chunk that are open at the same time. */
+  /** Limits the number of single-chunk files that are open concurrently. */
   writes: Limit;
   log: Logger;
 }
@@ -42,7 +41,7 @@ export class Intake {
     private readonly folder: string,
   ) {}
 
-  /** Uploads under way are given up. */
+  /** Aborts all uploads in progress and rejects new ones. */
   stop(): void {
     this.stopped = true;
     for (const upload of this.uploads) upload.abort(blobErrors('stopped'));
@@ -61,7 +60,7 @@ export class Intake {
     if (signal?.aborted) onAbort();
     this.uploads.add(upload);
     try {
-      const chunks = chunksOf(abortable(limited(source, sizeMax), upload.signal));
+      const chunks = chunksOf(abortable(limitSize(source, sizeMax), upload.signal));
       // A chunk that is not full is the last.
       const first = (await chunks.next()).value ?? new Uint8Array();
       if (first.length <= SMALL_BYTES_MAX) {
@@ -69,7 +68,7 @@ export class Intake {
         reservation.grow(first.length);
         return await this.placeSmall(first);
       }
-      const { size, manifest } = await this.writeTemp(file, following(first, chunks), reservation).finally(() =>
+      const { size, manifest } = await this.writeTemp(file, prepend(first, chunks), reservation).finally(() =>
         chunks.return(),
       );
       upload.signal.throwIfAborted();
@@ -91,12 +90,15 @@ export class Intake {
     const { size } = await from.stat();
     if (size > this.deps.space.room()) throw blobErrors('no-space', { needed: size });
     const reservation = this.deps.space.reserve(0, 'own');
-    return this.writeTemp(to, chunksOf(abortable(contentOf(from), signal)), reservation).finally(() =>
+    return this.writeTemp(to, chunksOf(abortable(readContent(from), signal)), reservation).finally(() =>
       reservation.release(),
     );
   }
 
-  /** Hashes and writes; fsynced when it resolves. What fits one chunk takes a file handle only once it is complete. */
+  /**
+   * Hashes the chunks and writes them to a synced temporary file. Single-chunk content opens the file only once it is
+   * complete.
+   */
   private async writeTemp(
     file: string,
     chunks: AsyncIterable<Uint8Array>,
@@ -113,7 +115,7 @@ export class Intake {
     };
     const end = async () => {
       handle ??= await open(file, 'wx', 0o444);
-      await handle.chmod(0o444); // whatever the umask took away
+      await handle.chmod(0o444); // Restore permission bits that the umask removed.
       await handle.datasync();
     };
     try {
@@ -134,22 +136,22 @@ export class Intake {
     }
   }
 
-  async adopt(path: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+  async adopt(path: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
-    const found = await this.plainFile(file);
+    const found = await this.statRegularFile(file);
     this.realFolder ??= await realpath(this.folder);
     if ((await this.deps.files.realpath(file)).startsWith(this.realFolder + sep)) {
-      throw blobErrors('not-a-file', { file, reason: 'it belongs to the blob store itself' });
+      throw blobErrors('not-a-file', { file, reason: 'it is inside the blob store' });
     }
-    if (found.size > SMALL_BYTES_MAX) return this.adoptLarge(file, signal, onNamed);
+    if (found.size > SMALL_BYTES_MAX) return this.adoptLarge(file, signal, onHashed);
     signal?.throwIfAborted();
-    const ref = await this.placeSmall(await this.readUnchanged(file, found), onNamed);
-    await this.removeTaken(file);
+    const ref = await this.placeSmall(await this.readUnchanged(file, found), onHashed);
+    await this.removeSource(file);
     return ref;
   }
 
-  private async plainFile(file: string): Promise<Stats> {
+  private async statRegularFile(file: string): Promise<Stats> {
     const found = await this.deps.files.lstat(file).catch((cause: unknown) => {
       throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
     });
@@ -158,7 +160,10 @@ export class Intake {
     return found;
   }
 
-  /** The bytes of a small file, which is still as it was found. Error: `blobs/changed`. */
+  /**
+   * Reads a small file.
+   * @throws `blobs/changed` if the file no longer matches `found`
+   */
   private async readUnchanged(file: string, found: Stats): Promise<Uint8Array> {
     if (found.size === 0) return new Uint8Array();
     const bytes = await this.deps.files.read(file, found.size);
@@ -168,47 +173,49 @@ export class Intake {
     return bytes;
   }
 
-  private async placeSmall(bytes: Uint8Array, onNamed?: OnNamed): Promise<BlobRef> {
+  private async placeSmall(bytes: Uint8Array, onHashed?: OnNamed): Promise<BlobRef> {
     const { blob, size, manifest } = describeSmall(bytes);
-    onNamed?.({ blob, size });
+    onHashed?.({ blob, size });
     await this.deps.shelf.place({ blob, size, manifest, bytes });
     return { blob, size };
   }
 
-  private async removeTaken(file: string): Promise<void> {
+  private async removeSource(file: string): Promise<void> {
     await this.deps.files.unlink(file).catch((error: unknown) => {
       if (errnoOf(error) === 'ENOENT') return;
-      this.deps.log.warn({ file, err: error }, 'a file that was taken in could not be removed from its old place');
+      this.deps.log.warn({ file, err: error }, 'failed to remove the source file after storing it');
     });
   }
 
-  private async adoptLarge(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+  private async adoptLarge(file: string, signal?: AbortSignal, onHashed?: OnNamed): Promise<BlobRef> {
     const handle = await open(file, PLAINLY);
     try {
       const before = await handle.stat();
-      // Whoever holds another name of it can write it: only a copy is ours alone.
-      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal, onNamed);
-      if (taken?.placed) return taken.ref;
-      // Known before the first byte is copied.
-      if (taken === undefined && before.size > this.deps.space.room())
+      // Copy a file that has other hard links, since it could be modified through them.
+      const moved = before.nlink > 1 ? undefined : await this.moveIntoStore(file, handle, signal, onHashed);
+      if (moved?.placed) return moved.ref;
+      // Check the free space before copying anything.
+      if (moved === undefined && before.size > this.deps.space.room())
         throw blobErrors('no-space', { needed: before.size });
-      const ref = taken?.ref ?? (await this.put(contentOf(handle)));
+      const ref = moved?.ref ?? (await this.put(readContent(handle)));
       const after = await handle.stat();
       if (after.size !== before.size || after.mtimeMs !== before.mtimeMs) throw blobErrors('changed', { file });
-      if (taken === undefined) onNamed?.(ref);
-      await this.removeTaken(file);
+      if (moved === undefined) onHashed?.(ref);
+      await this.removeSource(file);
       return ref;
     } finally {
       await handle.close();
     }
   }
 
-  /** By renaming; undefined where that cannot be done (another file system, another owner). */
-  private async takeOver(
+  /**
+   * Moves a file into the store by renaming it. Returns undefined if it has another owner or is on another file system.
+   */
+  private async moveIntoStore(
     file: string,
     handle: FileHandle,
     signal?: AbortSignal,
-    onNamed?: OnNamed,
+    onHashed?: OnNamed,
   ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
     const before = await handle.stat();
     try {
@@ -220,18 +227,18 @@ export class Intake {
       }
       await handle.sync();
       const blob = manifestId(manifest);
-      onNamed?.({ blob, size });
+      onHashed?.({ blob, size });
       const placed = await this.deps.shelf.place({ blob, size, file, manifest });
       return { ref: { blob, size }, placed };
     } catch (error) {
       await handle.chmod(before.mode & 0o7777).catch(() => {});
-      if (isForeign(error)) return undefined;
+      if (isUnmovableError(error)) return undefined;
       throw asSpaceError(error, before.size);
     }
   }
 }
 
-async function* limited(source: AsyncIterable<Uint8Array>, sizeMax: number): AsyncGenerator<Uint8Array> {
+async function* limitSize(source: AsyncIterable<Uint8Array>, sizeMax: number): AsyncGenerator<Uint8Array> {
   let size = 0;
   for await (const part of source) {
     size += part.length;
@@ -240,12 +247,12 @@ async function* limited(source: AsyncIterable<Uint8Array>, sizeMax: number): Asy
   }
 }
 
-async function* following(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   yield first;
   yield* rest;
 }
 
-async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
+async function* readContent(file: FileHandle): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(READ_BYTES);
   for (let position = 0; ; ) {
     const length = await readFully(file, buffer, position);
@@ -255,7 +262,7 @@ async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Not ours to rename or to change: another file system or another owner. */
-function isForeign(error: unknown): boolean {
+/** Whether the error means that the file cannot be renamed or modified because of its owner or file system. */
+function isUnmovableError(error: unknown): boolean {
   return ['EXDEV', 'EPERM', 'EACCES', 'EROFS'].includes(errnoOf(error) ?? '');
 }

@@ -1,6 +1,6 @@
 /**
- * Checks a blob's file before it is used, and after a run. The scrub finds damage only within weeks, and a tool that opens a damaged
- * file by its path would end with a wrong result.
+ * Verifies blob files before use and after a job. The periodic scrub takes weeks to find damage, and a tool that reads
+ * a damaged file would produce a wrong result.
  */
 
 import { statSync } from 'node:fs';
@@ -14,16 +14,21 @@ import { encodeManifest, manifestId } from './manifest.js';
 import { HashList } from './recover.js';
 
 const MIB = 2 ** 20;
-/** Files up to these sizes are hashed before every use, since a disk can change bytes without changing a file's time. */
+/** Files up to these sizes are hashed before every use, since disk corruption does not change the modification time. */
 const ALWAYS_HASHED_BYTES: Record<BlobUser, number> = { job: 16 * MIB, reader: MIB };
-/** A reader does not wait for the hash of a larger file, unless the file is known to have changed. */
+/** Maximum file size that is hashed before a download or preview, unless the file is known to have changed. */
 const READER_HASHED_BYTES_MAX = 64 * MIB;
-/** After a run, large inputs are hashed again up to this amount for its duration, so that the check takes a fraction of it. */
+/**
+ * Budget for rehashing large inputs after a job, per millisecond of run time, which keeps the overhead proportional.
+ */
 const REHASHED_BYTES_PER_MS = (200 * MIB) / 1000;
 const TRUSTED_MS = 24 * 3_600_000;
 const REMEMBERED_MAX = 10_000;
 
-/** `onChunk` may pause the reading, or end it by throwing. Errors: those of `read`. */
+/**
+ * Hashes a blob and returns whether it matches its id. `onChunk` can delay the read, or abort it by throwing.
+ * @throws The errors of `BlobStore.read`
+ */
 export async function matchesId(
   blobs: Pick<BlobStore, 'read'>,
   blob: BlobId,
@@ -39,7 +44,7 @@ export async function matchesId(
   return manifestId(encodeManifest(size, hashes.bytes())) === blob;
 }
 
-/** Whether work may read the blob's file now. If not, the blob has to be fetched. */
+/** Whether the blob is stored locally and passes verification. If not, it has to be fetched. */
 export async function hasIntact(blobs: Pick<BlobStore, 'has' | 'verify'>, blob: BlobId): Promise<boolean> {
   return (await blobs.verify?.(blob, 'job')) ?? blobs.has(blob);
 }
@@ -49,7 +54,7 @@ export class Integrity {
   private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
   /** When each file was last found damaged, oldest first. */
   private readonly damagedAt = new Map<BlobId, number>();
-  /** Jobs that start together on one file share its check. */
+  /** Verifications in progress, shared by jobs that use the same file. */
   private readonly checks = new Map<BlobId, Promise<boolean>>();
 
   constructor(
@@ -57,11 +62,11 @@ export class Integrity {
     private readonly clock: Pick<Clock, 'monotonic'>,
   ) {}
 
-  /** Records that the blob's file has just been hashed, as every new one is. */
+  /** Records that a blob's file has just been hashed. Also called for every new blob. */
   remember(blob: BlobId, stamp?: string): void {
     if ((this.blobs.size(blob) ?? 0) <= ALWAYS_HASHED_BYTES.reader) return;
     this.hashed.delete(blob);
-    this.hashed.set(blob, { stamp: stamp ?? this.stampOf(blob), at: this.clock.monotonic() });
+    this.hashed.set(blob, { stamp: stamp ?? this.getFileStamp(blob), at: this.clock.monotonic() });
     if (this.hashed.size > REMEMBERED_MAX) this.hashed.delete(this.hashed.keys().next().value as BlobId);
   }
 
@@ -71,7 +76,7 @@ export class Integrity {
     if (this.damagedAt.size > REMEMBERED_MAX) this.damagedAt.delete(this.damagedAt.keys().next().value as BlobId);
   }
 
-  /** See `BlobStore.wasDamaged`. */
+  /** Whether any of a job's input blobs is damaged, or was damaged in the last `ranMs`. */
   async wasDamaged(blobs: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean> {
     const startedAt = this.clock.monotonic() - ranMs;
     let budget = ranMs * REHASHED_BYTES_PER_MS;
@@ -87,13 +92,13 @@ export class Integrity {
     return false;
   }
 
-  /** See `BlobStore.verify`. */
+  /** Whether the blob's file is present and intact. Quarantines a damaged file. */
   async verify(blob: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean> {
     const size = this.blobs.size(blob);
     if (size === undefined) return false;
-    const stamp = this.stampOf(blob);
+    const stamp = this.getFileStamp(blob);
     if (stamp === undefined) {
-      await this.blobs.quarantine(blob, 'its file is missing or has another size');
+      await this.blobs.quarantine(blob, 'its file is missing or has the wrong size');
       return false;
     }
     const known = this.hashed.get(blob);
@@ -107,16 +112,16 @@ export class Integrity {
   }
 
   private async hash(blob: BlobId, stamp: string, signal: AbortSignal | undefined): Promise<boolean> {
-    let reason = 'its bytes do not match its name any more';
+    let reason = 'its content no longer matches its hash';
     const matches = () =>
       matchesId(this.blobs, blob, () => signal?.throwIfAborted()).catch((error: unknown) => {
         if (errnoOf(error) !== 'EIO') throw error;
-        // Quarantine keeps the file. The scrub puts it back if nobody else has it and it can be read again.
+        // The quarantined file is retained. The scrub restores it if no other copy exists and it becomes readable.
         reason = 'the disk cannot read it';
         return false;
       });
     try {
-      // One bad reading may be a fault of memory or a cable, and this copy may be the last.
+      // Read twice, so that a transient fault (memory, cable) does not quarantine what may be the last copy.
       if ((await matches()) || (await matches())) {
         this.remember(blob, stamp);
         return true;
@@ -128,8 +133,11 @@ export class Integrity {
     return false;
   }
 
-  /** Undefined if the file is missing or has the wrong size. The change time is left out, because a hard link alters it. */
-  private stampOf(blob: BlobId): string | undefined {
+  /**
+   * Returns the file's inode and mtime, or undefined if it is missing or has the wrong size. Excludes ctime, which hard
+   * links change.
+   */
+  private getFileStamp(blob: BlobId): string | undefined {
     const stats = statSync(this.blobs.path(blob), { throwIfNoEntry: false });
     return stats !== undefined && stats.size === this.blobs.size(blob) ? `${stats.ino} ${stats.mtimeMs}` : undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * The Merkle root of a list in order: what two sides compare instead of the list. That of RFC 9162, section 2.1 (with
- * BLAKE3 for its hash): leaves and inner nodes are hashed with different prefixes, so that no inner node can pose as a
- * leaf. Built one text at a time, so that a list of any length needs no memory.
+ * Computes the Merkle root of a sorted list, so that peers can compare lists by hash. Follows RFC 9162, section 2.1,
+ * with BLAKE3: leaves and inner nodes have different prefixes, so neither can pose as the other. The tree is built
+ * incrementally, without holding the list in memory.
  */
 import { blake3 } from '../runtime/blake3.js';
 
@@ -13,9 +13,10 @@ export class MerkleTree {
   /** Complete subtrees from left to right, each larger than the next: as many as the count has bits set. */
   private readonly subtrees: { leaves: number; hash: Uint8Array }[] = [];
 
-  /** In strictly ascending order. */
+  /** Appends a leaf. Leaves must be added in strictly ascending order. */
   add(text: string): void {
-    if (this.last !== undefined && this.last >= text) throw new RangeError('not in ascending order');
+    if (this.last !== undefined && this.last >= text)
+      throw new RangeError('Merkle leaves must be added in ascending order');
     this.last = text;
     let subtree = { leaves: 1, hash: blake3(Buffer.concat([LEAF, Buffer.from(text)])) };
     for (let left = this.subtrees.at(-1); left?.leaves === subtree.leaves; left = this.subtrees.at(-1)) {
@@ -25,14 +26,14 @@ export class MerkleTree {
     this.subtrees.push(subtree);
   }
 
-  /** 32 bytes; that of nothing is the hash of nothing. */
+  /** Returns the 32-byte root hash. For an empty tree this is the hash of empty input. */
   root(): Uint8Array {
     const last = this.subtrees.at(-1);
     if (last === undefined) return blake3(new Uint8Array());
     return this.subtrees.slice(0, -1).reduceRight((right, left) => innerNode(left.hash, right), last.hash);
   }
 
-  /** 64 digits. */
+  /** Returns the root hash as 64 hex digits. */
   rootHex(): string {
     return Buffer.from(this.root()).toString('hex');
   }

@@ -1,14 +1,12 @@
 /**
- * The lock between keeping and deleting. Whoever is told that a blob is here counts on it (a home that notes a copy, an
- * upload of the same bytes), so that is said, and written down, only while no removal is under way; and a removal looks
- * once more, inside the lock, whether the blob may go.
- *
- *   free → being promised (any number at a time) → free
- *   free → being looked at → called off → free       by a promise, or by an entry that refers to it
- *                          → being deleted → gone
- *
- * The record goes before the file: a crash between the two leaves a whole file without a record, which the next start takes
- * in again. The other way round it would find a record without its file, which is what damage looks like.
+ * Mutual exclusion between confirming and deleting a blob. Callers rely on a confirmation (a home node counting copies,
+ * a duplicate upload), so it is recorded only while no removal runs. A removal rechecks under the lock whether the blob
+ * can be deleted.
+ * idle → confirming (any number of callers) → idle
+ * idle → checking → cancelled (by a confirmation or a new reference) → idle
+ * idle → checking → deleting → deleted
+ * The record is deleted before the file. A crash in between leaves an intact file, which the next start indexes again.
+ * The opposite order would look like damage.
  */
 import type { Clock } from '../runtime/clock.js';
 import type { BlobId, KeptBlob } from './blob.js';
@@ -21,30 +19,32 @@ interface Removal {
 
 export class Keeping {
   private readonly removals = new Map<BlobId, Removal>();
-  /** How many are promising it just now. */
-  private readonly promising = new Map<BlobId, number>();
+  /** The number of operations that currently protect each blob from deletion. */
+  private readonly pinCounts = new Map<BlobId, number>();
 
   private holds = 0;
 
   constructor(private readonly deps: { index: BlobIndex; clock: Pick<Clock, 'now'> }) {}
 
   async keep(ids: readonly BlobId[]): Promise<Set<BlobId>> {
-    // Others may begin while these are waited for.
+    // Loop, because new removals may start while waiting for these.
     for (let busy = this.removing(ids); busy.length > 0; busy = this.removing(ids)) {
       for (const id of busy) await this.untilFree(id);
     }
-    const here = ids.filter((id) => this.deps.index.has(id));
-    await this.shielded(here, () => this.deps.index.promise(here, this.deps.clock.now()));
-    return new Set(here);
+    const present = ids.filter((id) => this.deps.index.has(id));
+    await this.withPinned(present, () => this.deps.index.promise(present, this.deps.clock.now()));
+    return new Set(present);
   }
 
-  /** Does the work if the blob is here, and no removal begins meanwhile. Nothing is promised, and no removal is called off. */
+  /**
+   * Runs `work` if the blob is present, and blocks its removal meanwhile. Does not renew retention or cancel a removal.
+   */
   async whileKept(id: BlobId, work: () => Promise<void>): Promise<void> {
     for (let removal = this.removals.get(id); removal; removal = this.removals.get(id)) await removal.over;
-    if (this.deps.index.has(id)) await this.shielded([id], work);
+    if (this.deps.index.has(id)) await this.withPinned([id], work);
   }
 
-  /** From when it resolves no blob is being deleted, and none will be until what it gives is called, once. */
+  /** Waits for running deletions and suspends new ones. Call the returned function exactly once to resume them. */
   async holdAll(): Promise<() => void> {
     this.holds += 1;
     await Promise.all([...this.removals.keys()].map((id) => this.untilFree(id)));
@@ -57,7 +57,7 @@ export class Keeping {
     return this.removals.has(id);
   }
 
-  /** Calls a removal off if that can still be done; afterwards the blob is here or gone. */
+  /** Cancels the blob's removal if still possible, and waits until the removal has finished. */
   async untilFree(id: BlobId): Promise<void> {
     this.refer([id]);
     await this.removals.get(id)?.over;
@@ -73,19 +73,19 @@ export class Keeping {
 
   async remove(
     id: BlobId,
-    mayGo: (kept: KeptBlob) => Promise<boolean>,
+    canDelete: (kept: KeptBlob) => Promise<boolean>,
     deleteFile: () => Promise<void>,
   ): Promise<boolean> {
     const { index } = this.deps;
     if (this.holds > 0) return false;
     const size = index.size(id);
-    if (size === undefined || this.promising.has(id) || this.removals.has(id)) return false;
+    if (size === undefined || this.pinCounts.has(id) || this.removals.has(id)) return false;
     let end: () => void = () => {};
     const removal: Removal = { over: new Promise((resolve) => (end = resolve)), isCalledOff: false };
     this.removals.set(id, removal);
     try {
       const keptAt = await index.keptAt(id);
-      if (keptAt === undefined || !(await mayGo({ blob: id, size, keptAt })) || removal.isCalledOff) return false;
+      if (keptAt === undefined || !(await canDelete({ blob: id, size, keptAt })) || removal.isCalledOff) return false;
       await index.forget(id);
       await deleteFile();
       return true;
@@ -95,15 +95,15 @@ export class Keeping {
     }
   }
 
-  private async shielded(ids: readonly BlobId[], work: () => Promise<void>): Promise<void> {
-    for (const id of ids) this.promising.set(id, (this.promising.get(id) ?? 0) + 1);
+  private async withPinned(ids: readonly BlobId[], work: () => Promise<void>): Promise<void> {
+    for (const id of ids) this.pinCounts.set(id, (this.pinCounts.get(id) ?? 0) + 1);
     try {
       await work();
     } finally {
       for (const id of ids) {
-        const others = (this.promising.get(id) ?? 1) - 1;
-        if (others > 0) this.promising.set(id, others);
-        else this.promising.delete(id);
+        const others = (this.pinCounts.get(id) ?? 1) - 1;
+        if (others > 0) this.pinCounts.set(id, others);
+        else this.pinCounts.delete(id);
       }
     }
   }

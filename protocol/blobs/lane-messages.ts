@@ -1,4 +1,4 @@
-/** `/galaxy/lane/1`: how two peers agree on a fast lane for blobs. See docs/protocol/blob.md. */
+/** Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/protocol/blob.md. */
 import { z } from 'zod';
 import { STRIPES_MAX } from '../runtime/p2p/host.js';
 import { defineChannel } from '../wire/channel.js';
@@ -7,7 +7,7 @@ export const LANE_NAME_BYTES = 16;
 export const LANE_KEY_BYTES = 32;
 export const LANE_ADDRESSES_MAX = 32;
 
-/** What lets the other side in here, once, and where this side listens. */
+/** One-time credentials and listen addresses with which the peer can connect to this node. */
 const invitation = {
   name: z.string().regex(/^[0-9a-f]{32}$/),
   key: z.string().regex(/^[0-9a-f]{64}$/),

@@ -1,11 +1,8 @@
 /**
- * A manifest says what a blob's bytes are: size, chunk size, a BLAKE3 hash per chunk. The blob's id is the CID of the
- * manifest's bytes, so there must be exactly one way to write a manifest. Hence a fixed layout and not protobuf, which
- * has several encodings for one message:
- *
- *   "GBM1" · size, 8 bytes big-endian · chunk size, 4 bytes big-endian · 32 bytes per chunk
- *
- * Pure. Hash of hashes rather than one hash of the whole file: each chunk is checked before it is written, in any order.
+ * A manifest describes a blob: its size, its chunk size and a BLAKE3 hash per chunk. The blob id is the manifest's CID,
+ * so the encoding must be canonical. It is therefore a fixed layout instead of protobuf:
+ * "GBM1" · size, 8 bytes big-endian · chunk size, 4 bytes big-endian · 32 bytes per chunk
+ * Per-chunk hashes allow each chunk to be verified before it is written, in any order.
  */
 import { base32 } from 'multiformats/bases/base32';
 import { BLAKE3_BYTES, blake3, createBlake3 } from '../runtime/blake3.js';
@@ -13,18 +10,21 @@ import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobRef, Bytes, Manifest } from './blob.js';
 import { blobErrors } from './errors.js';
 
-/** https://github.com/multiformats/multicodec: raw binary, and BLAKE3 with 32 bytes. */
+/** Multicodec codes for raw binary and BLAKE3. See https://github.com/multiformats/multicodec. */
 const RAW_CODEC = 0x55;
 const BLAKE3_CODE = 0x1e;
-/** What stands before the hash in a CID of version 1. A CID object for each id would cost more than its hash. */
+/** The CIDv1 prefix before the hash. Creating a CID object per id would cost more than hashing. */
 const CID_HEAD = Uint8Array.of(1, RAW_CODEC, BLAKE3_CODE, BLAKE3_BYTES);
 
 const MAGIC = 0x47424d31;
 export const MANIFEST_HEADER_BYTES = 16;
-/** 16 TiB: its manifest has 512 MiB. */
+/** Maximum blob size: 16 TiB, which gives a 512 MiB manifest. */
 export const BLOB_BYTES_MAX = 2 ** 44;
 
-/** 'b', 4 bytes of prefix, 32 bytes of hash: the one before the hash shares 2 bits with it, the last has 2 bits unused. */
+/**
+ * Matches 'b' plus the base32 of a 4-byte prefix and 32-byte hash. `[a-h]` holds the last 2 prefix bits; the final
+ * character has 2 unused bits.
+ */
 const BLOB_ID = /^bafkr4i[a-h][a-z2-7]{50}[aeimquy4]$/;
 
 export function isBlobId(text: string): text is BlobId {
@@ -43,10 +43,10 @@ export function manifestLength(size: number): number {
   return MANIFEST_HEADER_BYTES + chunkCount(size) * BLAKE3_BYTES;
 }
 
-/** `hashes`: those of all chunks, one after the other. */
+/** Encodes a manifest from the blob's size and its concatenated chunk hashes. */
 export function encodeManifest(size: number, hashes: Uint8Array): Uint8Array {
-  if (!isBlobSize(size)) throw new RangeError(`a blob cannot have ${size} bytes`);
-  if (hashes.length !== chunkCount(size) * BLAKE3_BYTES) throw new RangeError('one hash per chunk');
+  if (!isBlobSize(size)) throw new RangeError(`invalid blob size ${size}`);
+  if (hashes.length !== chunkCount(size) * BLAKE3_BYTES) throw new RangeError('expected exactly one hash per chunk');
   const bytes = new Uint8Array(MANIFEST_HEADER_BYTES + hashes.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
@@ -57,10 +57,10 @@ export function encodeManifest(size: number, hashes: Uint8Array): Uint8Array {
 }
 
 export function manifestToBytes(manifest: Manifest): Uint8Array {
-  if (manifest.chunkSize !== CHUNK_BYTES) throw new RangeError(`chunks have ${CHUNK_BYTES} bytes`);
+  if (manifest.chunkSize !== CHUNK_BYTES) throw new RangeError(`the chunk size must be ${CHUNK_BYTES} bytes`);
   const hashes = new Uint8Array(manifest.chunks.length * BLAKE3_BYTES);
   manifest.chunks.forEach((hash, index) => {
-    if (hash.length !== BLAKE3_BYTES) throw new RangeError('a hash has 32 bytes');
+    if (hash.length !== BLAKE3_BYTES) throw new RangeError('a chunk hash must be 32 bytes long');
     hashes.set(hash, index * BLAKE3_BYTES);
   });
   return encodeManifest(manifest.size, hashes);
@@ -70,22 +70,25 @@ export function manifestId(manifestBytes: Uint8Array): BlobId {
   return base32.encode(Buffer.concat([CID_HEAD, blake3(manifestBytes)]));
 }
 
-/** The blob that these bytes are, which fit into one chunk. */
+/** Computes the id and manifest of content that fits in one chunk. */
 export function describeSmall(bytes: Uint8Array): BlobRef & { manifest: Uint8Array } {
   const manifest = encodeManifest(bytes.length, bytes.length === 0 ? bytes : blake3(bytes));
   return { blob: manifestId(manifest), size: bytes.length, manifest };
 }
 
-/** Foreign bytes → manifest, or `blobs/bad-manifest`. The hashes are views of `bytes`. */
+/**
+ * Parses an untrusted manifest. The returned hashes are views of `bytes`.
+ * @throws `blobs/bad-manifest`
+ */
 export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): Manifest {
   const bad = (reason: string) => blobErrors('bad-manifest', { blob: id, reason });
   if (bytes.length < MANIFEST_HEADER_BYTES) throw bad('it is too short');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (view.getUint32(0) !== MAGIC) throw bad('it is of an unknown kind');
+  if (view.getUint32(0) !== MAGIC) throw bad('its format is unknown');
   const size = view.getBigUint64(4);
   if (size > BigInt(BLOB_BYTES_MAX)) throw bad('it declares more than 16 TiB');
   const chunkSize = view.getUint32(12);
-  if (chunkSize !== CHUNK_BYTES) throw bad(`its chunks have ${chunkSize} bytes`);
+  if (chunkSize !== CHUNK_BYTES) throw bad(`its chunk size of ${chunkSize} bytes is not supported`);
   const count = chunkCount(Number(size));
   if (bytes.length !== MANIFEST_HEADER_BYTES + count * BLAKE3_BYTES) throw bad('it does not have one hash per chunk');
   const chunks = Array.from({ length: count }, (_, index) => {
@@ -95,26 +98,30 @@ export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): Manifest {
   return { size: Number(size), chunkSize, chunks };
 }
 
-/** The manifest, if these are the bytes that `id` names. Errors: `blobs/malformed-id`, `blobs/bad-manifest`. */
+/**
+ * Parses a manifest and checks that it hashes to `id`.
+ * @throws `blobs/malformed-id`, `blobs/bad-manifest`
+ */
 export function verifyManifest(id: BlobId, bytes: Uint8Array): Manifest {
   if (!isBlobId(id)) throw blobErrors('malformed-id', { blob: id });
   const manifest = parseManifest(bytes, id);
-  if (manifestId(bytes) !== id) throw blobErrors('bad-manifest', { blob: id, reason: 'it is that of another blob' });
+  if (manifestId(bytes) !== id)
+    throw blobErrors('bad-manifest', { blob: id, reason: 'it belongs to a different blob' });
   return manifest;
 }
 
-/** Whether `bytes` are chunk `chunk` of the blob. */
+/** Whether `bytes` match the length and hash of the given chunk in the manifest. */
 export function chunkMatches(manifest: Manifest, chunk: number, bytes: Bytes): boolean {
   const expected = manifest.chunks[chunk];
   if (expected === undefined || lengthOf(bytes) !== chunkLength(manifest.size, chunk)) return false;
-  return Buffer.compare(hashOf(bytes), expected) === 0;
+  return Buffer.compare(hashBuffers(bytes), expected) === 0;
 }
 
 export function lengthOf(bytes: Bytes): number {
   return bytes instanceof Uint8Array ? bytes.length : bytes.reduce((sum, part) => sum + part.length, 0);
 }
 
-function hashOf(bytes: Bytes): Uint8Array {
+function hashBuffers(bytes: Bytes): Uint8Array {
   if (bytes instanceof Uint8Array) return blake3(bytes);
   if (bytes.length === 1) return blake3(bytes[0] as Uint8Array);
   const hash = createBlake3();

@@ -1,12 +1,10 @@
 /**
- * Whole blobs in a bucket elsewhere, under their ids; the folder here is a cache of them with a bound. A blob is in the bucket before it
- * is recorded, so whoever was told that it is here may count on it when this disk is gone.
- *
- * Bucket and records are compared after each start: what only this folder has is brought there, what only the bucket has is read,
- * checked and recorded, and what neither has is damage. Before that is done no file is dropped here. An object that a read finds
- * missing or cut short is damage too, and no outage; more may have gone with it, so they are compared again.
- *
- * A bucket that does not answer is left alone for a while: nothing new is taken meanwhile, and who brings it comes again.
+ * Stores blobs in an object storage bucket, with the local folder as a size-limited cache. A blob is uploaded before it
+ * is recorded, so confirmations remain valid if the local disk is lost.
+ * After each start the bucket is reconciled with the index: local-only blobs are uploaded, bucket-only blobs are
+ * verified and recorded, and blobs in neither are marked as damaged. Nothing is evicted until then. An object found
+ * missing or truncated by a read also counts as damage, and triggers another reconciliation.
+ * After a bucket failure, new blobs are rejected for a back-off period, and senders retry.
  */
 import { open, rm } from 'node:fs/promises';
 import { type Clock, sleep } from '../runtime/clock.js';
@@ -20,21 +18,21 @@ import { blobErrors } from './errors.js';
 import { manifestId } from './manifest.js';
 import { hashAll } from './recover.js';
 
-/** Objects by name. Each call rejects when it was not answered, or not as asked. */
+/** An object storage client. Every method rejects if the response is missing or unexpected. */
 export interface Bucket {
-  /** Resolves when the bucket has all of it. */
+  /** Uploads a file. Resolves when the bucket has stored the whole object. */
   put(name: string, file: string, size: number, signal: AbortSignal): Promise<void>;
   read(name: string, range: { start: number; end: number }, signal: AbortSignal): Promise<Uint8Array>;
   remove(name: string, signal: AbortSignal): Promise<void>;
   has(name: string, signal: AbortSignal): Promise<boolean>;
-  /** How long an object is that it has. */
+  /** Returns the size of an existing object in bytes. */
   size?(name: string, signal: AbortSignal): Promise<number>;
-  /** In order of names. */
+  /** Lists all objects, sorted by name. */
   list(signal: AbortSignal): AsyncIterable<{ name: string; size: number }>;
 }
 
 export interface OffsiteOptions {
-  /** What the folder here may take, bytes. */
+  /** Maximum size of the local cache in bytes. */
   cacheBytes: number;
 }
 
@@ -46,17 +44,17 @@ export interface OffsiteDeps {
   log: Logger;
 }
 
-const UPLOADS_AT_ONCE = 16;
-const MISSING = 'it is missing in the bucket';
-const REST_MS = 10_000;
+const UPLOAD_CONCURRENCY = 16;
+const MISSING = 'it is missing from the bucket';
+const BACKOFF_MS = 10_000;
 const COMPARE_AGAIN_MS = 30_000;
-/** Read in one request; chunks are asked for in order. */
+/** Bytes read from the bucket per request. This acts as read-ahead, since chunks are requested in order. */
 const BLOCK_BYTES = 4 * 2 ** 20;
 
 export class Offsite {
   private readonly background: Background;
-  private readonly uploads = new Limit(UPLOADS_AT_ONCE);
-  /** Files here, the one that was used last at the end. */
+  private readonly uploads = new Limit(UPLOAD_CONCURRENCY);
+  /** Locally cached blobs, least recently used first. */
   private readonly cached = new Set<BlobId>();
   private cachedBytes = 0;
   private isCompared = false;
@@ -70,17 +68,17 @@ export class Offsite {
     this.background = new Background({ log: deps.log });
   }
 
-  /** `here`: recorded blobs whose files are in the folder. */
-  start(here: Iterable<BlobId>): void {
-    for (const id of here) this.note(id);
-    this.background.run('compare with the bucket', (signal) => this.compareUntilDone(signal));
+  /** Starts reconciling the index with the bucket. `cachedIds` are the recorded blobs that have local files. */
+  start(cachedIds: Iterable<BlobId>): void {
+    for (const id of cachedIds) this.trackCached(id);
+    this.background.run('reconcile with the bucket', (signal) => this.compareUntilDone(signal));
   }
 
   stop(): Promise<void> {
     return this.background.stop();
   }
 
-  /** Why the bucket is not used just now. */
+  /** The reason why the bucket is currently unavailable, or null. */
   get problem(): string | null {
     return this.failed?.reason ?? null;
   }
@@ -89,32 +87,38 @@ export class Offsite {
     return { isUnderWay: !this.isCompared, missing: this.missing };
   }
 
-  /** Before somebody sends bytes for nothing. Error: `blobs/bucket-away`. */
+  /**
+   * Fails early after a recent bucket failure, so that senders do not transfer data in vain.
+   * @throws `blobs/bucket-away`
+   */
   assertThere(): void {
     const { failed } = this;
-    if (failed === undefined || this.deps.clock.monotonic() - failed.atMs >= REST_MS) return;
+    if (failed === undefined || this.deps.clock.monotonic() - failed.atMs >= BACKOFF_MS) return;
     throw blobErrors('bucket-away', { reason: failed.reason });
   }
 
-  /** Error: `blobs/bucket-away`. */
+  /**
+   * Uploads a blob's file to the bucket.
+   * @throws `blobs/bucket-away`
+   */
   put({ blob, size }: BlobRef, file: string): Promise<void> {
     return this.uploads.run(async () => {
       this.assertThere();
-      await this.ask((signal) => this.deps.bucket.put(blob, file, size, signal));
+      await this.callBucket((signal) => this.deps.bucket.put(blob, file, size, signal));
     });
   }
 
-  /** Its file stands in the folder, and it is recorded. */
+  /** Adds a newly recorded blob to the cache and schedules eviction. */
   added(id: BlobId): void {
-    this.note(id);
-    this.background.run('drop files that the bucket has', () => this.makeRoom());
+    this.trackCached(id);
+    this.background.run('evict cached blob files', () => this.evict());
   }
 
   used(id: BlobId): void {
     if (this.cached.delete(id)) this.cached.add(id);
   }
 
-  /** False: there was no file of it here. */
+  /** Evicts a blob's file from the cache. Returns false if it was not cached. */
   async drop(id: BlobId): Promise<boolean> {
     if (!this.cached.delete(id)) return false;
     this.cachedBytes -= this.deps.index.size(id) ?? 0;
@@ -122,10 +126,10 @@ export class Offsite {
     return true;
   }
 
-  /** Forgotten here by now. */
+  /** Deletes a blob from the bucket, after it was removed from the index. */
   async remove(id: BlobId, size: number): Promise<void> {
     if (this.cached.delete(id)) this.cachedBytes -= size;
-    await this.ask((signal) => this.deps.bucket.remove(id, signal));
+    await this.callBucket((signal) => this.deps.bucket.remove(id, signal));
   }
 
   open(id: BlobId, size: number): BlobFile {
@@ -157,13 +161,16 @@ export class Offsite {
     };
   }
 
-  /** Errors: `blobs/damaged`, `blobs/not-found`, `blobs/bucket-away`. */
+  /**
+   * Reads a byte range from the bucket.
+   * @throws `blobs/damaged`, `blobs/not-found`, `blobs/bucket-away`
+   */
   private async read(ref: BlobRef, range: { start: number; end: number }): Promise<Uint8Array> {
     const { bucket, index } = this.deps;
     const { blob } = ref;
-    const bytes = await this.ask((signal) =>
+    const bytes = await this.callBucket((signal) =>
       bucket.read(blob, range, signal).catch(async (error: unknown) => {
-        if (await this.isWhole(ref, signal)) throw error;
+        if (await this.isComplete(ref, signal)) throw error;
         return undefined;
       }),
     );
@@ -172,46 +179,46 @@ export class Offsite {
     if (!this.cached.has(blob)) this.noteMissing(ref);
     if (this.isCompared) {
       this.isCompared = false;
-      this.background.run('compare with the bucket', (signal) => this.compareUntilDone(signal));
+      this.background.run('reconcile with the bucket', (signal) => this.compareUntilDone(signal));
     }
     throw blobErrors('damaged', { blob, reason: MISSING });
   }
 
-  private async isWhole({ blob, size }: BlobRef, signal: AbortSignal): Promise<boolean> {
+  private async isComplete({ blob, size }: BlobRef, signal: AbortSignal): Promise<boolean> {
     const { bucket } = this.deps;
     return (await bucket.has(blob, signal)) && ((await bucket.size?.(blob, signal)) ?? size) === size;
   }
 
-  /** In memory only: with the right bucket or prefix it is back at the next start. */
+  /** Marks a blob as damaged in memory only, so that it reappears after a restart with the correct bucket or prefix. */
   private noteMissing({ blob, size }: BlobRef): void {
-    this.deps.log.error({ blob }, 'a recorded blob is neither here nor in the bucket; it is not served');
+    this.deps.log.error({ blob }, 'recorded blob is missing from both the cache and the bucket and cannot be served');
     this.deps.index.noteDamage({ id: blob, size, reason: MISSING });
   }
 
-  private note(id: BlobId): void {
+  private trackCached(id: BlobId): void {
     if (this.cached.has(id)) return;
     this.cached.add(id);
     this.cachedBytes += this.deps.index.size(id) ?? 0;
   }
 
-  private async makeRoom(): Promise<void> {
+  private async evict(): Promise<void> {
     for (const id of this.cached) {
       if (!this.isCompared || this.cachedBytes <= this.options.cacheBytes) return;
       await this.drop(id);
     }
   }
 
-  private async ask<T>(question: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  private async callBucket<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { signal } = this.background;
     try {
-      const answer = await question(signal);
-      if (this.failed !== undefined) this.deps.log.info({}, 'the bucket answers again');
+      const response = await request(signal);
+      if (this.failed !== undefined) this.deps.log.info({}, 'bucket is available again');
       this.failed = undefined;
-      return answer;
+      return response;
     } catch (error) {
       if (signal.aborted) throw blobErrors('stopped');
       const reason = describeError(error);
-      if (this.failed === undefined) this.deps.log.warn({ reason }, 'the bucket does not answer; nothing new is taken');
+      if (this.failed === undefined) this.deps.log.warn({ reason }, 'bucket is unavailable; rejecting new blobs');
       this.failed = { reason, atMs: this.deps.clock.monotonic() };
       throw blobErrors('bucket-away', { reason }, { cause: error });
     }
@@ -224,50 +231,54 @@ export class Offsite {
         this.isCompared = true;
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.log.warn({ reason: describeError(error) }, 'the bucket could not be compared with what is recorded');
+        this.deps.log.warn({ reason: describeError(error) }, 'failed to reconcile the bucket with the blob index');
         await sleep(this.deps.clock, COMPARE_AGAIN_MS, signal).catch(() => {});
       }
     }
-    await this.makeRoom();
+    await this.evict();
   }
 
-  /** Both lists are in the same order, so neither is held in memory. */
+  /** Reconciles the bucket with the index. Both listings are sorted, so they are merged as streams. */
   private async compare(signal: AbortSignal): Promise<void> {
     const { bucket, index } = this.deps;
     const records = index.list()[Symbol.asyncIterator]();
     const next = async () => (await records.next()).value as BlobRef | undefined;
     let record = await next();
     for await (const { name, size } of bucket.list(signal)) {
-      for (; record !== undefined && record.blob < name; record = await next()) await this.bring(record, signal);
+      for (; record !== undefined && record.blob < name; record = await next())
+        await this.restoreObject(record, signal);
       if (record?.blob === name) {
-        if (record.size !== size) await this.bring(record, signal);
+        if (record.size !== size) await this.restoreObject(record, signal);
         record = await next();
-      } else if (!index.has(name)) await this.takeIn(name, size);
+      } else if (!index.has(name)) await this.indexObject(name, size);
     }
-    for (; record !== undefined; record = await next()) await this.bring(record, signal);
+    for (; record !== undefined; record = await next()) await this.restoreObject(record, signal);
   }
 
-  /** Recorded, and not in the list as it should be; it may have come since that was made. */
-  private async bring({ blob, size }: BlobRef, signal: AbortSignal): Promise<void> {
+  /**
+   * Uploads, or marks as missing, a recorded blob that the bucket listing lacks. Rechecks first, since the listing may
+   * be stale.
+   */
+  private async restoreObject({ blob, size }: BlobRef, signal: AbortSignal): Promise<void> {
     const { index, path } = this.deps;
-    if (!index.has(blob) || (await this.ask(() => this.isWhole({ blob, size }, signal)))) return;
+    if (!index.has(blob) || (await this.callBucket(() => this.isComplete({ blob, size }, signal)))) return;
     if (this.cached.has(blob)) return this.put({ blob, size }, path(blob));
-    // Deleted while the bucket was asked.
+    // The blob was deleted during the bucket request.
     if (!index.has(blob)) return;
     this.noteMissing({ blob, size });
     this.missing += 1;
   }
 
-  /** Left there by a crash, or by a coordinator that lost its disk. */
-  private async takeIn(name: string, size: number): Promise<void> {
+  /** Verifies and records an unindexed bucket object, left by a crash or by a coordinator that lost its disk. */
+  private async indexObject(name: string, size: number): Promise<void> {
     const { index, clock, log } = this.deps;
     const { manifest } = await hashAll(this.open(name, size), size);
-    if (manifestId(manifest) !== name) return log.warn({ name }, 'an object that is no blob is in the bucket');
+    if (manifestId(manifest) !== name) return log.warn({ name }, 'bucket contains an object that is not a valid blob');
     if (!index.has(name)) await index.record([{ blob: name, size, manifest }], clock.now());
   }
 }
 
-/** Reads a file in pieces, for a bucket that takes large ones so. */
+/** Reads a file in parts, for a multipart upload. */
 export async function* piecesOf(file: string, pieceBytes: number): AsyncGenerator<Uint8Array, void, undefined> {
   const handle = await open(file, 'r');
   try {

@@ -1,9 +1,11 @@
-/** Keeps outgoing bytes to a bandwidth cap. */
+/** Throttles outgoing data to a bandwidth limit. */
 
-/** Resolves when that many bytes may be sent. It returns nothing while no cap applies. */
+/** Resolves when the given number of bytes may be sent. Returns undefined if no bandwidth limit applies. */
 export type Pace = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
 
-/** Paced data goes in small parts, so that all streams that share a low cap see progress before their deadlines. */
+/**
+ * Size of each throttled write. Small, so that all streams sharing a low limit make progress before their deadlines.
+ */
 const PACED_BYTES = 64 * 1024;
 
 export function paced(pace: Pace | undefined, signal?: AbortSignal) {
@@ -12,12 +14,12 @@ export function paced(pace: Pace | undefined, signal?: AbortSignal) {
     for await (const packet of packets) {
       for (let start = 0; start < packet.length; start += PACED_BYTES) {
         const part = packet.subarray(start, start + PACED_BYTES);
-        const turn = pace(part.length, signal);
-        if (turn === undefined) {
+        const permit = pace(part.length, signal);
+        if (permit === undefined) {
           yield packet.subarray(start);
           break;
         }
-        await turn;
+        await permit;
         yield part;
       }
     }

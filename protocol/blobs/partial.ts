@@ -1,12 +1,8 @@
 /**
- * A blob on its way in. A large one has its data and, beside it, a bitmap of the chunks that are fsynced, so that a
- * fetch goes on after a crash where it was; a blob of one chunk is simply fetched again.
- *
- * The bitmap is overwritten in place: a bit is set only after its chunk was synced, so a torn write of it promises
- * nothing new that is not true.
- *
- *   open → finished (on the shelf)
- *   open → released (what is verified stays for the next try)
+ * A blob that is being received. A multi-chunk blob has a data file and a bitmap of fsynced chunks, so a fetch can
+ * resume after a crash. A single-chunk blob is fetched again.
+ * The bitmap is overwritten in place. A torn write is harmless, because a bit is set only after its chunk is synced.
+ * States: open → finished (in the store) | released (verified chunks are retained for the next attempt).
  */
 import { chmod, type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -22,27 +18,30 @@ import { readFully } from './recover.js';
 import type { Shelf } from './shelf.js';
 import type { Reservation } from './space.js';
 
-/** A crash costs at most this much fetched again. Users' changes on the same disk wait for a sync of it, so it is small. */
+/**
+ * Bytes between syncs, and so the most that is refetched after a crash. Small, because users' writes to the same disk
+ * wait for each sync.
+ */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
 export interface PartialDeps {
   disk: Disk;
   shelf: Pick<Shelf, 'place'>;
-  /** Bounds the small files that are open at the same time. */
+  /** Limits the number of single-chunk files that are open concurrently. */
   writes: Limit;
-  /** Given when its chunks are to pass the page cache. */
+  /** If set, chunks are written with direct I/O and bypass the page cache. */
   direct?: DirectWrites | undefined;
-  /** Called once, when it is finished or released. */
+  /** Called once, when the partial blob is finished or released. */
   closed(): void;
 }
 
 export interface PartialPaths {
   data: string;
-  /** None for a blob of one chunk. */
+  /** Path of the progress bitmap. Undefined for a single-chunk blob. */
   bitmap: string | undefined;
 }
 
-/** The chunks that an earlier try left behind; none when its files do not fit together. */
+/** Returns the chunks saved by an earlier attempt, or an empty bitmap if its files are inconsistent. */
 export async function readProgress(paths: PartialPaths, manifest: Manifest): Promise<Bitmap> {
   const chunks = manifest.chunks.length;
   const nothing = Bitmap.empty(chunks);
@@ -71,10 +70,10 @@ export class PartialFile implements PartialBlob {
   private bitmapFile: FileHandle | undefined;
   private opening: Promise<FileHandle> | undefined;
   private unsyncedBytes = 0;
-  /** A blob of one chunk is written, synced and closed in one go: thousands must not hold a handle each. */
+  /** Whether a single-chunk file has been written, synced and closed. That is done in one step to save file handles. */
   private isSealed = false;
   private checkpoint: Promise<void> = Promise.resolve();
-  /** After a failed fsync nobody knows what is on the disk: only what an earlier checkpoint told counts. */
+  /** The error of a failed fsync, after which only chunks from earlier checkpoints can be trusted. */
   private syncError: unknown;
   private ending: Promise<void> | undefined;
 
@@ -109,7 +108,7 @@ export class PartialFile implements PartialBlob {
   }
 
   async read(chunk: number): Promise<Uint8Array | undefined> {
-    // A handle of its own, because the writer's is closed whenever the last chunk has come.
+    // Use a separate handle, because the writer closes its own when the last chunk arrives.
     const file = await open(this.paths.data, 'r').catch((error: unknown) => {
       if (errnoOf(error) !== 'ENOENT') throw error;
     });
@@ -118,7 +117,7 @@ export class PartialFile implements PartialBlob {
     const length = await readFully(file, bytes, chunk * CHUNK_BYTES).finally(() => file.close());
     if (length === bytes.length && chunkMatches(this.manifest, chunk, bytes)) return bytes;
     this.chunks.delete(chunk);
-    // Makes `release` write the bitmap, so that the next try fetches the chunk again.
+    // Force `release` to save the bitmap, so that the next attempt fetches the chunk again.
     this.unsyncedBytes += bytes.length;
     throw blobErrors('damaged', { blob: this.id, reason: `chunk ${chunk} changed on the disk after it was fetched` });
   }
@@ -183,14 +182,14 @@ export class PartialFile implements PartialBlob {
     this.reservation.used(length);
     this.unsyncedBytes += length;
     if (this.unsyncedBytes < CHECKPOINT_BYTES) return;
-    // The one before must have ended: a disk slower than the network slows the network down.
+    // Wait for the previous checkpoint, so that a slow disk applies backpressure to the network.
     await this.checkpoint;
     if (this.unsyncedBytes < CHECKPOINT_BYTES) return;
     this.checkpoint = this.sync();
-    this.checkpoint.catch(() => {}); // told at the next write, by assertOpen
+    this.checkpoint.catch(() => {}); // `assertOpen` throws the error at the next write.
   }
 
-  /** Data first, then the bits that speak of it. */
+  /** Writes a checkpoint: syncs the data first, then the bitmap that describes it. */
   private async sync(): Promise<void> {
     const durable = this.chunks.copy();
     this.unsyncedBytes = 0;
@@ -223,7 +222,7 @@ export class PartialFile implements PartialBlob {
       });
       if (!placed) await rm(this.paths.data, { force: true });
     } catch (error) {
-      // It stays open, so that the caller may try again once there is room.
+      // Leave the partial blob open, so that the caller can retry when space is available.
       if (!this.isSealed) await chmod(this.paths.data, 0o600).catch(() => {});
       throw asSpaceError(error, this.manifest.size);
     }
@@ -250,7 +249,7 @@ export class PartialFile implements PartialBlob {
     }
   }
 
-  /** A large blob's file is opened at the first write: an offer of 500 blobs must not take 500 file handles. */
+  /** Opens the data file lazily, so that an offer of 500 blobs does not use 500 file handles. */
   private open(): Promise<FileHandle> {
     if (this.data !== undefined) return Promise.resolve(this.data);
     this.opening ??= this.openFiles().finally(() => {

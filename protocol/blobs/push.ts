@@ -1,6 +1,6 @@
 /**
- * The sending side: offers blobs to a holder, streams the chunks that it lacks, and tells of each blob once the holder
- * has it on its disk. Many blobs to an offer, several offers to a stream.
+ * The sending side of a push. It offers blobs to a holder, streams the missing chunks and reports each blob once the
+ * holder has stored it. An offer contains many blobs, and a stream carries several offers.
  */
 import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
@@ -44,7 +44,7 @@ import { type Pace, paced } from './pace.js';
 import { readAhead, type Work } from './read-ahead.js';
 
 export interface PushDeps {
-  /** The peer must be connected. */
+  /** Opens streams to the peer, which must already be connected. */
   host: Pick<Host, 'openStream'>;
   fastLane?: Pick<FastLane, 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'readSmall' | 'quarantine'>;
@@ -54,20 +54,21 @@ export interface PushDeps {
 }
 
 export type PushOutcome =
-  /** fsynced and recorded in that store; `sent` is false when it was there before. */
+  /** The holder has fsynced and recorded the blob. `sent` is false if it already had the blob. */
   | { id: BlobId; held: true; storeId: string; sent: boolean }
   | { id: BlobId; held: false; code: string; reason: string };
 
 export interface PushRequest {
   peer: string;
   ids: Iterable<BlobId> | AsyncIterable<BlobId>;
-  /** Called for every id, once, as it becomes known. */
+  /** Called once per blob, as soon as its outcome is known. */
   onOutcome: (outcome: PushOutcome) => void;
 }
 
 /**
- * Ends when each id has its outcome. Errors: `blobs/stalled`, `blobs/protocol`, the host's, the signal's reason; outcomes
- * told before stay true, and what was sent of the others is kept by the holder for the next try.
+ * Pushes blobs to a peer, and resolves when each has an outcome. After an error, reported outcomes remain valid, and
+ * the holder retains partial data for the next attempt.
+ * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
  */
 export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
@@ -87,15 +88,15 @@ export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: A
     }
     await push?.end();
   } catch (error) {
-    const told = signal?.aborted ? signal.reason : error;
-    push?.abort(asError(told));
-    throw told;
+    const cause = signal?.aborted ? signal.reason : error;
+    push?.abort(asError(cause));
+    throw cause;
   } finally {
     await push?.close();
   }
 }
 
-/** As many as one offer may have; a holder reserves room for all of them. */
+/** Groups blobs into batches that fit one offer. The holder reserves space for a whole batch. */
 async function* batches(
   blobs: Pick<BlobStore, 'size'>,
   { ids, onOutcome }: PushRequest,
@@ -127,10 +128,10 @@ async function* batches(
   if (batch.length > 0) yield batch;
 }
 
-interface Offered {
+interface OfferedItem {
   id: BlobId;
   size: number;
-  /** Undefined: too large to keep in memory. */
+  /** The blob's manifest, or undefined if it is too large to keep in memory. */
   manifest: Manifest | undefined;
 }
 
@@ -160,7 +161,7 @@ class Push {
     );
     const unsent = new Map<number, Bitmap>();
     for (const [index, verdict] of verdicts.entries()) {
-      const { id } = offered[index] as Offered;
+      const { id } = offered[index] as OfferedItem;
       if (verdict.kind === 'missing') unsent.set(index, verdict.missing);
       else if (verdict.kind === 'held') this.request.onOutcome({ id, held: true, storeId, sent: false });
       else this.request.onOutcome({ id, held: false, ...verdict.refusal });
@@ -172,29 +173,31 @@ class Push {
       send(this.stream, { end: false }),
     );
     const confirming = this.confirmations(offered, storeId, new Set(unsent.keys()), failed);
-    await this.both(sending, confirming);
+    await this.awaitAll(sending, confirming);
   }
 
   /**
-   * Small blobs leave first, many to a packet, and are taken out of `unsent`. The rest goes through a pipeline, which would cost a
-   * small blob more than its bytes do.
+   * Yields the packets for an offer. Small blobs go first, many per packet, and are removed from `unsent`. They bypass
+   * the streaming pipeline, whose overhead would dominate.
    */
   private async *packets(
-    offered: readonly Offered[],
+    offered: readonly OfferedItem[],
     unsent: Map<number, Bitmap>,
     failed: ReadonlySet<number>,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const small = [...unsent.keys()].filter(
-      (item) => unsent.get(item)?.has(0) && (offered[item] as Offered).size <= SMALL_BYTES_MAX,
+      (item) => unsent.get(item)?.has(0) && (offered[item] as OfferedItem).size <= SMALL_BYTES_MAX,
     );
     while (small.length > 0) {
       const items = small.splice(0, BLOB_READ_AHEAD_MAX);
-      const read = await Promise.all(items.map((item) => this.deps.blobs.readSmall?.((offered[item] as Offered).id)));
+      const read = await Promise.all(
+        items.map((item) => this.deps.blobs.readSmall?.((offered[item] as OfferedItem).id)),
+      );
       const parts: Uint8Array[] = [];
       for (const [index, item] of items.entries()) {
-        const { manifest } = offered[item] as Offered;
+        const { manifest } = offered[item] as OfferedItem;
         const content = read[index];
-        // It goes the way of the others then, which finds out what is wrong.
+        // Leave an unreadable blob to the regular pipeline, which reports the error.
         if (manifest === undefined || content === undefined || !chunkMatches(manifest, 0, content)) continue;
         unsent.delete(item);
         parts.push(pieceHeader({ item, chunk: 0, content }), content);
@@ -210,10 +213,10 @@ class Push {
     );
   }
 
-  /** No more offers; returns when the holder has ended as well. */
+  /** Closes the stream for writing and waits for the holder to close its side. */
   async end(): Promise<void> {
     await this.stream.closeWrite();
-    for await (const _ of this.reader.rest()) throw broken('something came after the last confirmation');
+    for await (const _ of this.reader.rest()) throw broken('received data after the last confirmation');
   }
 
   abort(error: Error): void {
@@ -225,16 +228,16 @@ class Push {
     await this.chunks.close();
   }
 
-  /** Those whose manifest can still be read; small manifests inside the frame, the others behind it. */
-  private async sendOffer(batch: readonly BlobRef[]): Promise<Offered[]> {
+  /** Offers the blobs whose manifests are readable. Small manifests are sent inline, and the others after the frame. */
+  private async sendOffer(batch: readonly BlobRef[]): Promise<OfferedItem[]> {
     let inlineBytes = 0;
-    const read = batch.map(async ({ blob: id, size }): Promise<Offered | undefined> => {
+    const read = batch.map(async ({ blob: id, size }): Promise<OfferedItem | undefined> => {
       inlineBytes += manifestLength(size);
       const isInline = inlineBytes <= BLOB_OFFER_MANIFEST_BYTES_MAX;
       try {
         return { id, size, manifest: isInline ? await this.deps.blobs.manifest(id) : undefined };
       } catch (error) {
-        this.request.onOutcome({ id, held: false, ...this.tell(id, error) });
+        this.request.onOutcome({ id, held: false, ...this.toRefusal(id, error) });
         return undefined;
       }
     });
@@ -249,20 +252,22 @@ class Push {
     return offered;
   }
 
-  /** Reading and hashing: the chunks that lack, blob by blob. What fails here or there is given up and the rest goes on. */
+  /**
+   * Yields a read task for each missing chunk. A blob that fails on either side is aborted, and the others continue.
+   */
   private *missing(
-    offered: readonly Offered[],
+    offered: readonly OfferedItem[],
     unsent: ReadonlyMap<number, Bitmap>,
     failed: ReadonlySet<number>,
   ): Generator<Work<Piece>, void, undefined> {
     for (const [item, chunks] of unsent) {
-      const { id, size, manifest: known } = offered[item] as Offered;
+      const { id, size, manifest: known } = offered[item] as OfferedItem;
       let manifest: Promise<Manifest> | undefined = known && Promise.resolve(known);
-      let isGone = false;
+      let hasFailed = false;
       for (const chunk of chunks.present()) {
-        if (isGone) break;
+        if (hasFailed) break;
         if (failed.has(item)) {
-          const content = { code: 'blobs/given-up', reason: 'the holder could not take it' };
+          const content = { code: 'blobs/given-up', reason: 'the holder could not store it' };
           yield { bytes: 0, run: async () => ({ item, chunk, content }) };
           break;
         }
@@ -271,8 +276,8 @@ class Push {
             manifest ??= this.deps.blobs.manifest(id);
             return { item, chunk, content: await this.chunks.read(id, await manifest, chunk) };
           } catch (error) {
-            isGone = true;
-            return { item, chunk, content: this.tell(id, error) };
+            hasFailed = true;
+            return { item, chunk, content: this.toRefusal(id, error) };
           }
         };
         yield { bytes: chunkLength(size, chunk), run };
@@ -281,15 +286,15 @@ class Push {
   }
 
   private async confirmations(
-    offered: readonly Offered[],
+    offered: readonly OfferedItem[],
     storeId: string,
     waiting: Set<number>,
     failed: Set<number>,
   ): Promise<void> {
     while (waiting.size > 0) {
       for (const { item, failure } of await readConfirm(this.reader)) {
-        if (!waiting.delete(item)) throw broken('a confirmation that was not waited for');
-        const { id } = offered[item] as Offered;
+        if (!waiting.delete(item)) throw broken('received an unexpected confirmation');
+        const { id } = offered[item] as OfferedItem;
         if (failure === undefined) {
           this.request.onOutcome({ id, held: true, storeId, sent: true });
         } else {
@@ -300,10 +305,10 @@ class Push {
     }
   }
 
-  /** Whichever fails first takes the stream, and with it the other, down. */
-  private async both(...works: Promise<void>[]): Promise<void> {
+  /** Awaits all tasks. The first failure aborts the stream, which also stops the other tasks. */
+  private async awaitAll(...tasks: Promise<void>[]): Promise<void> {
     let first: { error: unknown } | undefined;
-    const watched = works.map((work) =>
+    const watched = tasks.map((work) =>
       work.catch((error: unknown) => {
         first ??= { error };
         this.stream.abort(asError(error));
@@ -313,8 +318,8 @@ class Push {
     if (first !== undefined) throw first.error;
   }
 
-  private tell(blob: BlobId, error: unknown): { code: string; reason: string } {
-    if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'a blob could not be read for sending');
+  private toRefusal(blob: BlobId, error: unknown): { code: string; reason: string } {
+    if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'failed to read a blob for sending');
     return refusalOf(error);
   }
 }

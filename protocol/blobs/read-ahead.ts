@@ -1,29 +1,29 @@
 /**
- * Starts works before their results are asked for, and hands the results on in order: what hides the disk's latency
- * when thousands of small files are read. Bounded by number and by bytes.
+ * Starts tasks ahead of demand and yields their results in order, which hides disk latency when reading many small
+ * files. Limited by task count and by bytes.
  */
 export interface Work<T> {
   bytes: number;
   run(): Promise<T>;
 }
 
-/** An it-pipe transform. */
+/** Returns an it-pipe transform that runs tasks concurrently within the limits and yields their results in order. */
 export function readAhead<T>(options: { bytesMax: number; worksMax: number }) {
-  return async function* (works: Iterable<Work<T>>): AsyncGenerator<T, void, undefined> {
+  return async function* (tasks: Iterable<Work<T>>): AsyncGenerator<T, void, undefined> {
     const running: { bytes: number; result: Promise<T> }[] = [];
     let bytes = 0;
     try {
-      for (const work of works) {
-        while (running.length > 0 && (running.length >= options.worksMax || bytes + work.bytes > options.bytesMax)) {
+      for (const task of tasks) {
+        while (running.length > 0 && (running.length >= options.worksMax || bytes + task.bytes > options.bytesMax)) {
           const first = running.shift();
           if (first === undefined) break;
           bytes -= first.bytes;
           yield await first.result;
         }
-        const result = work.run();
-        result.catch(() => {}); // told when its turn comes
-        running.push({ bytes: work.bytes, result });
-        bytes += work.bytes;
+        const result = task.run();
+        result.catch(() => {}); // The error is thrown when this result is yielded.
+        running.push({ bytes: task.bytes, result });
+        bytes += task.bytes;
       }
       for (let first = running.shift(); first; first = running.shift()) yield await first.result;
     } finally {

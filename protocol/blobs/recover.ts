@@ -1,9 +1,8 @@
 /**
- * What a start finds: leftovers of a crash, files without a record, records without a file.
- *
- * A file without a record was never promised to anyone, but it may be the only copy (a job's output was renamed and
- * the process died before it was recorded), so it is hashed and taken in. What does not match its name is moved aside,
- * never deleted, unless it is empty: that is what a power cut leaves of a small file that was not recorded yet. A record without a file is reported and not served; the record stays.
+ * Startup recovery of the blob store: removes temporary files and reconciles files with records.
+ * An unrecorded file may be the only copy (a crash between renaming and recording a job's output), so it is verified
+ * and indexed. If it does not match its id it is quarantined, or deleted if it is empty, as an unrecorded small file is
+ * after a power failure. A record without a file is retained and reported, but not served.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -20,11 +19,11 @@ import type { BlobIndex } from './blob-index.js';
 import { describeSmall, encodeManifest, isBlobId, manifestId } from './manifest.js';
 import { type Elsewhere, Shelf } from './shelf.js';
 
-/** An unfinished fetch that nobody went on with. */
+/** Age after which an abandoned partial fetch is deleted. */
 const PARTIAL_AGE_MAX_MS = 7 * 24 * 3_600_000;
 
 export interface RecoverDeps {
-  /** What has no file here is there. */
+  /** The bucket, if any. Blobs without a local file are then assumed to be in the bucket. */
   offsite?: Elsewhere | undefined;
   index: BlobIndex;
   shelf: Shelf;
@@ -33,7 +32,7 @@ export interface RecoverDeps {
   log: Logger;
 }
 
-/** Returns the blobs without a file here. */
+/** Recovers the blob folder after a crash. Returns the recorded blobs that have no local file. */
 export async function recover(deps: RecoverDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
   await deps.backlog?.recover();
@@ -59,14 +58,14 @@ async function dropStalePartials(deps: RecoverDeps, folder: string): Promise<voi
 
 async function compareWithRecords(deps: RecoverDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   const missing = new Set(deps.index.ids());
-  for (const fan of Shelf.fans()) {
-    for (const name of await readdir(join(folder, fan))) {
+  for (const subfolder of Shelf.fans()) {
+    for (const name of await readdir(join(folder, subfolder))) {
       if (missing.delete(name) || deps.index.damage(name)?.reason === NOT_REMADE) continue;
-      if (!isBlobId(name) || !name.endsWith(fan)) {
-        deps.log.warn({ file: join(fan, name) }, 'a file that is no blob stands among the blobs and was left alone');
+      if (!isBlobId(name) || !name.endsWith(subfolder)) {
+        deps.log.warn({ file: join(subfolder, name) }, 'ignoring an unexpected file in the blob folder');
         continue;
       }
-      await takeInOrMoveAside(deps, name);
+      await indexOrQuarantine(deps, name);
     }
   }
   if (deps.offsite !== undefined) return missing;
@@ -75,44 +74,47 @@ async function compareWithRecords(deps: RecoverDeps, folder: string): Promise<Re
   }
   if (missing.size > 0) {
     const [example] = missing;
-    deps.log.error({ blobs: missing.size, example }, 'files of recorded blobs are missing; they are not served');
+    deps.log.error({ blobs: missing.size, example }, 'files of recorded blobs are missing and cannot be served');
   }
   return missing;
 }
 
-async function takeInOrMoveAside(deps: RecoverDeps, id: BlobId): Promise<void> {
+async function indexOrQuarantine(deps: RecoverDeps, id: BlobId): Promise<void> {
   const file = deps.shelf.path(id);
   let reason: string;
   try {
     const { size, manifest } = await hashFile(file);
     if (manifestId(manifest) === id) {
-      // The process may have died before it synced them.
+      // The process may have crashed before syncing the file and its folder.
       await syncPath(file);
       await syncPath(dirname(file));
       await deps.offsite?.put({ blob: id, size }, file);
       await deps.index.record([{ blob: id, size, manifest }], deps.clock.now());
-      deps.log.info({ blob: id, bytes: size }, 'a whole file without a record was taken in');
+      deps.log.info({ blob: id, bytes: size }, 'indexed an intact blob file that had no record');
       return;
     }
     if (size === 0) return await rm(file);
-    reason = 'its bytes do not match its name';
+    reason = 'its content does not match its hash';
   } catch (error) {
-    // Nobody was told that it is here; the next start looks again.
+    // The blob was never confirmed to anyone, so it can wait for the next start.
     if (isDomainError(error, 'blobs/bucket-away')) return;
     reason = reasonText(error);
   }
-  deps.log.error({ blob: id, reason }, 'a file without a record was moved to the quarantine folder');
+  deps.log.error({ blob: id, reason }, 'quarantined an invalid blob file that had no record');
   await rename(file, deps.shelf.quarantinePath(id));
 }
 
-/** The file of a damaged blob is in the quarantine folder, or back in its place on a disk that was mounted late. */
+/**
+ * Restores a blob marked as damaged if an intact copy exists: in the store, in quarantine, or on a disk that was
+ * mounted late.
+ */
 export async function reinstate(deps: Pick<RecoverDeps, 'index' | 'shelf' | 'log'>, id: BlobId): Promise<Reinstated> {
   const { index, shelf, log } = deps;
-  // While the store has its bytes, no file of it is known to be synced.
+  // If the content row still exists, no file of this blob is known to be synced, so recreate the file.
   const bytes = await index.row(id);
   if (bytes !== undefined) {
     await shelf.place({ ...describeSmall(bytes), bytes });
-    log.info({ blob: id }, 'a small file was made again from the store');
+    log.info({ blob: id }, 'recreated a small blob file from the store');
     return 'whole';
   }
   let found: Reinstated = 'unreadable';
@@ -122,7 +124,7 @@ export async function reinstate(deps: Pick<RecoverDeps, 'index' | 'shelf' | 'log
     found = 'wrong';
     if (manifestId(hashed.manifest) !== id) continue;
     await shelf.place({ blob: id, file, ...hashed });
-    log.info({ blob: id }, 'a file that was taken for damaged is whole and is served again');
+    log.info({ blob: id }, 'restored a blob that was marked as damaged but is intact');
     return 'whole';
   }
   return found;
@@ -133,7 +135,7 @@ export interface HashedFile {
   manifest: Uint8Array;
 }
 
-/** Reads a file once, a chunk at a time. Not through a symbolic link. */
+/** Computes a file's manifest, one chunk at a time. Does not follow a symbolic link. */
 export async function hashFile(path: string, signal?: AbortSignal): Promise<HashedFile> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
@@ -177,7 +179,7 @@ export async function readFully(file: Pick<BlobFile, 'read'>, buffer: Uint8Array
   return done;
 }
 
-/** Hashes one after the other in one growing array: 32 bytes each, where a list of arrays takes four times that. */
+/** A growable buffer of concatenated 32-byte hashes. It needs a quarter of the memory of separate arrays. */
 export class HashList {
   private buffer = new Uint8Array(32 * 4);
   private length = 0;

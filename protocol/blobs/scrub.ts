@@ -1,13 +1,10 @@
 /**
- * Reads every blob again from time to time, because disks lose bits silently: what does not match its name is moved aside,
- * no longer served, and fetched again from others. On nodes as in the repository.
- *
- * The last good copy is never condemned. Wrong bytes are believed at the second reading. A file that cannot be read may be
- * whole, so it stays and is tried again; it makes way only when another holder has it. What was moved aside and cannot be
- * fetched is read once more, and put back if it is whole.
- *
- * A round goes through all blobs in order of id and takes most of the time that it may, so that nobody notices it; where
- * it stands is noted, for the next start. It rests while the machine has more to do, unless it would come too late.
+ * Periodically re-reads every blob, on nodes and in the repository, to detect silent disk corruption. A corrupt blob is
+ * quarantined and fetched again.
+ * To protect the last good copy, a mismatch must occur twice, and an unreadable file is quarantined only if another
+ * holder has the blob. A quarantined file that cannot be fetched is read once more, and restored if it is intact.
+ * A round visits all blobs in id order, spread over most of its interval, and resumes after a restart. It pauses while
+ * the machine is busy, unless it is behind schedule.
  */
 
 import { z } from 'zod';
@@ -22,69 +19,69 @@ import { errnoOf } from './disk.js';
 import { matchesId } from './integrity.js';
 
 export interface ScrubStatus {
-  /** Not served until they were fetched again. */
+  /** Damaged blobs, which are not served until they have been fetched again. */
   damaged: { objects: number; bytes: number };
-  /** Files that could not be read. They stay in place and are tried again. */
+  /** Number of files that could not be read. They are left in place and retried. */
   unreadable: number;
-  /** Fetched again since the start. */
+  /** Number of damaged blobs that were fetched again since startup. */
   healed: number;
-  /** How long ago the last round over every file ended; null: none has. */
+  /** Time since the last complete scrub round, or null if none has finished. */
   checkedAgoMs: number | null;
 }
 
 export interface ScrubDeps {
   blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'reinstate' | 'damaged' | 'usage'>;
   store: Pick<Store, 'get' | 'commit'>;
-  /** Brings a blob from whoever has it. */
+  /** Fetches a replacement for a damaged blob from another holder. */
   heal: (blob: BlobId, signal: AbortSignal) => Promise<unknown>;
-  /** Whether another holder says now that it has the blob. */
+  /** Whether another holder currently confirms that it has the blob. */
   isElsewhere?: (blob: BlobId, signal: AbortSignal) => Promise<boolean>;
-  /** The machine has more to do now. */
+  /** Whether the machine is under load, so that the scrub should pause. */
   isBusy: () => boolean;
   clock: Clock;
   log: Logger;
 }
 
 const NAMESPACE = 'scrub';
-const AT_ONCE = 100;
-/** What opening a file costs, as bytes: many small ones are spread as well. */
+const BATCH_SIZE = 100;
+/** The cost of opening a file, expressed in bytes, so that small files are throttled too. */
 const FILE_BYTES = 64 * 1024;
-/** A late round is no reason to take the whole disk. */
+/** Maximum read rate, which applies even if the round is behind schedule. */
 const BYTES_PER_SECOND_MAX = 32 * 2 ** 20;
-/** A round aims at this share of its time. */
-const AIM = 0.8;
+/** The fraction of its interval in which a round aims to finish. */
+const TARGET_FRACTION = 0.8;
 const BUSY_MS = 10_000;
 const SAVED_MS = 60_000;
 const RETRY_MS = 60_000;
 const HEAL_MS = 10 * 60_000;
-/** With so many unreadable files the whole disk is at fault, and the round waits. */
+/** With this many unreadable files, the whole disk is assumed to be faulty and the round pauses. */
 const UNREADABLE_MAX = 1000;
 const IDLE_MS = 3_600_000;
 
-const stored = z.object({
-  /** When the round began, how much of it is done, and its last blob. */
+const roundSchema = z.object({
+  /** When the round started. `done` is its progress in bytes, and `after` the last blob checked. */
   begunAt: z.number(),
   done: z.number(),
   after: z.string().optional(),
   checkedAt: z.number().nullable(),
   unreadable: z.array(z.string()).optional(),
 });
-type Round = z.output<typeof stored>;
+type Round = z.output<typeof roundSchema>;
 
 export interface Progress {
   now: number;
   begunAt: number;
   withinMs: number;
-  /** Bytes, a file's cost included. */
+  /** Bytes checked so far, including a fixed cost per file. */
   done: number;
   total: number;
   isBusy: boolean;
 }
 
-/** How long to rest before the next bytes are read. Pure. */
+/** Returns how long the scrub should pause before its next read. */
 export function restMs({ now, begunAt, withinMs, done, total, isBusy }: Progress): number {
   const share = Math.min(1, done / Math.max(1, total));
-  const aheadMs = begunAt + withinMs * AIM * share - now;
+  const aheadMs = begunAt + withinMs * TARGET_FRACTION * share - now;
   const isLate = begunAt + withinMs * share < now;
   return Math.max(0, aheadMs, isBusy && !isLate ? BUSY_MS : 0);
 }
@@ -96,8 +93,8 @@ export class Scrub implements Part {
   private savedAt = 0;
   private healed = 0;
   private unreadable = new Set<BlobId>();
-  /** Damaged files that were read once more and are wrong indeed. */
-  private readonly beyondDoubt = new Set<BlobId>();
+  /** Quarantined blobs whose damage was confirmed by another read. */
+  private readonly confirmedCorrupt = new Set<BlobId>();
 
   constructor(
     private readonly deps: ScrubDeps,
@@ -109,11 +106,11 @@ export class Scrub implements Part {
   }
 
   async start(): Promise<void> {
-    const known = stored.safeParse(readJson(await this.deps.store.get(NAMESPACE, 'round')));
+    const known = roundSchema.safeParse(readJson(await this.deps.store.get(NAMESPACE, 'round')));
     if (known.success) this.round = known.data;
     this.unreadable = new Set(this.round.unreadable);
-    this.background.run('read files again', (signal) => this.again(signal, (limit) => this.readSome(limit)));
-    this.background.run('fetch damaged files', (signal) => this.again(signal, (limit) => this.healAll(limit)));
+    this.background.run('scrub blob files', (signal) => this.repeat(signal, (limit) => this.checkBatch(limit)));
+    this.background.run('fetch damaged files', (signal) => this.repeat(signal, (limit) => this.healAll(limit)));
   }
 
   stop(): Promise<void> {
@@ -131,38 +128,38 @@ export class Scrub implements Part {
     };
   }
 
-  private async again(signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  private async repeat(signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     while (!signal.aborted) {
       try {
         await work(signal);
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.log.warn({ reason: describeError(error) }, 'files could not be checked; tried again');
+        this.deps.log.warn({ reason: describeError(error) }, 'scrub failed; will retry');
         await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
       }
     }
   }
 
-  private async readSome(signal: AbortSignal): Promise<void> {
+  private async checkBatch(signal: AbortSignal): Promise<void> {
     const { blobs, clock } = this.deps;
-    const some: KeptBlob[] = [];
-    for await (const blob of blobs.list(this.round.after)) if (some.push(blob) >= AT_ONCE) break;
-    if (some.length === 0) {
+    const batch: KeptBlob[] = [];
+    for await (const blob of blobs.list(this.round.after)) if (batch.push(blob) >= BATCH_SIZE) break;
+    if (batch.length === 0) {
       const now = clock.now();
       const isEmpty = this.round.after === undefined;
       await this.save({ begunAt: now, done: 0, checkedAt: now });
       if (isEmpty) await sleep(clock, IDLE_MS, signal);
       return;
     }
-    for (const { blob } of some) {
-      await this.rest(FILE_BYTES, signal);
+    for (const { blob } of batch) {
+      await this.throttle(FILE_BYTES, signal);
       try {
-        await this.check(blob, (bytes) => this.rest(bytes, signal), signal);
+        await this.check(blob, (bytes) => this.throttle(bytes, signal), signal);
       } catch (error) {
         if (signal.aborted || this.unreadable.size >= UNREADABLE_MAX) throw error;
         this.deps.log.warn(
           { blob, reason: describeError(error) },
-          'a file could not be read; it stays and is tried again',
+          'failed to read a blob file; leaving it in place to retry',
         );
         this.unreadable.add(blob);
       }
@@ -171,27 +168,27 @@ export class Scrub implements Part {
     }
   }
 
-  /** Rejects when the file cannot be read. */
+  /** Verifies a blob and quarantines it if it is corrupt. Rejects if the file cannot be read. */
   private async check(blob: BlobId, rest: (bytes: number) => Promise<void>, signal: AbortSignal): Promise<void> {
     try {
       if (await matchesId(this.deps.blobs, blob, rest)) return;
       if (await matchesId(this.deps.blobs, blob, (bytes) => this.pause(bytes, signal))) return;
-      await this.deps.blobs.quarantine(blob, 'its bytes do not match its name any more');
+      await this.deps.blobs.quarantine(blob, 'its content no longer matches its hash');
     } catch (error) {
-      // Deleted meanwhile.
+      // The blob was deleted in the meantime.
       if (isDomainError(error, 'blobs/not-found')) return;
-      // Moved aside by the store itself: it is too short, or gone.
+      // `blobs/damaged` means that the store has already quarantined a truncated or missing file.
       if (!isDomainError(error, 'blobs/damaged')) throw error;
     }
     this.wakeup.wake();
   }
 
-  /** A second reading is no part of the round, and keeps only to the highest rate. */
+  /** Throttles a repeated read to the maximum rate, without counting it as progress of the round. */
   private pause(bytes: number, signal: AbortSignal): Promise<void> {
     return sleep(this.deps.clock, (bytes * 1000) / BYTES_PER_SECOND_MAX, signal);
   }
 
-  private async rest(bytes: number, signal: AbortSignal): Promise<void> {
+  private async throttle(bytes: number, signal: AbortSignal): Promise<void> {
     const { blobs, clock, isBusy } = this.deps;
     this.round.done += bytes;
     let pauseMs = (bytes * 1000) / BYTES_PER_SECOND_MAX;
@@ -200,7 +197,7 @@ export class Scrub implements Part {
       const usage = blobs.usage();
       const total = usage.bytes + usage.blobs * FILE_BYTES;
       const { begunAt, done } = this.round;
-      // A timer holds no more than 24 days, and what there is to read changes.
+      // Cap each pause: timers overflow after 24 days, and the amount of data may change.
       const due = restMs({ now: clock.now(), begunAt, withinMs: this.options.withinMs, done, total, isBusy: isBusy() });
       pauseMs = Math.min(IDLE_MS, due);
     } while (pauseMs > 0);
@@ -226,16 +223,16 @@ export class Scrub implements Part {
   }
 
   private async reinstate(blob: BlobId): Promise<boolean> {
-    if (this.beyondDoubt.has(blob)) return false;
+    if (this.confirmedCorrupt.has(blob)) return false;
     const found = await this.deps.blobs.reinstate(blob);
-    if (found === 'wrong') this.beyondDoubt.add(blob);
+    if (found === 'wrong') this.confirmedCorrupt.add(blob);
     return found === 'whole';
   }
 
   private async healAll(signal: AbortSignal): Promise<void> {
     const { blobs, heal, log } = this.deps;
     for (const blob of [...this.unreadable]) await this.readAgain(blob, signal);
-    for (const blob of this.beyondDoubt) if (blobs.has(blob)) this.beyondDoubt.delete(blob);
+    for (const blob of this.confirmedCorrupt) if (blobs.has(blob)) this.confirmedCorrupt.delete(blob);
     let left = 0;
     let reason: string | undefined;
     for (const { id } of blobs.damaged()) {
@@ -244,7 +241,7 @@ export class Scrub implements Part {
         await heal(id, signal);
         if (!blobs.has(id)) continue;
         this.healed += 1;
-        log.info({ blob: id }, 'a damaged file was fetched again');
+        log.info({ blob: id }, 'replaced a damaged blob with a copy from another holder');
       } catch (error) {
         signal.throwIfAborted();
         if (await this.reinstate(id)) continue;
@@ -252,7 +249,7 @@ export class Scrub implements Part {
         reason ??= describeError(error);
       }
     }
-    if (left > 0) log.warn({ files: left, reason }, 'damaged files could not be fetched again yet');
+    if (left > 0) log.warn({ files: left, reason }, 'failed to replace damaged blobs; will retry');
     await this.wakeup.wait(signal, HEAL_MS);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The serving side of `/galaxy/blob/1`: takes offers, gives chunks, says what is held. One stream carries requests one
- * after the other until the other side has no more.
+ * The server side of `/galaxy/blob/1`: handles offer, get and have requests. Each stream carries a sequence of requests
+ * until the peer closes it.
  */
 import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
@@ -45,29 +45,29 @@ export interface ServeDeps {
   access: BlobAccess;
   clock: Clock;
   log: Logger;
-  /** A peer pushed a chunk that its manifest does not promise. */
+  /** Called when a peer pushes a chunk that does not match its manifest. */
   onWrongBytes?: (report: WrongBytes) => void;
 }
 
 export interface ServeOptions {
-  /** Names this holder's store; new at every init or restore, so that old confirmations lapse. */
+  /** Identifies this holder's store. It changes at every init or restore, which invalidates earlier confirmations. */
   storeId: string;
 }
 
 export async function serveBlobs(deps: ServeDeps, options: ServeOptions): Promise<void> {
   const quota = new Quota({ perMinute: LIMITS.blob.callsPerMinuteMax });
-  const converse = async (inner: ByteStream) => {
+  const handleStream = async (inner: ByteStream) => {
     const stream = new GuardedStream(inner, deps.clock, LIMITS.blob.deadlineMs);
-    const conversation = new Conversation(deps, options, stream);
-    await conversation.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
+    const session = new BlobSession(deps, options, stream);
+    await session.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
   };
-  await deps.host.handle(PROTOCOLS.blob, LIMITS.blob, converse);
-  await deps.fastLane?.serve(converse);
+  await deps.host.handle(PROTOCOLS.blob, LIMITS.blob, handleStream);
+  await deps.fastLane?.serve(handleStream);
 }
 
 type GetRequest = Extract<Request, { kind: 'get' }>;
 
-class Conversation {
+class BlobSession {
   private readonly reader: FrameReader;
   private readonly chunks: ChunkReader;
   private readonly publishedChunks: ChunkReader | undefined;
@@ -83,11 +83,11 @@ class Conversation {
     this.publishedChunks = deps.published && new ChunkReader(deps.published.blobs);
   }
 
-  async run(mayAsk: () => boolean): Promise<void> {
+  async run(takeQuota: () => boolean): Promise<void> {
     try {
       for (let request = await readRequest(this.reader); request; request = await readRequest(this.reader)) {
-        if (!mayAsk()) throw blobErrors('too-many');
-        await this.answer(request);
+        if (!takeQuota()) throw blobErrors('too-many');
+        await this.handleRequest(request);
       }
     } finally {
       await this.chunks.close();
@@ -95,13 +95,13 @@ class Conversation {
     }
   }
 
-  private async answer(request: Request): Promise<void> {
+  private async handleRequest(request: Request): Promise<void> {
     const { stream, reader } = this;
     if (request.kind === 'offer') return new Holding(this.deps, { stream, reader }, this.options).run(request.items);
-    if (request.kind === 'get') return this.give(request);
+    if (request.kind === 'get') return this.handleGet(request);
     const served: BlobId[] = [];
     for (const id of request.ids) if (await this.isServed(id)) served.push(id);
-    // Whoever is told so counts them as copies.
+    // Renew the blobs' retention, because the peer will count them as copies.
     const kept = await this.deps.blobs.keep(served);
     const held = Bitmap.empty(request.ids.length);
     for (const [index, id] of request.ids.entries()) if (kept.has(id)) held.add(index);
@@ -112,19 +112,19 @@ class Conversation {
     return this.deps.blobs.has(id) && (await this.deps.access.mayServe(this.stream.remotePeer, id)).allowed;
   }
 
-  private async give({ id, manifest: isManifestWanted, start, count }: GetRequest): Promise<void> {
+  private async handleGet({ id, manifest: isManifestWanted, start, count }: GetRequest): Promise<void> {
     const { published } = this.deps;
     const files = published?.blobs.has(id) && published.mayServe(this.stream.remotePeer) ? published.blobs : undefined;
     const chunks = (files && this.publishedChunks) ?? this.chunks;
     let manifest: Manifest;
     try {
-      const verdict = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
-      if (verdict?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: verdict.reason });
-      manifest = await this.manifestOf(id, files);
+      const decision = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
+      if (decision?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: decision.reason });
+      manifest = await this.getManifest(id, files);
       const reason = files ? undefined : await this.deps.access.whyNotGiven?.(this.stream.remotePeer, id);
       if (reason !== undefined) throw blobErrors('not-allowed', { blob: id, reason });
     } catch (error) {
-      return writeFrame(this.stream, encodeGetReply({ refusal: this.tell(id, error), size: 0, count: 0 }));
+      return writeFrame(this.stream, encodeGetReply({ refusal: this.toRefusal(id, error), size: 0, count: 0 }));
     }
     const given = Math.max(0, Math.min(count, manifest.chunks.length - start));
     await writeFrame(this.stream, encodeGetReply({ size: manifest.size, count: given }));
@@ -140,14 +140,17 @@ class Conversation {
     );
   }
 
-  /** Requests for one blob come in a row, and a large blob's manifest takes long to read. */
-  private async manifestOf(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<Manifest> {
+  /**
+   * Returns a manifest, caching the last one. Requests for a blob are consecutive, and large manifests are slow to
+   * read.
+   */
+  private async getManifest(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<Manifest> {
     if (this.last?.id === id && blobs.has(id)) return this.last.manifest;
     this.last = { id, manifest: await blobs.manifest(id) };
     return this.last.manifest;
   }
 
-  /** Reading and hashing; what is damaged here is not sent but said. */
+  /** Yields a read task per chunk. A damaged chunk produces an error message instead of data. */
   private *reads(
     chunks: ChunkReader,
     id: BlobId,
@@ -161,15 +164,15 @@ class Conversation {
           try {
             return { item: 0, chunk, content: await chunks.read(id, manifest, chunk) };
           } catch (error) {
-            return { item: 0, chunk, content: this.tell(id, error) };
+            return { item: 0, chunk, content: this.toRefusal(id, error) };
           }
         },
       };
     }
   }
 
-  private tell(blob: BlobId, error: unknown): BlobRefusal {
-    if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'a blob could not be served');
+  private toRefusal(blob: BlobId, error: unknown): BlobRefusal {
+    if (!isDomainError(error)) this.deps.log.error({ blob, err: error }, 'failed to serve a blob');
     return refusalOf(error);
   }
 }

@@ -1,10 +1,9 @@
 /**
- * Where the files of a node's blobs are: in its data folder, or in its own subfolder of a folder that the nodes of an
- * institution share. Settled at each start, before the blob store opens.
- *
- * A note in the data folder names every place outside it that holds files. So a share that is not mounted is told from one
- * that is new, and files follow when the option is set, changed or taken away. A move that is cut short goes on at the next
- * start, in whichever direction is wanted then: a file leaves its old place only when it is durable in the new one.
+ * Determines at startup where a node's blob files are: in its data folder, or in its subfolder of a folder shared by
+ * the institution's nodes.
+ * A location file in the data folder lists all external folders in use. It distinguishes an unmounted share from a new
+ * one, and lets files be moved when the option changes. An interrupted move resumes at the next start, towards the
+ * location configured then. A file is removed from its old location only once it is durable in the new one.
  */
 import {
   copyFile,
@@ -32,39 +31,39 @@ import { Shelf } from './shelf.js';
 export const shareErrors = defineErrors('shared-folder', {
   missing: {
     kind: 'unavailable',
-    say: 'The shared folder {folder} is not there, or is no folder.',
+    say: 'The shared folder {folder} does not exist or is not a folder.',
     mend: 'Mount its file system, create the folder, or correct storage.sharedFolder.',
   },
   'files-away': {
     kind: 'unavailable',
-    say: 'The files of this node are in {folder}, which is not there.',
-    mend: 'Mount its file system. If they are lost for good, create that folder empty: what others hold is fetched again.',
+    say: "The folder {folder}, which holds this node's files, does not exist.",
+    mend: 'Mount its file system. If the files are permanently lost, create an empty folder there; files that other nodes hold will be fetched again.',
   },
   'in-data-folder': {
     kind: 'bad-request',
-    say: 'The shared folder {folder} lies in the data folder of this node.',
-    mend: 'Set storage.sharedFolder to a folder outside it.',
+    say: "The shared folder {folder} is inside this node's data folder.",
+    mend: 'Set storage.sharedFolder to a folder outside the data folder.',
   },
   'bad-note': {
     kind: 'corrupt',
-    say: '{file}, which says where the files of this node are, cannot be read.',
-    mend: 'Set storage.sharedFolder to where they are, and delete that file.',
+    say: "Cannot read {file}, which records where this node's files are stored.",
+    mend: "Set storage.sharedFolder to the shared folder that holds this node's files, then delete the unreadable file.",
   },
   unusable: {
     kind: 'unavailable',
-    say: 'The files of this node cannot be kept in {folder}: {reason}.',
-    mend: 'Nothing is lost. Give this user room and the right to write there, and start again.',
+    say: "Cannot store this node's files in {folder}: {reason}.",
+    mend: "No data was lost. Make sure that the folder has free space and is writable by the node's system user, then start the node again.",
   },
 });
 
-/** What the names of the nodes' subfolders begin with. Anything else in the shared folder is left alone. */
+/** Name prefix of the nodes' subfolders in the shared folder. Other entries are ignored. */
 export const SUBFOLDER_PREFIX = 'node-';
 export const MANIFESTS = 'manifests';
 const NOTE = 'shared-folder.json';
 
 export { NOTE as SHARE_NOTE };
 
-const note = z.object({ folders: z.array(z.string().min(1)).max(100) });
+const locationSchema = z.object({ folders: z.array(z.string().min(1)).max(100) });
 
 export interface BlobPlaces {
   dataFolder: string;
@@ -77,32 +76,35 @@ interface Deps {
   random: Random;
 }
 
-/** Returns the folder for the blob store, with all files of this node in it. Errors: `shared-folder/…`. */
+/**
+ * Returns the configured blob folder, after moving this node's files there from earlier locations.
+ * @throws `shared-folder/…`
+ */
 export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, peerId }: BlobPlaces): Promise<string> {
   const local = resolve(dataFolder, 'blobs');
-  const noted = await readNote(join(dataFolder, NOTE));
-  if (sharedFolder === null && noted.length === 0) return local;
+  const recorded = await readLocationFile(join(dataFolder, NOTE));
+  if (sharedFolder === null && recorded.length === 0) return local;
   const wanted = sharedFolder === null ? local : resolve(sharedFolder, `${SUBFOLDER_PREFIX}${peerId}`);
-  const keep = (folders: string[]) => writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders })}\n`);
+  const save = (folders: string[]) => writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders })}\n`);
   try {
-    // The same share under another path, or a subfolder that the operator has moved.
-    const isRenamed = wanted !== local && !noted.includes(wanted) && (await isFolder(wanted));
+    // Detect a share that is mounted under a new path, or a subfolder that the operator has moved.
+    const isRenamed = wanted !== local && !recorded.includes(wanted) && (await isFolder(wanted));
     const former: string[] = [];
     const missing: string[] = [];
-    for (const folder of noted) ((await isFolder(folder)) ? former : missing).push(folder);
-    // Only one of them can be the one that has a new path.
+    for (const folder of recorded) ((await isFolder(folder)) ? former : missing).push(folder);
+    // A rename can explain at most one missing folder.
     if (missing.length > (isRenamed ? 1 : 0)) throw shareErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
     await makeFolders(join(wanted, 'tmp'));
-    if (wanted !== local && !noted.includes(wanted)) keep([...former, wanted]);
+    if (wanted !== local && !recorded.includes(wanted)) save([...former, wanted]);
     const emptied: string[] = [];
     for (const folder of [local, ...former]) {
       if (folder === wanted || !(await isFolder(folder)) || (await isSameFolder(deps, folder, wanted))) continue;
       await moveFiles(deps, folder, wanted);
       emptied.push(folder);
     }
-    if (noted.some((folder) => folder !== wanted)) keep(wanted === local ? [] : [wanted]);
-    // Only after the note has let go of them: a noted folder that is gone stops the next start.
+    if (recorded.some((folder) => folder !== wanted)) save(wanted === local ? [] : [wanted]);
+    // Remove old folders only after updating the location file, since a listed but missing folder prevents startup.
     for (const folder of emptied) await removeEmptied(folder);
     return wanted;
   } catch (cause) {
@@ -111,33 +113,39 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
   }
 }
 
-/** The places outside a data folder that hold its files. Error: `shared-folder/bad-note`. */
+/**
+ * Returns the external folders that hold a data folder's blobs.
+ * @throws `shared-folder/bad-note`
+ */
 export function sharedPlaces(dataFolder: string): Promise<string[]> {
-  return readNote(join(dataFolder, NOTE));
+  return readLocationFile(join(dataFolder, NOTE));
 }
 
-/** Every folder that may hold files of this data folder's blobs. Changes nothing. Error: `shared-folder/files-away`. */
+/**
+ * Returns every folder that may hold a data folder's blobs, without modifying anything.
+ * @throws `shared-folder/files-away`
+ */
 export async function blobFoldersOf(dataFolder: string): Promise<string[]> {
-  const noted = await readNote(join(dataFolder, NOTE));
-  for (const folder of noted) if (!(await isFolder(folder))) throw shareErrors('files-away', { folder });
-  return [...noted, resolve(dataFolder, 'blobs')];
+  const recorded = await readLocationFile(join(dataFolder, NOTE));
+  for (const folder of recorded) if (!(await isFolder(folder))) throw shareErrors('files-away', { folder });
+  return [...recorded, resolve(dataFolder, 'blobs')];
 }
 
-/** For a new data folder whose files are in `folder` already. */
+/** Records in a new data folder that its blobs are already stored in `folder`. */
 export function noteBlobFolder(dataFolder: string, folder: string): void {
   writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders: [folder] })}\n`);
 }
 
-async function readNote(file: string): Promise<string[]> {
+async function readLocationFile(file: string): Promise<string[]> {
   try {
-    return note.parse(JSON.parse(await readFile(file, 'utf8'))).folders;
+    return locationSchema.parse(JSON.parse(await readFile(file, 'utf8'))).folders;
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') return [];
     throw shareErrors('bad-note', { file }, { cause });
   }
 }
 
-/** It is never created here: that would fill the disk under the mount point of a share that is not mounted. */
+/** Validates the shared folder. Never creates it, which would fill the disk beneath an unmounted mount point. */
 async function checkShare(folder: string, dataFolder: string): Promise<void> {
   if (!(await isFolder(folder))) throw shareErrors('missing', { folder });
   if (`${await realpath(folder)}${sep}`.startsWith(`${await realpath(dataFolder)}${sep}`)) {
@@ -155,8 +163,8 @@ async function isFolder(path: string): Promise<boolean> {
 }
 
 /**
- * A move of a folder into itself would delete every file. Paths and device numbers do not tell: one export that is mounted
- * twice has two of each. So something is written in one place and looked for in the other.
+ * Whether two paths are the same folder, in which case a move would delete every file. Uses a probe file, because an
+ * export that is mounted twice has different paths and device numbers.
  */
 async function isSameFolder({ random }: Deps, one: string, other: string): Promise<boolean> {
   const probe = join('tmp', randomHex(random, 12));
@@ -179,7 +187,7 @@ async function moveFiles({ log, random }: Deps, from: string, to: string): Promi
     const found = await readdir(join(from, part), { withFileTypes: true });
     const paths = found.filter((entry) => entry.isFile()).map(({ name }) => join(from, part, name));
     if (paths.length === 0) continue;
-    if (files === 0) log.info({ from, to }, 'files are moved; the start goes on afterwards');
+    if (files === 0) log.info({ from, to }, 'moving blob files; startup continues afterwards');
     await mkdir(join(to, part), { recursive: true });
     for (const path of paths) await duplicate(path, join(to, 'tmp', randomHex(random, 12)), join(to, part));
     await syncPath(join(to, part));
@@ -187,23 +195,23 @@ async function moveFiles({ log, random }: Deps, from: string, to: string): Promi
     for (const path of paths) await rm(path);
     files += paths.length;
   }
-  if (files > 0) log.info({ from, to, files }, 'files were moved');
+  if (files > 0) log.info({ from, to, files }, 'moved blob files');
 }
 
-async function duplicate(path: string, aside: string, folder: string): Promise<void> {
+async function duplicate(path: string, tempPath: string, folder: string): Promise<void> {
   try {
-    await link(path, aside).catch(async () => {
-      await copyFile(path, aside);
-      await syncPath(aside);
+    await link(path, tempPath).catch(async () => {
+      await copyFile(path, tempPath);
+      await syncPath(tempPath);
     });
-    await rename(aside, join(folder, basename(path)));
+    await rename(tempPath, join(folder, basename(path)));
   } finally {
-    // A rename between two names of one file leaves both.
-    await rm(aside, { force: true });
+    // `rename` leaves both names in place if they are hard links to the same file.
+    await rm(tempPath, { force: true });
   }
 }
 
-/** What somebody else has put there stays, and its folder with it. */
+/** Removes an emptied blob folder. Unknown files, and the folders that contain them, are left in place. */
 async function removeEmptied(folder: string): Promise<void> {
   for (const part of ['tmp', 'partial', MANIFESTS]) await rm(join(folder, part), { recursive: true, force: true });
   for (const part of [...Shelf.fans(), 'quarantine']) await rmdir(join(folder, part)).catch(() => {});

@@ -1,11 +1,9 @@
 /**
- * Where finished files stand, and the two ways onto it. A blob exists once it is recorded.
- *
- *   a synced file:  rename, fsync the folder, record
- *   small bytes:    write the file, record it together with its bytes; backlog.ts syncs the file later
- *
- * Callers who wait at the same time share the folder syncs and the fsynced record (group commit).
- * A placement that fails is undone: its file is back under the name it came with, or gone if it was made here.
+ * Commits finished blobs to their final location. A blob exists once it is recorded.
+ * - A synced file is renamed, its folder is fsynced, and the blob is recorded.
+ * - A small blob is written unsynced and recorded with its content; backlog.ts syncs the file later.
+ * Concurrent callers share folder syncs and the store batch (group commit). On failure, the file is moved back, or
+ * deleted if this module created it.
  */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -23,15 +21,15 @@ import { asSpaceError, type Disk, errnoOf, writeSealed } from './disk.js';
 import type { Keeping } from './keeping.js';
 
 const GROUP_MAX = 512;
-/** Users' changes wait for the batch of a group. */
+/** Maximum inline content per group commit. Small, because users' writes wait for the same batch. */
 const GROUP_BYTES_MAX = 1024 * 1024;
-const SYNCS_AT_ONCE = 16;
-const WRITES_AT_ONCE = 32;
+const SYNC_CONCURRENCY = 16;
+const WRITE_CONCURRENCY = 32;
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
-/** The last letter of an id carries three bits. */
+/** The possible last letters of a blob id, which encode only three bits. */
 const BASE32_LAST = 'aeimquy4';
 
-/** Has to have a blob before it is recorded here. */
+/** Remote storage to which a blob must be uploaded before it is recorded. */
 export interface Elsewhere {
   put(blob: BlobRef, file: string): Promise<void>;
 }
@@ -47,25 +45,27 @@ export interface SmallPlacement extends BlobRef {
   manifest: Uint8Array;
 }
 
-/** Small ones may wait for their sync in this backlog. Without it they are synced first, like all others. */
+/** Enables deferred syncing of small blobs. Without it, they are synced before being recorded, like other blobs. */
 export interface SmallWay {
   backlog: Pick<Backlog, 'hasRoom' | 'add' | 'forget'>;
   create: NonNullable<Disk['create']>;
 }
 
-type Waiting = (Placement | SmallPlacement) & {
+type PendingCommit = (Placement | SmallPlacement) & {
   resolve: () => void;
   reject: (error: unknown) => void;
 };
 
 export class Shelf {
-  /** Quarantines a damaged file of the blob, so that new bytes are never discarded in its favour. */
+  /**
+   * Verifies an existing copy and quarantines it if damaged, so that good new content is not discarded as a duplicate.
+   */
   checkExisting: ((id: BlobId) => Promise<unknown> | undefined) | undefined;
-  private waiting: Waiting[] = [];
+  private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly placing = new Map<BlobId, Promise<void>>();
-  private readonly syncs = new Limit(SYNCS_AT_ONCE);
-  private readonly writes = new Limit(WRITES_AT_ONCE);
+  private readonly syncs = new Limit(SYNC_CONCURRENCY);
+  private readonly writes = new Limit(WRITE_CONCURRENCY);
   private readonly listeners = new Listeners<BlobRef>();
 
   constructor(
@@ -82,7 +82,7 @@ export class Shelf {
     private readonly folder: string,
   ) {}
 
-  /** All ids share their beginning, so the folders go by the end: 256 of them. */
+  /** Returns a blob's file path. The 256 subfolders are named after the end of the id, since all ids share a prefix. */
   path(id: BlobId): string {
     return `${this.folder}/${id.slice(-2)}/${id}`;
   }
@@ -91,29 +91,29 @@ export class Shelf {
     return join(this.folder, 'quarantine', id);
   }
 
-  /** A new name in the folder that each start empties. */
+  /** Returns a unique path in the temporary folder, which is emptied at startup. */
   tempFile(): string {
     return join(this.folder, 'tmp', randomHex(this.deps.random ?? systemRandom, 12));
   }
 
-  /** Every folder in which a blob may stand. */
+  /** Returns the names of the 256 blob subfolders. */
   static fans(): string[] {
     return [...BASE32].flatMap((first) => [...BASE32_LAST].map((last) => first + last));
   }
 
   async createFolders(): Promise<void> {
     await makeFolders(this.folder);
-    const there = new Set(await readdir(this.folder));
-    const lacking = ['tmp', 'partial', 'quarantine', ...Shelf.fans()].filter((name) => !there.has(name));
-    for (const name of lacking) await mkdir(join(this.folder, name), { recursive: true });
-    if (lacking.length > 0) await this.deps.disk.syncFolder(this.folder);
+    const existing = new Set(await readdir(this.folder));
+    const missing = ['tmp', 'partial', 'quarantine', ...Shelf.fans()].filter((name) => !existing.has(name));
+    for (const name of missing) await mkdir(join(this.folder, name), { recursive: true });
+    if (missing.length > 0) await this.deps.disk.syncFolder(this.folder);
   }
 
   onAdded(listener: (ref: BlobRef) => void): () => void {
     return this.listeners.add(listener);
   }
 
-  /** False: the blob was there already, and stays; a file was left where it is. */
+  /** Commits a blob. If it already exists, renews its retention, leaves the source file in place and returns false. */
   async place(placement: Placement | SmallPlacement): Promise<boolean> {
     const { index, keeping } = this.deps;
     const checking = this.checkExisting?.(placement.blob);
@@ -139,20 +139,20 @@ export class Shelf {
 
   private placeFile(placement: Placement): Promise<void> {
     const { offsite } = this.deps;
-    if (offsite === undefined) return this.enter(placement);
-    return offsite.put(placement, placement.file).then(() => this.enter(placement));
+    if (offsite === undefined) return this.enqueue(placement);
+    return offsite.put(placement, placement.file).then(() => this.enqueue(placement));
   }
 
   private async placeBytes(placement: SmallPlacement): Promise<void> {
     try {
-      if (await this.writes.run(() => this.createUnsynced(placement))) await this.enter(placement);
+      if (await this.writes.run(() => this.createUnsynced(placement))) await this.enqueue(placement);
       else await this.placeSynced(placement);
     } catch (error) {
       throw asSpaceError(error, placement.size);
     }
   }
 
-  /** False: it has to be synced first. */
+  /** Writes a small blob's file without syncing. Returns false if the caller must use a synced write instead. */
   private async createUnsynced({ blob, bytes }: SmallPlacement): Promise<boolean> {
     const { small } = this.deps;
     if (!small?.backlog.hasRoom) return false;
@@ -160,7 +160,7 @@ export class Shelf {
       await small.create(this.path(blob), bytes);
       return true;
     } catch (error) {
-      // What stands there may be whole and synced, so only a file that is both may replace it.
+      // The existing file may be intact and synced, so only a synced file may replace it.
       if (errnoOf(error) === 'EEXIST') return false;
       throw error;
     }
@@ -177,7 +177,7 @@ export class Shelf {
     }
   }
 
-  private enter(placement: Placement | SmallPlacement): Promise<void> {
+  private enqueue(placement: Placement | SmallPlacement): Promise<void> {
     return new Promise<void>((resolve, reject) => {
       this.waiting.push({ resolve, reject, ...placement });
       this.flushing ??= this.flush();
@@ -191,7 +191,7 @@ export class Shelf {
   private async flush(): Promise<void> {
     const { index, clock, small } = this.deps;
     while (this.waiting.length > 0) {
-      // What has come in one packet shares a batch, and then a confirmation.
+      // Yield once, so that blobs from the same packet share a batch and a confirmation.
       await nextTurn();
       const moved = await this.move(this.waiting.splice(0, groupLength(this.waiting)));
       if (moved.length === 0) continue;
@@ -213,13 +213,13 @@ export class Shelf {
         this.announce({ blob: waiting.blob, size: waiting.size });
       }
     }
-    // In the same turn as the loop's last look: a later one would leave a caller waiting for nobody.
+    // Reset in the same tick as the last queue check. Otherwise a new entry could be left without a flush.
     this.flushing = undefined;
   }
 
-  /** All at once: one after the other they would each wait behind the syncs of files still being written. */
-  private async move(group: readonly Waiting[]): Promise<Waiting[]> {
-    const failed = new Set<Waiting>();
+  /** Renames a group's files concurrently. Sequential renames would each queue behind other files' syncs. */
+  private async move(group: readonly PendingCommit[]): Promise<PendingCommit[]> {
+    const failed = new Set<PendingCommit>();
     await Promise.all(
       group
         .filter((waiting) => 'file' in waiting)
@@ -233,17 +233,17 @@ export class Shelf {
     return group.filter((waiting) => !failed.has(waiting));
   }
 
-  /** The damaged copies of blobs that are whole again. */
+  /** Deletes the quarantined copies of blobs that have been replaced. */
   private async dropHealed(healed: readonly BlobRef[]): Promise<void> {
     for (const { blob } of healed) {
       await rm(this.quarantinePath(blob), { force: true }).catch((error: unknown) =>
-        this.deps.log.warn({ blob, err: error }, 'a damaged file could not be removed'),
+        this.deps.log.warn({ blob, err: error }, 'failed to remove a quarantined file'),
       );
     }
   }
 
-  private async undo(moved: readonly Waiting[], error: unknown): Promise<void> {
-    // If they are recorded after all, their files must be there; if not, the next start takes them in.
+  private async undo(moved: readonly PendingCommit[], error: unknown): Promise<void> {
+    // The commit may have succeeded, so leave the files in place. If it did not, the next start indexes them.
     if (isDomainError(error, 'store/unknown')) {
       for (const waiting of moved) waiting.reject(error);
       return;
@@ -252,8 +252,8 @@ export class Shelf {
       try {
         await ('file' in waiting ? rename(this.path(waiting.blob), waiting.file) : rm(this.path(waiting.blob)));
       } catch (undoError) {
-        // The next start finds the unrecorded file, checks it and takes it in or moves it aside.
-        if (errnoOf(undoError) !== 'ENOENT') this.deps.log.warn({ err: undoError }, 'a file could not be put back');
+        // The next start verifies the unrecorded file, and indexes or quarantines it.
+        if (errnoOf(undoError) !== 'ENOENT') this.deps.log.warn({ err: undoError }, 'failed to roll back a blob file');
       }
       waiting.reject(asSpaceError(error, waiting.size));
     }
@@ -264,8 +264,8 @@ export class Shelf {
   }
 }
 
-/** How many of those who wait go into the next batch. */
-function groupLength(waiting: readonly Waiting[]): number {
+/** Returns how many queued blobs fit in the next group commit. */
+function groupLength(waiting: readonly PendingCommit[]): number {
   let length = 0;
   let bytes = 0;
   for (const one of waiting) {

@@ -1,13 +1,10 @@
 /**
- * Blobs from the subfolders of the other nodes that share a folder with this one, whether those nodes run or not.
- *
- * A sibling's file gets a second name in the own subfolder (a hard link; a copy where that is refused), is hashed under that
- * name, and goes onto the shelf like any other. From then on each node deletes, scrubs and quarantines its own name alone, and
- * the file system frees the bytes with the last name. Rejected: reading the sibling's file in place, which needs an agreement
- * with a dead node on who still refers to it.
- *
- * Hashing a large file takes minutes. So each node lays the manifests of its large blobs beside them, and with one of those a
- * reader gets verified chunks at once, as from a peer.
+ * Imports blobs from the subfolders of other nodes that use the same shared folder, even if those nodes are down.
+ * The file is hard-linked (or else copied) into this node's subfolder, verified and committed. Each node then deletes,
+ * scrubs and quarantines only its own link. Reading the other node's file in place was rejected, because it would need
+ * reference counting with a node that may be dead.
+ * Hashing a large file takes minutes, so each node also publishes the manifests of its large blobs. Readers can then
+ * get verified chunks immediately.
  */
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, link, lstat, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
@@ -28,40 +25,42 @@ import { type HashedFile, hashHandle, readFully } from './recover.js';
 import { MANIFESTS, SUBFOLDER_PREFIX } from './shared-folder.js';
 import type { Shelf } from './shelf.js';
 
-/** What is smaller is hashed sooner than a reader would notice. */
+/**
+ * Minimum blob size for publishing a manifest in the shared folder. Smaller blobs are hashed without noticeable delay.
+ */
 export const LARGE_BYTES = 8 * CHUNK_BYTES;
 const SIBLINGS_MAX = 256;
-const TAKINGS_MAX = 4096;
-const LARGE_AT_ONCE = 4;
-const SMALL_AT_ONCE = 16;
-/** A file with wrong bytes is not read at every try, and not given up for ever: the fault may have been the reading's. */
-const WRONG_MS = 10 * 60_000;
-const WRONG_MAX = 1000;
+const IMPORTS_MAX = 4096;
+const LARGE_CONCURRENCY = 4;
+const SMALL_CONCURRENCY = 16;
+/** How long a corrupt file is skipped. It is retried later, because the read error may have been transient. */
+const CORRUPT_SKIP_MS = 10 * 60_000;
+const CORRUPT_FILES_MAX = 1000;
 
 export interface SiblingsDeps {
   index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'manifestBytes'>;
   shelf: Pick<Shelf, 'place'>;
   disk: Pick<Disk, 'link'>;
   tempFile: () => string;
-  /** Writes and hashes a copy, within the room that there is; fsynced when it resolves. */
+  /** Copies, hashes and syncs a file, subject to the free space limit. */
   copy: (from: FileHandle, to: string, signal: AbortSignal) => Promise<HashedFile>;
   clock: Pick<Clock, 'monotonic'>;
   log: Logger;
 }
 
-/** One for all who want the same blob. */
-interface Taking {
+/** An import in progress, shared by all callers that request the blob. */
+interface PendingImport {
   ended: Promise<boolean>;
   readers: Listeners<ComingBlob>;
   coming?: ComingBlob;
 }
 
 export class Siblings {
-  private readonly takings = new Map<BlobId, Taking>();
-  /** Files with wrong bytes, and until when they are passed over. */
-  private readonly wrong = new Map<string, number>();
-  private readonly large = new Limit(LARGE_AT_ONCE);
-  private readonly small = new Limit(SMALL_AT_ONCE);
+  private readonly imports = new Map<BlobId, PendingImport>();
+  /** Corrupt files, each with the time until which it is skipped. */
+  private readonly corrupt = new Map<string, number>();
+  private readonly large = new Limit(LARGE_CONCURRENCY);
+  private readonly small = new Limit(SMALL_CONCURRENCY);
   private readonly attempts = new Set<AbortController>();
   private isStopped = false;
 
@@ -71,7 +70,7 @@ export class Siblings {
     private readonly folder: string,
   ) {}
 
-  /** Brings the manifests that siblings read in line with the blobs that are here. */
+  /** Updates the manifests published in the shared folder to match this node's blobs. */
   async start(): Promise<void> {
     const { index } = this.deps;
     await mkdir(join(this.folder, MANIFESTS), { recursive: true });
@@ -85,54 +84,62 @@ export class Siblings {
   async stop(): Promise<void> {
     this.isStopped = true;
     for (const attempt of this.attempts) attempt.abort(blobErrors('stopped'));
-    await Promise.all([...this.takings.values()].map(({ ended }) => ended));
+    await Promise.all([...this.imports.values()].map(({ ended }) => ended));
   }
 
-  /** Never rejects, and syncs nothing: a sibling checks a manifest, and does without one that is missing or cut. */
+  /**
+   * Publishes a large blob's manifest. Never rejects or syncs, since other nodes verify manifests and can do without
+   * them.
+   */
   async added({ blob, size }: BlobRef): Promise<void> {
     if (size < LARGE_BYTES) return;
-    const aside = this.deps.tempFile();
+    const tempPath = this.deps.tempFile();
     try {
-      await writeFile(aside, await this.deps.index.manifestBytes(blob));
-      await rename(aside, join(this.folder, MANIFESTS, blob));
+      await writeFile(tempPath, await this.deps.index.manifestBytes(blob));
+      await rename(tempPath, join(this.folder, MANIFESTS, blob));
     } catch (error) {
-      this.deps.log.warn({ blob, reason: describeError(error) }, 'a manifest could not be laid out for siblings');
-      await rm(aside, { force: true }).catch(() => {});
+      this.deps.log.warn({ blob, reason: describeError(error) }, 'failed to publish a manifest in the shared folder');
+      await rm(tempPath, { force: true }).catch(() => {});
     }
   }
 
-  /** One that stays is removed at the next start. */
+  /** Deletes a published manifest. If that fails, the next start removes it. */
   async removed(blob: BlobId): Promise<void> {
     await rm(join(this.folder, MANIFESTS, blob), { force: true }).catch(() => {});
   }
 
-  /** The work goes on when the caller gives up, so that a file too large for one caller's patience is there for the next. */
-  async take(id: BlobId, signal: AbortSignal, onComing?: OnComing): Promise<boolean> {
+  /**
+   * Imports a blob from another node's subfolder, and returns whether that succeeded. The import continues if the
+   * caller aborts, so that a large file is ready for the next caller.
+   */
+  async take(id: BlobId, signal: AbortSignal, onIncoming?: OnComing): Promise<boolean> {
     if (this.deps.index.has(id)) return true;
-    const taking = this.takings.get(id) ?? this.begin(id);
-    if (taking === undefined) return false;
-    if (taking.coming !== undefined) onComing?.(taking.coming);
-    const release = onComing && taking.readers.add(onComing);
+    const pending = this.imports.get(id) ?? this.begin(id);
+    if (pending === undefined) return false;
+    if (pending.coming !== undefined) onIncoming?.(pending.coming);
+    const release = onIncoming && pending.readers.add(onIncoming);
     try {
-      return await orAborted(taking.ended, signal);
+      return await orAborted(pending.ended, signal);
     } finally {
       release?.();
     }
   }
 
-  private begin(id: BlobId): Taking | undefined {
-    if (!isBlobId(id) || this.isStopped || this.takings.size >= TAKINGS_MAX) return undefined;
+  private begin(id: BlobId): PendingImport | undefined {
+    if (!isBlobId(id) || this.isStopped || this.imports.size >= IMPORTS_MAX) return undefined;
     const offer = (coming: ComingBlob) => {
-      taking.coming = coming;
-      taking.readers.tell(coming);
+      pending.coming = coming;
+      pending.readers.tell(coming);
     };
-    const ended = this.search(id, offer).finally(() => this.takings.delete(id));
-    const taking: Taking = { ended, readers: new Listeners<ComingBlob>() };
-    this.takings.set(id, taking);
-    return taking;
+    const ended = this.search(id, offer).finally(() => this.imports.delete(id));
+    const pending: PendingImport = { ended, readers: new Listeners<ComingBlob>() };
+    this.imports.set(id, pending);
+    return pending;
   }
 
-  /** Never rejects: what cannot be had here is asked of the holders. */
+  /**
+   * Tries each other node's subfolder. Returns false instead of rejecting, so that the caller can fetch from holders.
+   */
   private async search(id: BlobId, offer: OnComing): Promise<boolean> {
     const { log, clock } = this.deps;
     for (const sibling of await this.subfolders()) {
@@ -140,19 +147,21 @@ export class Siblings {
       try {
         const found = await lstat(fileIn(sibling, id));
         identity = `${id} ${found.ino} ${found.mtimeMs}`;
-        if (!found.isFile() || (this.wrong.get(identity) ?? 0) > clock.monotonic()) continue;
-        const by = await this.takeFrom(sibling, id, found, offer);
-        log.info({ blob: id, sibling: basename(sibling), by }, 'a blob was taken from the shared folder');
+        if (!found.isFile() || (this.corrupt.get(identity) ?? 0) > clock.monotonic()) continue;
+        const by = await this.importFrom(sibling, id, found, offer);
+        log.info({ blob: id, sibling: basename(sibling), by }, 'imported a blob from the shared folder');
         return true;
       } catch (error) {
         if (this.isStopped) return false;
         if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'ENOTDIR') continue;
         if (isDomainError(error, 'blobs/damaged')) {
-          if (this.wrong.size >= WRONG_MAX) this.wrong.clear();
-          this.wrong.set(identity, clock.monotonic() + WRONG_MS);
+          if (this.corrupt.size >= CORRUPT_FILES_MAX) this.corrupt.clear();
+          this.corrupt.set(identity, clock.monotonic() + CORRUPT_SKIP_MS);
         }
-        const reason = isDomainError(error, 'blobs/damaged') ? 'its bytes do not match its name' : describeError(error);
-        log.warn({ file: fileIn(sibling, id), reason }, "a sibling's file was passed over");
+        const reason = isDomainError(error, 'blobs/damaged')
+          ? 'its content does not match its hash'
+          : describeError(error);
+        log.warn({ file: fileIn(sibling, id), reason }, "skipped another node's file in the shared folder");
       }
     }
     return false;
@@ -161,7 +170,7 @@ export class Siblings {
   private async subfolders(): Promise<string[]> {
     const share = dirname(this.folder);
     const names = await readdir(share).catch((error: unknown) => {
-      this.deps.log.warn({ folder: share, reason: describeError(error) }, 'the shared folder cannot be listed');
+      this.deps.log.warn({ folder: share, reason: describeError(error) }, 'failed to list the shared folder');
       return [];
     });
     return names
@@ -170,29 +179,29 @@ export class Siblings {
       .map((name) => join(share, name));
   }
 
-  private async takeFrom(sibling: string, id: BlobId, found: Stats, offer: OnComing): Promise<'link' | 'copy'> {
+  private async importFrom(sibling: string, id: BlobId, found: Stats, offer: OnComing): Promise<'link' | 'copy'> {
     const isLarge = found.size >= LARGE_BYTES;
     const attempt = new AbortController();
     if (this.isStopped) throw blobErrors('stopped');
     this.attempts.add(attempt);
     try {
-      const manifest = isLarge ? await manifestIn(sibling, id, found.size) : undefined;
+      const manifest = isLarge ? await readManifest(sibling, id, found.size) : undefined;
       if (manifest !== undefined) {
         offer({ chunk: (index, signal) => orAborted(this.chunk(sibling, id, manifest, index, attempt), signal) });
       }
-      const places = isLarge ? this.large : this.small;
-      await places.enter(attempt.signal);
-      return await this.shelve(fileIn(sibling, id), id, found, attempt.signal).finally(() => places.leave());
+      const slots = isLarge ? this.large : this.small;
+      await slots.enter(attempt.signal);
+      return await this.linkAndCommit(fileIn(sibling, id), id, found, attempt.signal).finally(() => slots.leave());
     } finally {
       this.attempts.delete(attempt);
     }
   }
 
-  private async shelve(source: string, id: BlobId, found: Stats, signal: AbortSignal): Promise<'link' | 'copy'> {
+  private async linkAndCommit(source: string, id: BlobId, found: Stats, signal: AbortSignal): Promise<'link' | 'copy'> {
     const { disk, shelf, copy } = this.deps;
     const file = this.deps.tempFile();
     try {
-      // What somebody may write to could change after it was hashed.
+      // Hard-link only read-only files, since a writable one could change after it is hashed.
       const isReadOnly = (found.mode & 0o222) === 0;
       const isLinked =
         isReadOnly &&
@@ -203,7 +212,7 @@ export class Siblings {
       const hashed = await withFile(isLinked ? file : source, (handle) =>
         isLinked ? hashHandle(handle, signal) : copy(handle, file, signal),
       );
-      if (manifestId(hashed.manifest) !== id) throw wrongBytes(id);
+      if (manifestId(hashed.manifest) !== id) throw createDamageError(id);
       await shelf.place({ blob: id, file, ...hashed });
       return isLinked ? 'link' : 'copy';
     } finally {
@@ -211,7 +220,10 @@ export class Siblings {
     }
   }
 
-  /** After `blobs/unavailable` a reader asks again, and gets the chunk from the next source. */
+  /**
+   * Reads and verifies a chunk from another node's file. On `blobs/unavailable` the reader retries with the next
+   * source.
+   */
   private async chunk(sibling: string, id: BlobId, manifest: Manifest, index: number, attempt: AbortController) {
     if (this.deps.index.has(id)) return undefined;
     if (manifest.chunks[index] === undefined) {
@@ -221,7 +233,7 @@ export class Siblings {
     try {
       await withFile(fileIn(sibling, id), (handle) => readFully(handle, bytes, index * CHUNK_BYTES));
       if (chunkMatches(manifest, index, bytes)) return bytes;
-      attempt.abort(wrongBytes(id));
+      attempt.abort(createDamageError(id));
       throw blobErrors('wrong-bytes', { blob: id, chunk: index });
     } catch (cause) {
       throw blobErrors('unavailable', { blob: id, sources: 1, reasons: describeError(cause) }, { cause });
@@ -229,22 +241,25 @@ export class Siblings {
   }
 }
 
-function wrongBytes(blob: BlobId): Error {
-  return blobErrors('damaged', { blob, reason: 'its bytes do not match its name' });
+function createDamageError(blob: BlobId): Error {
+  return blobErrors('damaged', { blob, reason: 'its content does not match its hash' });
 }
 
 function fileIn(subfolder: string, id: BlobId): string {
   return join(subfolder, id.slice(-2), id);
 }
 
-async function manifestIn(subfolder: string, id: BlobId, size: number): Promise<Manifest | undefined> {
+async function readManifest(subfolder: string, id: BlobId, size: number): Promise<Manifest | undefined> {
   return withFile(join(subfolder, MANIFESTS, id), async (handle) => {
     if ((await handle.stat()).size !== manifestLength(size)) return undefined;
     return verifyManifest(id, await handle.readFile());
   }).catch(() => undefined);
 }
 
-/** Another machine writes there: a symbolic link is not followed, and a pipe is not waited for. */
+/**
+ * Opens a regular file for `work`. Other machines write to the folder, so it neither follows a symbolic link nor blocks
+ * on a pipe.
+ */
 async function withFile<T>(path: string, work: (handle: FileHandle) => Promise<T>): Promise<T> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {

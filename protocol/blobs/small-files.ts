@@ -1,7 +1,7 @@
 /**
- * The file calls of small blobs. Handing a call to Node's threads costs the main thread more than the call itself does, as long
- * as the system answers from memory. So they are made directly, in slices between which everything else runs. When the disk
- * keeps them waiting, they go through the threads until that time is made up for.
+ * File I/O for small blobs. While the OS serves calls from its cache, a synchronous call is cheaper than using Node's
+ * thread pool. Calls therefore run synchronously, in short time slices that yield to the event loop. If they block on
+ * the disk, they use the thread pool until the blocking budget has recovered.
  */
 import {
   closeSync,
@@ -20,41 +20,42 @@ import { lstat, open, realpath, unlink } from 'node:fs/promises';
 import { type Clock, nextTurn } from '../runtime/clock.js';
 import { READ_ONLY, systemDisk } from './disk.js';
 
-/** A link that has taken the file's place is not followed, and a pipe is not waited for. */
+/** Flags for opening a file read-only without following a symbolic link or blocking on a pipe. */
 export const PLAINLY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 const SLICE_MS = 5;
-/** A call that takes longer has waited for the disk. */
+/** A synchronous call that takes longer than this counts as blocked on the disk. */
 const WAITED_MS = 1;
-/** The main thread may wait for the disk for this share of its time, and so long in a row. */
+/** Maximum fraction of time that the main thread may block on the disk. `WAITING_MS_MAX` limits a burst. */
 const WAITING_SHARE = 0.1;
 const WAITING_MS_MAX = 20;
 
 export class SmallFiles {
   private sliceMs = 0;
   private turn: Promise<void> | undefined;
-  /** When all waiting so far is made up for. */
-  private evenAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether the umask takes bits from new files; the first one tells. */
+  /** The time at which the blocking budget will have fully recovered. */
+  private budgetRecoveredAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether the umask removes read permissions from new files. Detected with the first file. */
   private isMasked: boolean | undefined;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** Makes one of two calls that do the same. */
-  async either<T>(directly: () => T, inThread: () => Promise<T>): Promise<T> {
+  /** Runs the synchronous variant of an operation if the blocking budget allows, otherwise the asynchronous one. */
+  async either<T>(runSync: () => T, runAsync: () => Promise<T>): Promise<T> {
     while (this.sliceMs >= SLICE_MS) await this.nextSlice();
     const begun = this.clock.monotonic();
-    if ((this.evenAtMs - begun) * WAITING_SHARE > WAITING_MS_MAX) return inThread();
+    if ((this.budgetRecoveredAtMs - begun) * WAITING_SHARE > WAITING_MS_MAX) return runAsync();
     try {
-      return directly();
+      return runSync();
     } finally {
       const tookMs = this.clock.monotonic() - begun;
       this.sliceMs += tookMs;
-      if (tookMs > WAITED_MS) this.evenAtMs = Math.max(this.evenAtMs, begun) + tookMs / WAITING_SHARE;
+      if (tookMs > WAITED_MS)
+        this.budgetRecoveredAtMs = Math.max(this.budgetRecoveredAtMs, begun) + tookMs / WAITING_SHARE;
     }
   }
 
-  /** As `Disk.create`. */
+  /** Creates a new read-only file without syncing, and removes it on failure. */
   create(path: string, bytes: Uint8Array): Promise<void> {
     return this.either(
       () => this.createDirectly(path, bytes),
@@ -62,7 +63,7 @@ export class SmallFiles {
     );
   }
 
-  /** The file's first bytes, so many at most. */
+  /** Reads up to `length` bytes from the start of a file. */
   read(path: string, length: number): Promise<Uint8Array> {
     const bytes = Buffer.allocUnsafe(length);
     return this.either(

@@ -1,6 +1,6 @@
 /**
- * Requests for small blobs share a few streams to each source, and none waits for the answer to the one before it. Hundreds
- * of files then cost one round trip. The requests are ordinary gets, which every release answers in order.
+ * Pipelines requests for small blobs over a few shared streams per source, so that hundreds of files cost one round
+ * trip. They are ordinary get requests, which every release answers in order.
  */
 import { type Clock, sleep } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
@@ -17,13 +17,13 @@ import { broken, encodeRequest, readGetReply, readPiece } from './frames.js';
 import { chunkCount, chunkLength, manifestLength } from './manifest.js';
 import { type BlobSource, dialSource, type LineDeps, onLine, type SourceLine } from './source-line.js';
 
-/** The manifest and the bytes are not verified yet. */
+/** The response to a small blob request. The manifest and content have not been verified yet. */
 export type SmallAnswer =
   | { is: 'given'; manifest: Uint8Array; bytes: Uint8Array }
   | { is: 'refused'; refusal: BlobRefusal }
   | { is: 'large' };
 
-/** A source reads one stream's files one after the other, so this many open requests justify another stream. */
+/** Number of pending requests at which another stream is opened, since a source serves each stream sequentially. */
 const BUSY_REQUESTS = 16;
 /** An idle stream stays open this long, which saves the next batch a round trip. */
 const IDLE_MS = 1000;
@@ -31,12 +31,18 @@ const QUOTA_PAUSE_MS = 250;
 
 export class SmallGets {
   private readonly pipelines = new Set<Pipeline>();
-  /** A source aborts the streams of a peer that exceeds its quota, so a share is left for pushes and large fetches. */
+  /**
+   * Limits requests to 75 % of the source's quota, leaving the rest for pushes and large fetches. Exceeding it aborts
+   * the streams.
+   */
   private readonly quota = new Quota({ perMinute: LIMITS.blob.callsPerMinuteMax * 0.75 });
 
   constructor(private readonly deps: LineDeps) {}
 
-  /** `onProgress` is called for each answer ahead of this one. Errors: those of the host and the stream, the signal's reason. */
+  /**
+   * Requests a small blob. `onProgress` is called for each earlier response on the same stream.
+   * @throws Host and stream errors, or the signal's reason
+   */
   async get(source: BlobSource, id: BlobId, signal: AbortSignal, onProgress: () => void): Promise<SmallAnswer> {
     const { clock } = this.deps;
     while (!this.quota.take(source.peer, clock.monotonic())) await sleep(clock, QUOTA_PAUSE_MS, signal);
@@ -60,14 +66,14 @@ export class SmallGets {
 }
 
 interface Request {
-  resolve(answer: SmallAnswer): void;
+  resolve(response: SmallAnswer): void;
   reject(error: unknown): void;
   onProgress(): void;
 }
 
 class Pipeline {
   readonly peer: string;
-  /** Never rejects. */
+  /** Resolves when the stream has closed or failed. Never rejects. */
   readonly ended: Promise<void>;
   private readonly clock: Clock;
   private readonly stopping = new AbortController();
@@ -82,7 +88,7 @@ class Pipeline {
     this.peer = source.peer;
     this.clock = deps.clock;
     this.ended = dialSource(deps, source, signal)
-      .then((stream) => onLine(stream, { clock: deps.clock, signal }, (line) => this.readAnswers(line)))
+      .then((stream) => onLine(stream, { clock: deps.clock, signal }, (connection) => this.readResponses(connection)))
       .catch((error: unknown) => {
         this.isEnding = true;
         for (const { reject } of this.requests.splice(0)) reject(error);
@@ -98,7 +104,7 @@ class Pipeline {
   }
 
   get(id: BlobId, onProgress: () => void): Promise<SmallAnswer> {
-    // Abandoned requests stay until they are answered, so they add up at a source that hangs.
+    // Limit the queue: cancelled requests remain until answered, so they accumulate if the source hangs.
     if (this.length >= BLOB_BATCHED_AT_ONCE) throw blobErrors('too-many');
     return new Promise((resolve, reject) => {
       this.requests.push({ resolve, reject, onProgress });
@@ -120,12 +126,12 @@ class Pipeline {
     stream.write(Buffer.concat(unsent.splice(0))).catch((error: unknown) => stream.abort(asError(error)));
   }
 
-  private async readAnswers({ stream, reader }: SourceLine): Promise<void> {
+  private async readResponses({ stream, reader }: SourceLine): Promise<void> {
     this.stream = stream;
     this.flush();
     while (this.length > 0) {
-      const answer = await readAnswer(reader);
-      this.requests.shift()?.resolve(answer);
+      const response = await readResponse(reader);
+      this.requests.shift()?.resolve(response);
       for (const { onProgress } of this.requests) onProgress();
       if (this.length > 0) continue;
       const cancel = this.clock.after(IDLE_MS, () => this.wakeups.tell());
@@ -135,10 +141,10 @@ class Pipeline {
   }
 }
 
-async function readAnswer(reader: FrameReader): Promise<SmallAnswer> {
+async function readResponse(reader: FrameReader): Promise<SmallAnswer> {
   const { refusal, size, count } = await readGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
-  if (count !== Math.min(1, chunkCount(size))) throw broken('fewer chunks than were asked for');
+  if (count !== Math.min(1, chunkCount(size))) throw broken('received fewer chunks than requested');
   const isLarge = size > BLOB_BATCHED_BYTES_MAX;
   const read = async (length: number) => {
     if (!isLarge) return reader.readExactly(length);
@@ -149,7 +155,7 @@ async function readAnswer(reader: FrameReader): Promise<SmallAnswer> {
   if (count === 0) return { is: 'given', manifest, bytes: new Uint8Array() };
   const piece = await readPiece(reader);
   if (piece.givenUp !== undefined) return { is: 'refused', refusal: piece.givenUp };
-  if (piece.chunk !== 0) throw broken('a chunk that was not asked for');
+  if (piece.chunk !== 0) throw broken('received a chunk that was not requested');
   const bytes = await read(chunkLength(size, 0));
   return isLarge ? { is: 'large' } : { is: 'given', manifest, bytes };
 }

@@ -1,8 +1,6 @@
 /**
- * A small blob on its way in. Its one chunk waits in memory until it goes onto the shelf; after a crash it is fetched again.
- *
- *   open → finished (on the shelf)
- *   open → released
+ * A small blob that is being received. Its single chunk stays in memory until it is committed, so it is fetched again
+ * after a crash. States: open → finished | released.
  */
 import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
@@ -15,7 +13,7 @@ export class SmallPartial implements PartialBlob {
   private ending: Promise<void> | undefined;
 
   constructor(
-    /** `closed` is called once, when it is finished or released. */
+    /** `closed` is called once, when the partial blob is finished or released. */
     private readonly deps: { shelf: Pick<Shelf, 'place'>; closed(): void },
     readonly id: BlobId,
     readonly manifest: Manifest,
@@ -35,7 +33,7 @@ export class SmallPartial implements PartialBlob {
   async write(chunk: number, bytes: Bytes): Promise<void> {
     this.assertOpen();
     if (this.has(chunk)) return;
-    // A copy, because a view would keep the whole buffer of the network, which may also be written again.
+    // Copy the data, because a view would retain the whole network buffer, which may also be reused.
     const own = Buffer.concat(bytes instanceof Uint8Array ? [bytes] : bytes);
     if (!chunkMatches(this.manifest, chunk, own)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
     this.bytes = own;
@@ -53,7 +51,7 @@ export class SmallPartial implements PartialBlob {
       .then(
         () => this.close('finished'),
         (error: unknown) => {
-          // It stays open, so that the caller may try again once there is room.
+          // Leave the partial blob open, so that the caller can retry when space is available.
           this.ending = undefined;
           throw error;
         },

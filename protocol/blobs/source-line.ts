@@ -1,4 +1,4 @@
-/** A fetch's conversation with one source, on a stream of libp2p or on a fast lane. */
+/** A fetch's connection to one source, over a libp2p stream or a fast transfer channel. */
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/p2p/host.js';
@@ -11,7 +11,7 @@ import { GuardedStream } from './guarded-stream.js';
 
 export interface BlobSource {
   peer: string;
-  /** Where to dial it when it is not connected. */
+  /** Addresses to dial if the peer is not connected. */
   addresses?: readonly string[];
 }
 
@@ -26,11 +26,11 @@ export interface SourceLine {
   reader: FrameReader;
 }
 
-/** A fast lane that is agreed on while the fetch goes on without it. */
+/** A fast transfer channel that is negotiated in the background while the fetch continues over libp2p. */
 export class ComingLane {
   stream: ByteStream | undefined;
   isAwaited = false;
-  private readonly over = new AbortController();
+  private readonly cancellation = new AbortController();
   private opening: Promise<void> | undefined;
 
   constructor(
@@ -41,18 +41,18 @@ export class ComingLane {
   ask(onAnswer: () => void): void {
     if (!this.fastLane?.mayOpen(this.peer)) return;
     this.isAwaited = true;
-    this.opening = this.fastLane.open(this.peer, 'receiver', this.over.signal).then((stream) => {
+    this.opening = this.fastLane.open(this.peer, 'receiver', this.cancellation.signal).then((stream) => {
       this.stream = stream;
       this.isAwaited = false;
       onAnswer();
     });
   }
 
-  /** Nothing of it is left afterwards, whether it was used or not. */
+  /** Cancels the negotiation and closes the channel, whether or not it was used. */
   async end(): Promise<void> {
-    this.over.abort(new Error('the source is not used any more'));
+    this.cancellation.abort(new Error('the source is no longer needed'));
     await this.opening;
-    this.stream?.abort(this.over.signal.reason);
+    this.stream?.abort(this.cancellation.signal.reason);
   }
 }
 
@@ -67,19 +67,22 @@ export function dialSource(
   });
 }
 
-/** Ends the stream when `talk` has ended: properly, or at once when it throws or the signal aborts. */
+/**
+ * Runs a callback on the stream, then closes the stream gracefully. Aborts it if the callback throws or the signal
+ * aborts.
+ */
 export async function onLine(
   inner: ByteStream,
   { clock, signal }: { clock: Clock; signal: AbortSignal },
-  talk: (line: SourceLine) => Promise<void>,
+  use: (connection: SourceLine) => Promise<void>,
 ): Promise<void> {
   const stream = new GuardedStream(inner, clock, LIMITS.blob.deadlineMs);
   const unwatch = abortOn(stream, signal);
   try {
-    const line = { peer: inner.remotePeer, stream, reader: new FrameReader(stream) };
-    await talk(line);
-    unwatch(); // what follows is only politeness, and may outlast the fetch
-    await close(line, clock);
+    const connection = { peer: inner.remotePeer, stream, reader: new FrameReader(stream) };
+    await use(connection);
+    unwatch(); // The graceful close may outlast the fetch.
+    await close(connection, clock);
   } catch (error) {
     stream.abort(asError(error));
     throw error;
@@ -89,10 +92,10 @@ export async function onLine(
 }
 
 async function close({ stream, reader }: SourceLine, clock: Clock): Promise<void> {
-  const cancel = clock.after(BLOB_CLOSE_MS, () => stream.abort(new Error('the other side did not end')));
+  const cancel = clock.after(BLOB_CLOSE_MS, () => stream.abort(new Error('the peer did not close the stream in time')));
   try {
     await stream.closeWrite();
-    for await (const _ of reader.rest()) throw broken('more came than was asked for');
+    for await (const _ of reader.rest()) throw broken('received more data than requested');
   } finally {
     cancel();
   }

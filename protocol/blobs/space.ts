@@ -1,13 +1,16 @@
 /**
- * Who may still write how much. A reservation counts what was promised and is not on the disk yet, so that two large
- * blobs that each fit alone are not both accepted.
+ * Tracks free disk space. Reservations cover data that is accepted but not yet written, so that two large blobs are not
+ * both accepted when only one fits.
  */
 import { blobErrors } from './errors.js';
 
 export interface SpaceOptions {
-  /** Left free for the rest of the machine, bytes. */
+  /** Disk space to leave free for the rest of the machine, in bytes. */
   minFreeBytes: number;
-  /** What this node offers for copies of others, bytes, all blobs counted; null: what the disk has. */
+  /**
+   * Total blob size, in bytes, above which this node accepts no more copies from others. Null means that only the disk
+   * limits it.
+   */
   capacityBytes: number | null;
 }
 
@@ -17,11 +20,14 @@ export interface SpaceDeps {
 }
 
 export interface Reservation {
-  /** Promises `bytes` more. Errors: `blobs/no-space`. */
+  /**
+   * Reserves additional bytes.
+   * @throws `blobs/no-space`
+   */
   grow(bytes: number): void;
-  /** That much of it is on the disk now, where `freeBytes` sees it. */
+  /** Reduces the reservation by bytes that have been written, which `freeBytes` now accounts for. */
   used(bytes: number): void;
-  /** Gives back what was not used. Idempotent. */
+  /** Releases the unused part of the reservation. Idempotent. */
   release(): void;
 }
 
@@ -33,30 +39,33 @@ export class Space {
     private readonly options: SpaceOptions,
   ) {}
 
-  /** What may still be written here, bytes. */
+  /** Returns the number of bytes that can still be written on this node. */
   room(): number {
     return Math.max(0, this.deps.freeBytes() - this.options.minFreeBytes - this.reservedBytes);
   }
 
-  /** The same for copies of other nodes, which have a capacity besides. */
+  /** Returns the bytes available for other nodes' data, which `capacityBytes` also limits. */
   roomForCopies(): number {
     const { capacityBytes } = this.options;
     if (capacityBytes === null) return this.room();
     return Math.max(0, Math.min(this.room(), capacityBytes - this.deps.storedBytes() - this.reservedBytes));
   }
 
-  /** `bytes` may be 0: an upload of unknown size grows as it comes. Errors: `blobs/no-space`. */
+  /**
+   * Reserves disk space. An upload of unknown size starts with 0 and grows its reservation.
+   * @throws `blobs/no-space`
+   */
   reserve(bytes: number, kind: 'own' | 'copy'): Reservation {
     let held = 0;
     let released = false;
     const grow = (more: number) => {
-      if (released) throw new Error('this reservation was given back');
+      if (released) throw new Error('the reservation has already been released');
       const room = kind === 'copy' ? this.roomForCopies() : this.room();
       if (more > room) throw blobErrors('no-space', { needed: more });
       held += more;
       this.reservedBytes += more;
     };
-    const give = (less: number) => {
+    const shrink = (less: number) => {
       const taken = Math.min(held, less);
       held -= taken;
       this.reservedBytes -= taken;
@@ -64,9 +73,9 @@ export class Space {
     grow(bytes);
     return {
       grow,
-      used: give,
+      used: shrink,
       release: () => {
-        give(held);
+        shrink(held);
         released = true;
       },
     };

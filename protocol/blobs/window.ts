@@ -1,46 +1,48 @@
 /**
- * Work that was taken in and is not done yet, bounded by bytes and by number: what keeps a fast sender from filling the
- * memory of a receiver with a slow disk. The work handles its own errors. Whoever finds it full waits in line; rejected:
- * racing all that runs, which costs as much as there is of it, each time.
+ * Limits tasks in progress by count and bytes, so that a fast sender cannot exhaust the memory of a receiver with a
+ * slow disk. Tasks must handle their own errors. Callers wait in a FIFO queue, because racing all running tasks would
+ * cost linear time per wait.
  */
 export class Window {
   private bytes = 0;
-  private works = 0;
-  private readonly line: { bytes: number; enter: () => void }[] = [];
+  private taskCount = 0;
+  private readonly queue: { bytes: number; enter: () => void }[] = [];
   private readonly whenEmpty: (() => void)[] = [];
 
   constructor(private readonly options: { bytesMax: number; worksMax: number }) {}
 
-  /** Resolves when the work has begun. A single one larger than the bound goes alone. */
+  /** Waits for capacity, and resolves once the task has started. A task above the byte limit runs alone. */
   async add(bytes: number, work: () => Promise<void>): Promise<void> {
-    if (this.line.length > 0 || !this.hasRoomFor(bytes)) {
-      await new Promise<void>((enter) => this.line.push({ bytes, enter }));
+    if (this.queue.length > 0 || !this.hasCapacityFor(bytes)) {
+      await new Promise<void>((enter) => this.queue.push({ bytes, enter }));
     } else this.take(bytes);
     void work().finally(() => this.leave(bytes));
   }
 
   async drained(): Promise<void> {
-    while (this.works > 0) await new Promise<void>((resolve) => this.whenEmpty.push(resolve));
+    while (this.taskCount > 0) await new Promise<void>((resolve) => this.whenEmpty.push(resolve));
   }
 
   private take(bytes: number): void {
     this.bytes += bytes;
-    this.works += 1;
+    this.taskCount += 1;
   }
 
   private leave(bytes: number): void {
     this.bytes -= bytes;
-    this.works -= 1;
-    for (let next = this.line[0]; next && this.hasRoomFor(next.bytes); next = this.line[0]) {
-      this.line.shift();
-      // Taken here and not when it wakes: the next in line must not take the same room.
+    this.taskCount -= 1;
+    for (let next = this.queue[0]; next && this.hasCapacityFor(next.bytes); next = this.queue[0]) {
+      this.queue.shift();
+      // Claim the capacity before the waiter resumes, so that the next waiter cannot claim it too.
       this.take(next.bytes);
       next.enter();
     }
-    if (this.works === 0) for (const resolve of this.whenEmpty.splice(0)) resolve();
+    if (this.taskCount === 0) for (const resolve of this.whenEmpty.splice(0)) resolve();
   }
 
-  private hasRoomFor(bytes: number): boolean {
-    return this.works === 0 || (this.works < this.options.worksMax && this.bytes + bytes <= this.options.bytesMax);
+  private hasCapacityFor(bytes: number): boolean {
+    return (
+      this.taskCount === 0 || (this.taskCount < this.options.worksMax && this.bytes + bytes <= this.options.bytesMax)
+    );
   }
 }

@@ -7,11 +7,11 @@ import type { Circumstances, Verdict } from './verdict.js';
 
 export async function askMayDelete(
   deps: { host: Pick<Host, 'openStream'>; coordinator: string },
-  asked: readonly KeptBlob[],
+  candidates: readonly KeptBlob[],
   { graceMs, busySince }: Pick<Circumstances, 'graceMs' | 'busySince'>,
   signal: AbortSignal,
 ): Promise<Verdict[]> {
-  const blobs = asked.map(({ blob, keptAt }) => ({ blob, keptAt }));
+  const blobs = candidates.map(({ blob, keptAt }) => ({ blob, keptAt }));
   const request = { blobs, graceMs, ...(busySince === undefined ? {} : { busySince }) };
   const { verdicts, late } = await call(deps.host, deps.coordinator, mayDeleteCall, request, signal);
   return verdicts.map((verdict) =>

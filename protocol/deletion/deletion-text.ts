@@ -1,23 +1,25 @@
-/** What the status of a node, and of the repository, says of bytes that nothing refers to any more. */
+/** Formats the status lines about unreferenced blobs, for nodes and the repository. */
 import { counted, inBytes } from '../runtime/text/amounts.js';
 import type { DeletionStatus } from './deletion.js';
 
 const NAMED_MAX = 10;
 
-/** Nothing when nothing waits and nothing is wrong. */
+/** Formats the deletion status. Returns no lines if nothing is pending and there is no error. */
 export function deletionText({ waiting, heldUp, problem }: DeletionStatus): string[] {
   const lines: string[] = [];
   if (waiting.objects > 0) {
-    lines.push(`To be deleted: ${amount(waiting)} that nothing refers to any more, each after its grace period`);
+    lines.push(
+      `To be deleted: ${formatAmount(waiting)} (no longer referenced; each is deleted after its grace period)`,
+    );
   }
   for (const { name, ...held } of heldUp.by.slice(0, NAMED_MAX)) {
-    lines.push(`Held up by ${name}: ${amount(held)}; it has not reported its changes since`);
+    lines.push(`Deletion blocked by ${name}: ${formatAmount(held)}; that node has not reported its latest changes`);
   }
   if (heldUp.by.length > NAMED_MAX) lines.push(`… and by ${heldUp.by.length - NAMED_MAX} more`);
-  if (problem !== null) lines.push(`Nothing is deleted: ${problem}`);
+  if (problem !== null) lines.push(`Deletion of unreferenced files failed: ${problem}`);
   return lines;
 }
 
-function amount({ objects, bytes }: { objects: number; bytes: number }): string {
+function formatAmount({ objects, bytes }: { objects: number; bytes: number }): string {
   return `${counted(objects, 'file')}, ${inBytes(bytes)}`;
 }

@@ -1,11 +1,10 @@
 /**
- * Deletes the bytes that nothing needs any more, on a node as in the repository: from time to time every blob here is judged,
- * many at once, and what may go is judged once more inside the lock that promises and new references take
- * (protocol/blobs/keeping.ts). What it finds on the way is what the operator is shown: how much waits, and for whom.
- *
- * Rejected: a list of what is to be deleted, kept true with every purge. It would not know of what no entry ever named (an
- * import that failed, a run whose outcome lost), and a holder that was away would have to be told again. A pass costs a look
- * into the index for each blob, however many are deleted.
+ * This folder garbage-collects blobs, on nodes and in the repository. This file runs the periodic pass: it evaluates
+ * all blobs in batches and rechecks each deletable one under the deletion lock (protocol/blobs/deletion-lock.ts). The
+ * pass also computes the status: how much awaits deletion, and which nodes block it.
+ * A deletion queue updated at each purge was rejected. It would miss blobs that no entry ever referenced (a failed
+ * import, a superseded run), and offline holders would need to be notified again. A pass costs one index lookup per
+ * blob.
  */
 import type { BlobStore, KeptBlob } from '../blobs/blob.js';
 import { JUDGED_MAX } from '../calls/deletion.js';
@@ -19,17 +18,17 @@ import type { Verdict } from './verdict.js';
 const FIRST_MS = 60_000;
 const INTERVAL_MS_MIN = 10 * 60_000;
 const INTERVAL_MS_MAX = 24 * 3_600_000;
-/** Twice that after a look that could not be ended, or found deletions held up; then longer and longer. */
-const SOON_MS = 2 * 60_000;
-/** Names of those who hold deletions up. */
-const HOLDERS_UP_MAX = 1000;
+/** Base delay of the exponential back-off after a pass that failed or found blocked deletions. */
+const RETRY_BASE_MS = 2 * 60_000;
+/** Maximum number of nodes that are listed as blocking deletions. */
+const BLOCKING_NODES_MAX = 1000;
 
 export interface Judges {
-  /** In the order of the blobs. Errors of the world: the pass is tried again later. */
+  /** Returns a deletion decision for each blob, in order. If it rejects, the pass is retried later. */
   judge(blobs: readonly KeptBlob[], signal: AbortSignal): Promise<Verdict[]>;
-  /** Once more, inside the lock: whether what may have changed since still lets it go. */
+  /** Rechecks, under the deletion lock, whether the blob can still be deleted. */
   mayGo(blob: KeptBlob): Promise<boolean>;
-  /** Before each pass. */
+  /** Called before each deletion pass. */
   prepare?(signal: AbortSignal): Promise<void>;
 }
 
@@ -39,15 +38,15 @@ export interface Amount {
 }
 
 export interface DeletionStatus {
-  /** What nothing refers to any more and is still here, as of the last look. */
+  /** Unreferenced blobs that were still stored at the last pass. */
   waiting: Amount;
-  /** The part of it whose grace period is over, and who has to report before it may go, the largest share first. */
+  /** Blobs past their grace period whose deletion waits for reports from the nodes in `by`, largest share first. */
   heldUp: Amount & { by: ({ name: string } & Amount)[] };
-  /** Since the start. */
+  /** Blobs deleted since startup. */
   deleted: Amount;
-  /** When all blobs were last looked at, ms since 1970; null: not since the start. */
+  /** When the last pass finished, in Unix milliseconds. Null if none has since startup. */
   lookedAt: number | null;
-  /** Why the last look could not be ended; null: it was. */
+  /** Why the last pass failed, or null if it succeeded. */
   problem: string | null;
 }
 
@@ -56,13 +55,13 @@ export interface DeletionDeps {
   judges: Judges;
   clock: Clock;
   log: Logger;
-  /** A node that leaves has a list of what it holds compared: nothing goes meanwhile. */
+  /** Whether deletion is suspended, as it is while a draining node's inventory is verified. */
   isPaused?: () => boolean;
 }
 
 export class Deletion implements Part {
   private readonly background: Background;
-  private found: Pick<DeletionStatus, 'waiting' | 'heldUp'> = nothingFound();
+  private found: Pick<DeletionStatus, 'waiting' | 'heldUp'> = createEmptyCounts();
   private readonly deleted: Amount = { objects: 0, bytes: 0 };
   private lookedAt: number | null = null;
   private problem: string | null = null;
@@ -75,15 +74,15 @@ export class Deletion implements Part {
   }
 
   async start(): Promise<void> {
-    this.background.run('delete what nothing needs', async (signal) => {
+    this.background.run('delete unreferenced blobs', async (signal) => {
       const intervalMs = Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, this.options.graceMs / 4));
-      let putOff = 0;
+      let retries = 0;
       for (let waitMs = FIRST_MS; !signal.aborted; ) {
         await sleep(this.deps.clock, waitMs, signal);
         const isDone = (await this.look(signal)) && this.found.heldUp.objects === 0;
-        // Who has just started has yet to report, this node among them; who is away may be so for long.
-        putOff = isDone ? 0 : putOff + 1;
-        waitMs = isDone ? intervalMs : pauseAfter(putOff, { firstMs: SOON_MS, mostMs: intervalMs });
+        // Retry soon, since nodes that have just started will report shortly, but back off for nodes that stay offline.
+        retries = isDone ? 0 : retries + 1;
+        waitMs = isDone ? intervalMs : pauseAfter(retries, { firstMs: RETRY_BASE_MS, mostMs: intervalMs });
       }
     });
   }
@@ -96,28 +95,28 @@ export class Deletion implements Part {
     return { ...this.found, deleted: { ...this.deleted }, lookedAt: this.lookedAt, problem: this.problem };
   }
 
-  /** One pass over everything here. False: it could not be ended, and what was found before stands. */
+  /** Runs one deletion pass over all blobs. Returns false, and retains the previous counts, if it could not finish. */
   async look(signal: AbortSignal = this.background.signal): Promise<boolean> {
     const { blobs, judges, clock, log } = this.deps;
     if (this.deps.isPaused?.()) return false;
-    const found = nothingFound();
+    const found = createEmptyCounts();
     const by = new Map<string, Amount>();
     const before = { ...this.deleted };
     try {
       await judges.prepare?.(signal);
-      for await (const some of inParts(blobs.list())) {
+      for await (const batch of inBatches(blobs.list())) {
         signal.throwIfAborted();
-        const verdicts = await judges.judge(some, signal);
-        for (const [index, blob] of some.entries()) {
-          const verdict = verdicts[index];
-          if (verdict === undefined) throw new Error('a blob was not judged');
-          if (verdict.may === 'go') {
-            if (await blobs.remove(blob.blob, (now) => this.isStillFree(blob, now))) add(this.deleted, blob.size);
-          } else if (verdict.because !== 'needed') {
+        const decisions = await judges.judge(batch, signal);
+        for (const [index, blob] of batch.entries()) {
+          const decision = decisions[index];
+          if (decision === undefined) throw new Error('missing deletion decision for a blob');
+          if (decision.may === 'go') {
+            if (await blobs.remove(blob.blob, (now) => this.isStillDeletable(blob, now))) add(this.deleted, blob.size);
+          } else if (decision.because !== 'needed') {
             add(found.waiting, blob.size);
-            if (verdict.because !== 'reports') continue;
+            if (decision.because !== 'reports') continue;
             add(found.heldUp, blob.size);
-            for (const name of verdict.of) add(amountOf(by, name), blob.size);
+            for (const name of decision.of) add(getCounter(by, name), blob.size);
           }
         }
         await nextTurn();
@@ -130,20 +129,20 @@ export class Deletion implements Part {
     } catch (error) {
       if (signal.aborted) return false;
       this.problem = describeError(error);
-      log.warn({ reason: this.problem }, 'what nothing needs could not be looked for; tried again');
+      log.warn({ reason: this.problem }, 'failed to scan for unreferenced blobs; will retry');
       return false;
     } finally {
       const objects = this.deleted.objects - before.objects;
-      if (objects > 0) log.info({ objects, bytes: this.deleted.bytes - before.bytes }, 'deleted what nothing needs');
+      if (objects > 0) log.info({ objects, bytes: this.deleted.bytes - before.bytes }, 'deleted unreferenced blobs');
     }
   }
 
-  private async isStillFree(judged: KeptBlob, now: KeptBlob): Promise<boolean> {
-    return now.keptAt === judged.keptAt && (await this.deps.judges.mayGo(now)) && !this.deps.isPaused?.();
+  private async isStillDeletable(evaluated: KeptBlob, now: KeptBlob): Promise<boolean> {
+    return now.keptAt === evaluated.keptAt && (await this.deps.judges.mayGo(now)) && !this.deps.isPaused?.();
   }
 }
 
-function nothingFound(): Pick<DeletionStatus, 'waiting' | 'heldUp'> {
+function createEmptyCounts(): Pick<DeletionStatus, 'waiting' | 'heldUp'> {
   return { waiting: { objects: 0, bytes: 0 }, heldUp: { objects: 0, bytes: 0, by: [] } };
 }
 
@@ -152,14 +151,14 @@ function add(amount: Amount, bytes: number): void {
   amount.bytes += bytes;
 }
 
-/** Beyond the bound nobody new is named. */
-function amountOf(by: Map<string, Amount>, name: string): Amount {
+/** Returns the counter for a blocking node. New nodes are not recorded once the limit is reached. */
+function getCounter(by: Map<string, Amount>, name: string): Amount {
   const known = by.get(name) ?? { objects: 0, bytes: 0 };
-  if (by.size < HOLDERS_UP_MAX) by.set(name, known);
+  if (by.size < BLOCKING_NODES_MAX) by.set(name, known);
   return known;
 }
 
-async function* inParts(blobs: AsyncIterable<KeptBlob>): AsyncGenerator<KeptBlob[], void, undefined> {
+async function* inBatches(blobs: AsyncIterable<KeptBlob>): AsyncGenerator<KeptBlob[], void, undefined> {
   let part: KeptBlob[] = [];
   for await (const blob of blobs) {
     part.push(blob);

@@ -1,31 +1,34 @@
 /**
- * Whether a blob may be deleted, and why not. Pure: what is known of it, and who has yet to report, in; a verdict with its
- * reason out. Nodes, alone or in a network, and the repository decide by this one function. Why it cannot lose the last copy
- * of anything that is referred to: docs/decisions/024-deleting-bytes.md.
+ * Decides whether a blob can be deleted, from its references and the members' reports. All nodes and the repository use
+ * this pure function. docs/decisions/024-deleting-bytes.md explains why it cannot lose the last copy of a referenced
+ * blob.
  */
 import { NAMED_MAX } from '../calls/deletion.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 export const DAY_MS = 24 * 3_600_000;
-/** Between the first byte of an upload or an import and the entry that names it lies less. */
+/**
+ * Minimum grace period. It exceeds the time from the start of an upload or import to the entry that references the
+ * blob.
+ */
 export const GRACE_DAYS_MIN = 1;
-/** Who read a dataset of somebody else just before its end may write a copy of it into a log so much later. */
+/** Maximum delay between reading another user's dataset, just before its purge, and logging a copy of it. */
 export const COPYING_MS = 3_600_000;
 
 const ERASED_GRACE_MS = 5000;
 
 export interface BlobFacts {
   isNeeded: boolean;
-  /** When the last record that needed it ceased to. Undefined: none ever did. */
+  /** When the last reference to the blob was removed. Undefined if it was never referenced. */
   endedAt: number | undefined;
-  /** When it came to its holder, or was last promised to stay there. */
+  /** When the holder stored the blob or last confirmed that it has it. */
   keptAt: number;
 }
 
-/** A member of the network, and up to when everything that it wrote is known. */
+/** A network member and the time up to which all its writes are known. */
 export interface Report {
   name: string;
-  /** Undefined: it has not reported. */
+  /** The time up to which the member has reported its writes. Undefined if it has never reported. */
   until: number | undefined;
 }
 
@@ -33,25 +36,25 @@ export interface Circumstances {
   now: number;
   graceMs: number;
   /**
-   * Since when the holder's oldest run under way has been running: it may read what was needed then, and what it makes is in
-   * no log yet.
+   * Start time of the holder's oldest running job, which may read blobs referenced back then, and whose outputs are not
+   * logged yet.
    */
   busySince: number | undefined;
-  /** What all others who may refer to the blob have reported; the latest last. See `inOrder`. */
+  /** The reports of all other members that may reference the blob, oldest first. See `inOrder`. */
   reports: readonly Report[];
 }
 
 export type Verdict =
   | { may: 'go' }
   | { may: 'stay'; because: 'needed' }
-  /** `until`: when the grace period ends. */
+  /** The blob is in its grace period, which expires at `until`. */
   | { may: 'stay'; because: 'grace'; until: number }
   | { may: 'stay'; because: 'work' }
-  /** These have not reported what they wrote since it was last needed. */
+  /** The members in `of` have not reported their writes since the blob was last referenced. */
   | { may: 'stay'; because: 'reports'; of: string[] };
 
-export function judge({ isNeeded, endedAt, keptAt }: BlobFacts, circumstances: Circumstances): Verdict {
-  const { now, graceMs, busySince, reports } = circumstances;
+export function judge({ isNeeded, endedAt, keptAt }: BlobFacts, context: Circumstances): Verdict {
+  const { now, graceMs, busySince, reports } = context;
   if (isNeeded) return { may: 'stay', because: 'needed' };
   const lastUse = Math.max(endedAt ?? 0, keptAt);
   const until = lastUse + Math.max(graceMs, GRACE_DAYS_MIN * DAY_MS);
@@ -66,8 +69,8 @@ export function judge({ isNeeded, endedAt, keptAt }: BlobFacts, circumstances: C
 }
 
 /**
- * The verdict on a file of an erased account, once every member has reported. Nobody can ask for it back, so the grace
- * period only covers another user who has just stored the same bytes and is about to write the entry.
+ * Decides whether a blob of an erased account can be deleted, once all members have reported. The short grace period
+ * only protects another user who has just stored the same content and is about to log it.
  */
 export function judgeErased(
   { isNeeded, keptAt }: Omit<BlobFacts, 'endedAt'>,
@@ -80,20 +83,20 @@ export function judgeErased(
 
 export interface JudgeClock {
   now(): number;
-  /** See CautiousClock. */
+  /** Corrects a timestamp that a fast clock put in the future. See `CautiousClock`. */
   past?(time: number): number;
 }
 
-/** Corrects times that a fast clock wrote, which would keep a blob until that date. */
+/** Corrects future timestamps written by a fast clock, which would otherwise delay the blob's deletion. */
 export function withPastTimes<T extends { keptAt: number; endedAt?: number | undefined }>(
-  facts: T,
+  info: T,
   clock: JudgeClock,
 ): T {
   const past = (time: number) => clock.past?.(time) ?? time;
-  return { ...facts, keptAt: past(facts.keptAt), ...(facts.endedAt !== undefined && { endedAt: past(facts.endedAt) }) };
+  return { ...info, keptAt: past(info.keptAt), ...(info.endedAt !== undefined && { endedAt: past(info.endedAt) }) };
 }
 
-/** Those who have to report first are first. */
+/** Sorts member reports, oldest first. */
 export function inOrder(reports: readonly Report[]): Report[] {
   return [...reports].sort((a, b) => (a.until ?? 0) - (b.until ?? 0) || (a.name < b.name ? -1 : 1));
 }

@@ -1,6 +1,6 @@
 /**
- * The ids of the files that erased accounts named. A node drops its list when it has finished. The coordinator keeps its
- * list, because a restored node may hold such a file without the log that named it.
+ * Stores the ids of the blobs that erased accounts referenced. A node deletes its list when it has finished. The
+ * coordinator retains its list, because a restored node may hold such a blob without the log that referenced it.
  */
 import { FILES_PAGE_MAX } from '../calls/erasure.js';
 import type { AccountLog } from '../log/account-log.js';
@@ -28,7 +28,10 @@ export class ErasedFiles {
     if (page.length > 0) yield page;
   }
 
-  /** One page of the files that no other log here names. A file that a colleague has purged keeps its grace period. */
+  /**
+   * Returns one page of the account's blobs that no other log references. A blob that another user purged keeps its
+   * grace period.
+   */
   async unshared(account: string, after?: string): Promise<string[]> {
     const page: string[] = [];
     for await (const blob of this.list(account, after)) {

@@ -1,6 +1,7 @@
 /**
- * Carries out erasures at one holder, a node or the coordinator. Records go at once. Files go when it is known that no
- * other account refers to them. Each stage can be repeated, and is saved only after the store's files were rewritten.
+ * This folder erases accounts and keeps their tombstones. This file runs erasures on one holder, a node or the
+ * coordinator. Records are deleted immediately, and files once no other account is known to reference them. Each stage
+ * is idempotent, and is marked as done only after the store has been compacted.
  */
 import type { BlobStore, KeptBlob } from '../blobs/blob.js';
 import type { UntouchedCopies } from '../calls/erasure.js';
@@ -24,15 +25,15 @@ import type { Erasure, Tombstones } from './tombstones.js';
 
 export const ERASURE_RETRY = { firstMs: 1000, mostMs: 60_000 };
 
-/** What differs between a node and the coordinator. */
+/** The erasure operations that nodes and the coordinator implement differently. */
 export interface ErasureHolder {
-  /** Namespaces whose keys hold addresses or names. */
+  /** Store namespaces whose keys contain e-mail addresses or names. */
   personalKeys: readonly string[];
-  /** Ends the account's work, and deletes what the holder keeps about it outside the log. */
+  /** Stops the account's work and deletes its data outside the log. */
   forget(account: string, signal: AbortSignal): Promise<void>;
-  /** One page of the files that no other account refers to. Null while that cannot be known. */
+  /** Returns one page of the blobs that no other account references, or null if that cannot be determined yet. */
   unsharedFiles(account: string, after: string | undefined, signal: AbortSignal): Promise<string[] | null>;
-  /** Whether an account needs the file now. It is asked inside the blob store's lock. */
+  /** Whether any account currently needs the blob. Called under the blob store's deletion lock. */
   isNeeded(blob: string): Promise<boolean>;
   busySince?(): number | undefined;
   /** Called when the account's files are gone, before the store is compacted. */
@@ -80,18 +81,20 @@ export class Eraser implements Part {
     await this.background.stop();
   }
 
-  /** Something that an erasure waits for may have happened. */
+  /** Retries pending erasures immediately and resets the back-off. */
   wake(): void {
     this.rounds = 0;
     this.wakeup.wake();
   }
 
-  /** All accounts at one stage share a compaction, and one that fails does not hold up the others. */
+  /**
+   * Runs one stage for all accounts that are due. They share one compaction, and a failure does not block the others.
+   */
   private async advance(from: Erasure['stage'], to: Erasure['stage'], step: (account: string) => Promise<boolean>) {
     const { tombstones, store, holder, logger } = this.deps;
     const { signal } = this.background;
     const warn = (error: unknown) => {
-      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'an erasure is not finished and is retried');
+      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'account erasure is incomplete; will retry');
       return false;
     };
     const finished: Erasure[] = [];
@@ -102,7 +105,7 @@ export class Eraser implements Part {
     try {
       await store.compact?.(holder.personalKeys);
       await tombstones.transition(finished, to);
-      logger.info({ accounts: finished.map(({ account }) => account), stage: to }, 'an erasure has advanced');
+      logger.info({ accounts: finished.map(({ account }) => account), stage: to }, 'account erasure stage completed');
     } catch (error) {
       warn(error);
     }
@@ -137,16 +140,16 @@ export class Eraser implements Part {
     return isDone;
   }
 
-  /** False if the file has to be tried again. */
+  /** Deletes a blob unless another account needs it. Returns false if it must be retried. */
   private async eraseFile(blob: string): Promise<boolean> {
     const { holder, clock } = this.deps;
     const blobs = this.deps.blobs();
     if (await holder.isNeeded(blob)) return true;
-    const mayGo = async ({ keptAt }: KeptBlob) => {
-      const circumstances = { now: clock.now(), busySince: holder.busySince?.() };
-      return judgeErased({ isNeeded: await holder.isNeeded(blob), keptAt }, circumstances).may === 'go';
+    const canDelete = async ({ keptAt }: KeptBlob) => {
+      const context = { now: clock.now(), busySince: holder.busySince?.() };
+      return judgeErased({ isNeeded: await holder.isNeeded(blob), keptAt }, context).may === 'go';
     };
-    if (blobs.has(blob) && !(await blobs.remove(blob, mayGo))) return false;
+    if (blobs.has(blob) && !(await blobs.remove(blob, canDelete))) return false;
     return (await blobs.removeRemnants?.(blob)) ?? true;
   }
 }

@@ -11,7 +11,9 @@ import { checkInstitutionLease, isInstitutionLog, isStandaloneLog } from '../tru
 import { checkLease } from '../trust/lease.js';
 import { deleteLog } from './log-rows.js';
 
-/** Runs before the logs are folded again. `ownLog` is this node's standalone log; those of other nodes are obsolete. */
+/**
+ * Deletes forged segments before the records are rebuilt. Also deletes obsolete standalone logs other than `ownLog`.
+ */
 export async function dropForgedSegments(
   { store, log }: Pick<StepDeps, 'store' | 'log'>,
   { coordinator, ownLog }: { coordinator: string | undefined; ownLog?: string },
@@ -22,7 +24,7 @@ export async function dropForgedSegments(
     if (isStandaloneLog(id) && id !== ownLog) {
       await deleteLog(store, id);
     } else if (isInstitutionLog(id) && !isGenuine(segmentRow.parse(readJson(bytes)).lease, coordinator)) {
-      log.warn({ segment: name }, "a segment of an institution's log was deleted, because an outsider wrote it");
+      log.warn({ segment: name }, 'deleted an institution log segment written by a node outside the institution');
       const ops: StoreOp[] = [];
       for (const ns of [segment, position, entry, head]) {
         for await (const [key] of store.iterate(ns, { gte: name, lt: `${name}0` })) ops.push({ ns, key, delete: true });

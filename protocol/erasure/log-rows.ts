@@ -10,10 +10,10 @@ import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
 const OPS_PER_BATCH = 1000;
 
 /**
- * Where each namespace names the account, in order of deletion. A new namespace does not compile until it is listed.
- * Journals stay because their positions must be contiguous; they hold only ids and numbers.
+ * Where the account id appears in each namespace's rows, in deletion order. The compiler requires every namespace.
+ * Journals are retained because their positions must be contiguous; they hold only ids and numbers.
  */
-const ACCOUNT_IS_IN: Record<keyof typeof LOG_NAMESPACE, 'key prefix' | 'key' | 'value' | 'kept'> = {
+const ACCOUNT_ID_LOCATION: Record<keyof typeof LOG_NAMESPACE, 'key prefix' | 'key' | 'value' | 'kept'> = {
   account: 'key prefix',
   position: 'key prefix',
   segment: 'key prefix',
@@ -29,7 +29,7 @@ const ACCOUNT_IS_IN: Record<keyof typeof LOG_NAMESPACE, 'key prefix' | 'key' | '
   writer: 'kept',
 };
 
-/** Every file that an entry ever named, including those of purged datasets and of entry types of newer versions. */
+/** Yields every blob id in an account's log, including those of purged datasets and unknown entry types. */
 export async function* filesInLog(store: Store, account: string): AsyncIterable<string> {
   for await (const [, bytes] of store.iterate(LOG_NAMESPACE.entry, below(account))) {
     yield* blobIdsIn(Buffer.from(bytes).toString('latin1'));
@@ -52,19 +52,19 @@ export function deleteFoldedRows(store: Store, account: string): Promise<void> {
 }
 
 export async function deleteLog(store: Store, account: string, kept: readonly string[] = []): Promise<void> {
-  for (const [name, place] of Object.entries(ACCOUNT_IS_IN)) {
+  for (const [name, location] of Object.entries(ACCOUNT_ID_LOCATION)) {
     if (kept.includes(name)) continue;
     const ns = LOG_NAMESPACE[name as keyof typeof LOG_NAMESPACE];
     if (ns === LOG_NAMESPACE.record) await indexTransferredLibraries(store, account);
-    if (place === 'key prefix') await deleteRows(store, ns, rowsOf(account));
-    else if (place === 'key') await deleteRows(store, ns, {}, (key) => key.includes(`/${account}/`));
-    else if (place === 'value') await deleteRows(store, ns, {}, (_key, value) => value === account);
+    if (location === 'key prefix') await deleteRows(store, ns, rowsOf(account));
+    else if (location === 'key') await deleteRows(store, ns, {}, (key) => key.includes(`/${account}/`));
+    else if (location === 'value') await deleteRows(store, ns, {}, (_key, value) => value === account);
   }
 }
 
 /**
- * A transferred library keeps its ids, so the index named whichever of the two logs arrived last. If that was the erased
- * one, the rows have just been deleted, and are written again for the new owner.
+ * Rebuilds the index rows of libraries transferred from an erased account. A transferred library keeps its ids, so the
+ * rows may have pointed to the erased account and been deleted with it.
  */
 async function indexTransferredLibraries(store: Store, erased: string): Promise<void> {
   const { account: accounts, record: records } = LOG_NAMESPACE;

@@ -1,9 +1,7 @@
 /**
- * The erased accounts, and how far this process has come with each:
- *
- *   ordered → records-erased ⇄ erased       (back with each new round)
- *
- * From `ordered` on, the log, the directory and the leases treat the account as absent and refuse to take it back.
+ * Tombstones of erased accounts, with the local progress of each erasure:
+ * ordered → records-erased ⇄ erased (each new round goes back one stage)
+ * From `ordered` on, the log, the directory and the leases treat the account as absent and reject its data.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -58,14 +56,14 @@ export class Tombstones {
     return [...this.erasures.values()].filter((one) => one.stage === stage);
   }
 
-  /** The erasures that concern the network, in order of account. */
+  /** Returns the countersigned erasures, which apply to the whole network, sorted by account. */
   countersigned(): (Erasure & { token: string })[] {
     return [...this.erasures.values()]
       .flatMap(({ token, ...rest }) => (token === undefined ? [] : [{ ...rest, token }]))
       .sort((a, b) => (a.account < b.account ? -1 : 1));
   }
 
-  /** Equal at two peers that know the same countersigned erasures. */
+  /** A hash of the countersigned erasures, by which two peers can compare their lists. */
   get digest(): string {
     this.cachedDigest ??= hash(
       'sha256',
@@ -74,7 +72,7 @@ export class Tombstones {
     return this.cachedDigest;
   }
 
-  /** The caller has checked the signatures. */
+  /** Stores tombstones that are new or have a higher round. The caller must have verified their signatures. */
   add(tombstones: readonly Tombstone[]): Promise<void> {
     return this.writing.run(() => {
       const fresh = tombstones.filter(({ account, round }) => round > (this.get(account)?.round ?? -1));
@@ -83,7 +81,7 @@ export class Tombstones {
     });
   }
 
-  /** Skips an erasure whose next round has begun since the caller read it. */
+  /** Moves erasures to a stage, skipping any whose next round has started since the caller read it. */
   transition(erasures: readonly Erasure[], stage: Erasure['stage']): Promise<void> {
     return this.writing.run(() =>
       this.save(erasures.filter((one) => this.get(one.account) === one).map((one) => ({ ...one, stage }))),

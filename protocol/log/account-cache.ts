@@ -1,9 +1,8 @@
 /**
- * The accounts in memory: loads each once, and lets residents.ts say which go. A view that somebody still holds when it was
- * evicted is taken back as it is, because two views of one account would each see only the appends made through themselves.
- *
- * A generation ends with each failed write; what belongs to an older one is never written again. A view of an older
- * generation that somebody still holds leads to the account's new view, once that is loaded.
+ * The in-memory cache of accounts; residents.ts decides on eviction. An evicted view that a caller still holds is
+ * reused, because two views of one account would miss each other's appends.
+ * Each failed write starts a new generation. State from an older generation is never written again, and its views
+ * forward to the account's new view once that is loaded.
  */
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
@@ -17,10 +16,13 @@ import { Residents } from './residents.js';
 import type { RowReader } from './rows.js';
 import type { FoldedView } from './view.js';
 
-/** That an account was checked is remembered for one account per so many records of the bound. Forgetting costs a check. */
+/**
+ * Limits the set of verified accounts to one per this many cached records. An account dropped from the set is verified
+ * again.
+ */
 const RECORDS_PER_CHECKED = 4;
 
-/** `pass` is reading for a pass over many accounts. */
+/** Why an account is loaded. `pass` is a read during a scan of many accounts. */
 export type Purpose = 'read' | 'write' | 'pass';
 
 export interface AccountCacheDeps {
@@ -28,15 +30,15 @@ export interface AccountCacheDeps {
   clock: Pick<Clock, 'now'>;
   log: Logger;
   rows: RowReader;
-  /** Resolves when the disk may be believed; rejects while it takes no bytes. */
+  /** Resolves when the stored state can be trusted after a failed write. Rejects while the disk is not writable. */
   ready: () => Promise<void>;
-  /** A write failed and none was saved since: what is read may be used, and nothing may be built on it. */
+  /** Whether the last write failed. Stored data may then be read, but must not be the basis of new writes. */
   isInDoubt: () => boolean;
   onRewind?: (now: number) => void;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-/** Erased accounts are loaded from here, because their rows may be partly deleted. */
+/** An empty store from which erased accounts are loaded, because their real rows may be partly deleted. */
 const EMPTY_STORE: AccountCacheDeps['store'] = {
   get: async () => undefined,
   getSync: () => undefined,
@@ -49,16 +51,16 @@ export class AccountCache {
   private readonly residents: Residents;
   private readonly loading = new Map<string, Promise<void>>();
   private readonly evicted = new Map<string, WeakRef<FoldedView>>();
-  private readonly stateOf = new WeakMap<FoldedView, AccountState>();
+  private readonly stateByView = new WeakMap<FoldedView, AccountState>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     if (this.evicted.get(account)?.deref() === undefined) this.evicted.delete(account);
   });
-  /** Accounts whose chains were followed since the process began, or are being. */
+  /** Accounts whose hash chains have been verified since startup, or are being verified. */
   private readonly checked = new Set<string>();
-  /** What was found when that was done behind an account's first answers. */
+  /** Corruption errors found by background verification, by account. */
   private readonly damaged = new Map<string, unknown>();
   private readonly background: Background;
-  /** The last of them: it may read a gigabyte, so one follows the other. */
+  /** The last queued background verification. They run one at a time, since each may read a gigabyte. */
   private checking: Promise<void> = Promise.resolve();
   readonly times: ChangeTimes;
 
@@ -68,14 +70,17 @@ export class AccountCache {
   ) {
     this.background = new Background({ log: deps.log });
     this.times = new ChangeTimes(deps);
-    this.residents = new Residents({ clock: deps.clock, onEvicted: (state) => this.keepWhileHeld(state) }, options);
+    this.residents = new Residents({ clock: deps.clock, onEvicted: (state) => this.retainWeakly(state) }, options);
   }
 
   stop(): Promise<void> {
     return this.background.stop();
   }
 
-  /** Loads when needed. Each call is answered by one `release`. For reading, what is on the disk is good enough. */
+  /**
+   * Returns an account's state, loading it if necessary. Pair each call with `release`. Only writers wait for recovery
+   * from a failed write.
+   */
   async acquire(account: string, purpose: Purpose): Promise<AccountState> {
     for (;;) {
       if (purpose === 'write') await this.deps.ready();
@@ -111,18 +116,18 @@ export class AccountCache {
     return state.generation === this.generation;
   }
 
-  /** Everything in memory may be ahead of the disk, or beside it. */
+  /** Invalidates the cache after a failed write, when memory may no longer match the disk. */
   forget(): void {
-    for (const state of this.residents.states()) this.keepWhileHeld(state);
+    for (const state of this.residents.states()) this.retainWeakly(state);
     this.residents.clear();
     this.loading.clear();
-    // A failed write may have left anything.
+    // A failed write may have corrupted any account, so verify them all again.
     this.checked.clear();
     this.damaged.clear();
     this.generation++;
   }
 
-  /** See ChangeTimes. */
+  /** Returns the timestamp for the next applied change. See `ChangeTimes`. */
   nextApplied(state?: AccountState): number {
     return this.times.next(state?.clock.lastMs);
   }
@@ -140,29 +145,30 @@ export class AccountCache {
         recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
         onRead: () => this.residents.grew(account),
       });
-      // Also when it is of no use any more: later times must be above all that is stored.
+      // Do this even if the loaded state is stale: later timestamps must exceed all stored ones.
       this.times.found(loaded.applied);
       loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {
-        this.deps.log.info({ account, changes: loaded.refolded }, 'an account was folded anew');
+        this.deps.log.info({ account, changes: loaded.refolded }, 'rebuilt the records of an account from its log');
       }
       if (generation !== this.generation) return;
       this.noteChecked(account);
       const { unchecked, unsavedRow } = loaded;
-      // Whatever is written of the account comes after it, and if it fails everything here is forgotten.
+      // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
       if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
       const { clock, view, tally } = loaded.state;
       const { substitute } = view.shownTimes;
       if (substitute !== undefined && loaded.applied > this.times.ceiling && !this.deps.isInDoubt()) {
         this.deps.store.commit([putAccount(account, clock.last, substitute, tally, substitute)]).catch(() => {});
       }
-      if (unchecked) this.background.run('check a log', (signal) => this.checkBehind(account, unchecked, signal));
+      if (unchecked)
+        this.background.run('verify an account log', (signal) => this.verifyInBackground(account, unchecked, signal));
       this.evicted.get(account)?.deref()?.supersede(loaded.state.view);
       this.evicted.delete(account);
       this.residents.add(loaded.state);
-      this.stateOf.set(loaded.state.view, loaded.state);
+      this.stateByView.set(loaded.state.view, loaded.state);
     } catch (error) {
-      // What was folded anew could not be saved: whoever waits looks again, and knows then that the disk is in doubt.
+      // If saving rebuilt records failed, the generation has changed. Waiting callers then load again without saving.
       if (generation === this.generation) throw error;
     } finally {
       if (generation === this.generation) this.loading.delete(account);
@@ -177,30 +183,30 @@ export class AccountCache {
     }
   }
 
-  private async checkBehind(
+  private async verifyInBackground(
     account: string,
     segments: ReadonlyMap<string, SegmentState>,
     signal: AbortSignal,
   ): Promise<void> {
     const { generation } = this;
-    const mine = this.checking.then(() => checkAccount(this.deps, account, segments, signal));
-    this.checking = mine.catch(() => {});
+    const verification = this.checking.then(() => checkAccount(this.deps, account, segments, signal));
+    this.checking = verification.catch(() => {});
     try {
-      await mine;
+      await verification;
     } catch (error) {
       if (signal.aborted || generation !== this.generation || this.deps.isErased?.(account)) return;
       if (!isDomainError(error, 'log/corrupt')) {
         this.checked.delete(account);
         throw error;
       }
-      this.deps.log.error({ account, err: error }, 'the log of an account is damaged, and is not served any more');
+      this.deps.log.error({ account, err: error }, 'account log is corrupt and is no longer served');
       this.damaged.set(account, error);
     }
   }
 
   private revive(account: string): AccountState | undefined {
     const view = this.evicted.get(account)?.deref();
-    const state = view && this.stateOf.get(view);
+    const state = view && this.stateByView.get(view);
     if (!state || !this.isCurrent(state)) return undefined;
     this.evicted.delete(account);
     this.collected.unregister(view);
@@ -208,7 +214,7 @@ export class AccountCache {
     return state;
   }
 
-  private keepWhileHeld({ account, view }: AccountState): void {
+  private retainWeakly({ account, view }: AccountState): void {
     this.evicted.set(account, new WeakRef(view));
     this.collected.register(view, account, view);
   }

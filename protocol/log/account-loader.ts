@@ -1,8 +1,8 @@
 /**
- * Brings one account from disk into memory: its segments and the outlines of its records; the records are read when they are asked
- * for. The first time in a process every entry is read and its chain followed, so that a store with a hole in it is refused and
- * not served, merged or copied to others: at once where that is quick, else behind the account's first answers
- * (`checkAccount`). When the records were folded by another version of the reducers, they are folded anew.
+ * Loads an account's segments and record index from disk. The records themselves are read on demand.
+ * The first load in a process verifies every hash chain, so that a damaged log is not served, merged or replicated.
+ * Short logs are verified immediately, and long ones in the background (`checkAccount`). Records written by another
+ * reducer version are rebuilt from the entries.
  */
 
 import type { Entry, HybridTime, JsonValue } from '../account/entry.js';
@@ -33,13 +33,16 @@ export interface LoaderDeps {
 export interface LoadRequest {
   account: string;
   generation: number;
-  /** Follow every chain. */
+  /** Whether to verify the hash chain of every segment. */
   check: boolean;
-  /** Whether what was made anew is written; a full disk can still be read. */
+  /** Whether to save rebuilt data. False allows reading from a full disk. */
   save: boolean;
-  /** An apply time above all given out so far: what folding anew changes gets this one, or a higher one if stored ones are. */
+  /**
+   * A timestamp above all issued so far. Records changed by a rebuild get this one, or a higher one if stored
+   * timestamps require it.
+   */
   applied: number;
-  /** So many records the view keeps in memory at most. */
+  /** Maximum number of records that the view caches. */
   recordsMax?: number;
   /** Called whenever the view reads a record from the disk. */
   onRead?: () => void;
@@ -47,19 +50,22 @@ export interface LoadRequest {
 
 export interface Loaded {
   state: AccountState;
-  /** How many rows a newer reducer changed. */
+  /** The number of rows written by a rebuild for another reducer version. Undefined if there was no rebuild. */
   refolded: number | undefined;
   applied: number;
-  /** It was to be checked, and is too long for that: its segments as they are now, to be checked behind it. */
+  /** A snapshot of the segments to verify in the background, if the log was too long to verify while loading. */
   unchecked: ReadonlyMap<string, SegmentState> | undefined;
-  /** The account's row lacked its totals. This one has them, and is to be written before anything else of the account. */
+  /** A write that adds the missing totals to the account's row. It must precede any other write to the account. */
   unsavedRow: StoreOp | undefined;
 }
 
-/** Following the chains of so many entries takes a tenth of a second. */
-const CHECKED_AT_ONCE = 10_000;
+/** Maximum number of entries verified during loading, which takes about 0.1 s. */
+const INLINE_VERIFY_ENTRIES_MAX = 10_000;
 
-/** Errors: `log/corrupt`, the store's. */
+/**
+ * Loads an account from the store, rebuilding its records if necessary.
+ * @throws `log/corrupt`, or store errors
+ */
 export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promise<Loaded> {
   const { account, generation } = request;
   const { store, rows } = deps;
@@ -67,18 +73,18 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
   const row = bytes && rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
   const segments = await loadSegments(deps, account);
   if (segments.size === 0 && (row !== undefined || (await hasRecords(deps, account)))) {
-    throw rows.corrupt(LOG_NAMESPACE.segment, account, 'the account has records and no segment');
+    throw rows.corrupt(LOG_NAMESPACE.segment, account, 'the account has records but no segment');
   }
   let entries = 0;
   for (const { chain } of segments.values()) entries += chain.seq;
-  const isShort = entries <= CHECKED_AT_ONCE;
-  // Without its row nobody knows who folded it, or what its totals are.
+  const isShort = entries <= INLINE_VERIFY_ENTRIES_MAX;
+  // Without the account row, the reducer version and totals are unknown, so the records must be rebuilt.
   const isFolded = row?.reducer === REDUCER_VERSION;
   if (request.check && (segments.size === 0 || (isShort && isFolded))) await check(deps, account, segments);
-  let opened: Opened;
+  let opened: OpenedView;
   if (segments.size === 0) opened = openEmpty(deps, request);
   else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
-  else opened = await openAnew(deps, request, { row, segments, isFolded });
+  else opened = await rebuildView(deps, request, { row, segments, isFolded });
   const clock = new HybridClock(deps, opened.clockLast ?? row?.clock ?? HYBRID_TIME_ZERO, row?.applied);
   const { view, tally, lastOutlines, refolded, unsavedRow } = opened;
   view.shownTimes.substitute = row?.substitute;
@@ -87,11 +93,14 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
     unsavedRow,
     refolded,
     applied: Math.max(row?.applied ?? 0, opened.applied ?? 0),
-    unchecked: request.check && !isShort && isFolded ? copyOf(segments) : undefined,
+    unchecked: request.check && !isShort && isFolded ? snapshotSegments(segments) : undefined,
   };
 }
 
-/** Errors: `log/corrupt`. What is appended meanwhile is not looked at. */
+/**
+ * Verifies the hash chains of the segments, ignoring entries appended meanwhile.
+ * @throws `log/corrupt`
+ */
 export async function checkAccount(
   deps: LoaderDeps,
   account: string,
@@ -101,12 +110,12 @@ export async function checkAccount(
   await walkEntries(deps, account, segments, { signal, mayGrow: true });
 }
 
-/** What is appended later replaces their chains, and changes none. */
-function copyOf(segments: ReadonlyMap<string, SegmentState>): ReadonlyMap<string, SegmentState> {
+/** Snapshots the segments. A shallow copy suffices, because appends replace `chain` instead of mutating it. */
+function snapshotSegments(segments: ReadonlyMap<string, SegmentState>): ReadonlyMap<string, SegmentState> {
   return new Map(Array.from(segments, ([text, segment]) => [text, { ...segment }]));
 }
 
-interface Opened {
+interface OpenedView {
   view: FoldedView;
   tally: Tally;
   unsavedRow?: StoreOp;
@@ -122,18 +131,22 @@ async function check(deps: LoaderDeps, account: string, segments: ReadonlyMap<st
     deps.rows.record(key, bytes);
 }
 
-/** An account that is new here has nothing to save, and may grow as large as any other. */
-function openEmpty(deps: LoaderDeps, request: LoadRequest): Opened {
-  const stored = { outlines: new Outlines(), times: new Map(), read: recordsOf(deps, request) };
+/** Opens a view for a new account. It is store-backed like any other, since the account may grow large. */
+function openEmpty(deps: LoaderDeps, request: LoadRequest): OpenedView {
+  const stored = { outlines: new Outlines(), times: new Map(), read: createRecordReader(deps, request) };
   return { view: FoldedView.stored(request.account, stored, request.recordsMax), tally: emptyTally(), lastOutlines: 0 };
 }
 
-async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRow): Promise<Opened> {
+async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRow): Promise<OpenedView> {
   const { account, save } = request;
   const { outlines, times, last, joining } = await readOutlines(deps, account);
-  // Nobody waits for it: whatever is written of the account comes after it, and if it fails everything here is forgotten.
+  // Not awaited: later writes are ordered after this one, and a failure invalidates the whole cache.
   if (save && joining.length > 0) deps.store.commit(joining).catch(() => {});
-  const view = FoldedView.stored(account, { outlines, times, read: recordsOf(deps, request) }, request.recordsMax);
+  const view = FoldedView.stored(
+    account,
+    { outlines, times, read: createRecordReader(deps, request) },
+    request.recordsMax,
+  );
   if (row.tally !== undefined) return { view, tally: row.tally, lastOutlines: last };
   const tally = { ...emptyTally(), bytes: view.usedBytes() };
   for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, below(account))) {
@@ -142,34 +155,37 @@ async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRo
   return { view, tally, lastOutlines: last, unsavedRow: putAccount(account, row.clock, row.applied, tally) };
 }
 
-/** From the entries when another version folded them; from the records when they have no outlines yet. */
-async function openAnew(
+/**
+ * Rebuilds an account's view: from its entries if the reducer version differs, or from its records if only the index is
+ * missing.
+ */
+async function rebuildView(
   deps: LoaderDeps,
   request: LoadRequest,
   { row, segments, isFolded }: { row: AccountRow | undefined; segments: Map<string, SegmentState>; isFolded: boolean },
-): Promise<Opened> {
+): Promise<OpenedView> {
   const { account } = request;
-  const held = await loadRecords(deps, account);
-  let records = held;
+  const existing = await loadRecords(deps, account);
+  let records = existing;
   let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
   let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
   const ops: StoreOp[] = await deleteOutlines(deps.store, account);
   let refolded: number | undefined;
   if (!isFolded) {
-    const folded = new Map<string, StoredRecord>();
+    const rebuilt = new Map<string, StoredRecord>();
     const unread = new Set<string>();
     const visit = (entry: Entry) => {
       for (const blob of unreadBlobs(entry)) unread.add(blob);
       if (entry.time > clockLast) clockLast = entry.time;
-      foldInto(folded, entry);
+      foldInto(rebuilt, entry);
     };
     await walkEntries(deps, account, segments, { visit });
-    for (const record of held.values()) if (record.applied >= applied) applied = record.applied + 1;
-    const changed = replaceRecords(account, held, folded, applied);
+    for (const record of existing.values()) if (record.applied >= applied) applied = record.applied + 1;
+    const changed = replaceRecords(account, existing, rebuilt, applied);
     refolded = changed.length;
     const view = (all: ReadonlyMap<string, StoredRecord>) => new FoldedView(account, all.values());
-    ops.push(...changed, ...needRows(view(held), view(folded), unread, applied));
-    records = folded;
+    ops.push(...changed, ...needRows(view(existing), view(rebuilt), unread, applied));
+    records = rebuilt;
   }
   const view = new FoldedView(account, records.values());
   const tally = { ...emptyTally(), bytes: view.usedBytes() };
@@ -178,12 +194,12 @@ async function openAnew(
   if (request.save) {
     await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied, tally)]);
   }
-  if (request.save) view.isStored(recordsOf(deps, request));
+  if (request.save) view.isStored(createRecordReader(deps, request));
   view.saved();
   return { view, tally, lastOutlines: news.last, clockLast, applied, refolded };
 }
 
-function recordsOf({ store, rows }: LoaderDeps, { account, onRead }: LoadRequest): StoredView['read'] {
+function createRecordReader({ store, rows }: LoaderDeps, { account, onRead }: LoadRequest): StoredView['read'] {
   return (kind, id) => {
     onRead?.();
     const key = recordKey(account, kind, id);
@@ -205,7 +221,7 @@ async function loadSegments(deps: LoaderDeps, account: string): Promise<Map<stri
   const segments = new Map<string, SegmentState>();
   for await (const [text, bytes] of store.iterate(LOG_NAMESPACE.position, below(account))) {
     const key = parseSegmentKey(text);
-    if (key === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'its key is not that of a segment');
+    if (key === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'its key is not a valid segment key');
     const header = headers.get(text);
     if (header === undefined) throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
     headers.delete(text);
@@ -226,20 +242,20 @@ async function loadRecords(deps: LoaderDeps, account: string): Promise<Map<strin
   return records;
 }
 
-interface Walk {
-  /** Entries are decoded for it. */
+interface WalkOptions {
+  /** Called with each entry. Entries are decoded only if this is set. */
   visit?: (entry: Entry) => void;
   signal?: AbortSignal;
-  /** Entries and segments may have come since `segments` were read. */
+  /** Whether to tolerate entries and segments added since `segments` was read. */
   mayGrow?: boolean;
 }
 
-/** Visits every entry in the order of keys, and checks that each segment is whole and leads to the hash noted for it. */
+/** Visits all entries in key order, and verifies that each segment is complete and ends with its recorded hash. */
 async function walkEntries(
   deps: LoaderDeps,
   account: string,
   segments: ReadonlyMap<string, SegmentState>,
-  { visit, signal, mayGrow = false }: Walk = {},
+  { visit, signal, mayGrow = false }: WalkOptions = {},
 ): Promise<void> {
   const { rows } = deps;
   const ns = LOG_NAMESPACE.entry;
@@ -257,9 +273,9 @@ async function walkEntries(
     if (mayGrow && at.seq === segment.chain.seq) continue;
     const expected = entryKey(text, at.seq + 1);
     if (key !== expected) throw rows.corrupt(ns, expected, 'it is missing');
-    if (at.seq >= segment.chain.seq) throw rows.corrupt(ns, key, 'it lies past the end of its segment');
+    if (at.seq >= segment.chain.seq) throw rows.corrupt(ns, key, 'it is past the end of its segment');
     const { hash, bytes } = rows.entry(key, row);
-    if (Buffer.compare(hash, chainHash(at.hash, bytes)) !== 0) throw rows.corrupt(ns, key, 'its hash does not fit');
+    if (Buffer.compare(hash, chainHash(at.hash, bytes)) !== 0) throw rows.corrupt(ns, key, 'its hash does not match');
     at.seq++;
     at.hash = hash;
     if (visit === undefined) continue;
@@ -273,32 +289,35 @@ async function walkEntries(
     const at = reached.get(segment.text) as { seq: number; hash: Uint8Array };
     if (at.seq < segment.chain.seq) throw rows.corrupt(ns, entryKey(segment.text, at.seq + 1), 'it is missing');
     if (Buffer.compare(at.hash, segment.chain.hash) !== 0) {
-      throw rows.corrupt(LOG_NAMESPACE.position, segment.text, 'its hash does not fit the entries');
+      throw rows.corrupt(LOG_NAMESPACE.position, segment.text, 'its hash does not match the entries');
     }
   }
 }
 
-/** What to write so that `folded` is what is stored; sets `applied` in `folded`: kept where nothing changed. */
+/**
+ * Returns the operations that replace the stored records with the rebuilt ones. Updates `applied` only in records that
+ * changed.
+ */
 function replaceRecords(
   account: string,
-  held: ReadonlyMap<string, StoredRecord>,
-  folded: Map<string, StoredRecord>,
+  existing: ReadonlyMap<string, StoredRecord>,
+  rebuilt: Map<string, StoredRecord>,
   applied: number,
 ): StoreOp[] {
   const ops: StoreOp[] = [];
-  for (const [name, record] of folded) {
-    const before = held.get(name);
-    // All of them: an older version kept no such lists.
+  for (const [name, record] of rebuilt) {
+    const before = existing.get(name);
+    // Index unchanged records too, because older versions had no sharing indexes.
     ops.push(...shareableOps(account, undefined, record));
-    if (before && sameContent(before, record)) folded.set(name, before);
+    if (before && sameContent(before, record)) rebuilt.set(name, before);
     else {
       const changed = { ...record, applied };
-      folded.set(name, changed);
+      rebuilt.set(name, changed);
       ops.push(putRecord(account, changed));
     }
   }
-  for (const [name, record] of held) {
-    if (folded.has(name)) continue;
+  for (const [name, record] of existing) {
+    if (rebuilt.has(name)) continue;
     ops.push({ ns: LOG_NAMESPACE.record, key: recordKey(account, record.kind, record.id), delete: true });
     ops.push(...shareableOps(account, record, undefined));
   }

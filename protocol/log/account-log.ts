@@ -1,6 +1,7 @@
 /**
- * The account log of a process: appends entries under leases, takes segments from others, keeps the folded views in the
- * same atomic batch as the entries. Used by nodes and by the repository alike.
+ * This folder stores account logs, applies their entries to records and exchanges them with peers. This file declares
+ * the interface that nodes and the repository use. Entries and the records derived from them are written in one atomic
+ * batch.
  */
 
 import type { Draft, Entry, SegmentKey, WriterId } from '../account/entry.js';
@@ -18,17 +19,22 @@ export interface WriteLease {
   account: string;
   epoch: number;
   token: string;
-  /** This node's PeerId when `token` is a guest lease: it writes in place of the home. */
+  /** This node's PeerId, if it writes as a temporary home in place of the account's home node. */
   standIn?: string;
 }
 
-/** Who may write: asked synchronously at each append. */
+/** Provides the leases under which this process may write. Queried synchronously at each append. */
 export interface LeaseSource {
-  /** Undefined: this process is not the account's home; the append fails with `log/not-home`. */
+  /**
+   * Returns the account's lease. Undefined if this node is not its home, in which case appends fail with
+   * `log/not-home`.
+   */
   current(account: string): WriteLease | undefined;
 }
 
-/** One line of a writer's journal: the order in which a process wrote, over all accounts. What log partners follow. */
+/**
+ * One item of a writer's journal, which lists a process's entries across all accounts in write order, for replication.
+ */
 export interface JournalItem {
   position: number;
   key: SegmentKey;
@@ -39,79 +45,84 @@ export interface JournalItem {
 
 export interface Applied {
   account: string;
-  /** Entries that were new here, in the order applied. */
+  /** The entries that were new to this node, in the order applied. */
   entries: Entry[];
-  /** True when they were written by this process. */
+  /** Whether this process wrote the entries. */
   own: boolean;
-  /** Where this process's own entries end in its journal. */
+  /** The journal position of the last entry, if this process wrote the entries. */
   journal?: { writer: WriterId; position: number };
 }
 
 export interface AccountLog extends Part {
-  /** This process's writer id. Another one after a failed write: what is in doubt on disk is never continued. */
+  /**
+   * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
+   * continued.
+   */
   readonly writer: WriterId;
-  /** Which blobs the accounts here need. */
+  /** The index of the blobs that locally stored accounts reference. */
   readonly needs: Pick<BlobNeeds, 'of' | 'all' | 'onNeeded'>;
-  /** Totals and names of all accounts here, without loading any. */
+  /** Totals and names of all locally stored accounts, available without loading them. */
   readonly census: Pick<Census, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
   /**
-   * Loads the view when needed. Ask again after a failed append: that view may show what was not saved. Who goes over many
-   * accounts asks `inPassing`, so that those of people at work stay in memory.
+   * Returns an account's view, loading it if necessary. Request it again after a failed append, since it may show
+   * unsaved changes. Scans over many accounts set `inPassing`, so that active accounts are not evicted.
    */
   view(account: string, options?: { inPassing: boolean }): Promise<AccountView>;
   /**
-   * Read, decide, write: `build` sees the current view and returns drafts (or none). Nothing else of the account runs
-   * between its read and its write. Resolves when entries, views and `also` are fsynced in one batch.
-   * Errors: `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, and the store's.
+   * Atomically reads and appends: `build` receives the current view and returns the draft entries, with no other
+   * operation on the account in between. Resolves when the entries, records and `also` are fsynced in one batch.
+   * @throws `log/not-home`, `log/invalid-entry`, `log/too-large`, `log/sealed`, or store errors
    */
   append(
     account: string,
     build: (view: AccountView) => Draft[] | { drafts: Draft[]; also: StoreOp[] },
   ): Promise<{ entries: Entry[]; view: AccountView }>;
-  /** Every account with at least one segment here, in order of ids; after one of them. */
+  /** Lists the accounts with a locally stored segment, in id order, starting after the given id. */
   accounts(after?: string): AsyncIterable<string>;
-  /** Whose the thing with this id is, of a kind that can be shared; undefined: no account's that is here. */
+  /** Returns the account that owns a shareable record, or undefined if no local account does. */
   ownerOf(id: string): Promise<string | undefined>;
-  /** What others show an account, or `EVERYBODY`, in her lists; in order of ids. */
-  listedFor(whom: string, kind: RecordKind): AsyncIterable<Listed>;
+  /** Lists the records of a kind that are shared with an account, or published (`EVERYBODY`), in id order. */
+  listedFor(audience: string, kind: RecordKind): AsyncIterable<Listed>;
   vector(account: string): Promise<Vector>;
   /** The nodes that have written to the account, the one with the highest epoch first. */
   writingNodes?(account: string): Promise<string[]>;
   /**
-   * About `maxBytes` of entries of a segment from `from` on, as far as a signed head covers them (so at least one step,
-   * at most one message); no entries when there are none after `from`; undefined when this process has none of it.
-   * `through`: the last seq wanted; of a segment that another node wrote, the next signed head may lie beyond it.
+   * Reads about `maxBytes` of a segment's entries, starting at `from`. The result ends at a signed head: it reaches at
+   * least the next one and fits in one message. `through` is the last sequence number wanted; another node's next
+   * signed head may be later.
+   * @returns An empty batch if there are no further entries, or undefined if the segment is unknown.
    */
   read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentRun | undefined>;
   /**
-   * Takes a run from a peer: verifies lease, head and chain, appends what is new, folds it. Idempotent.
-   * Errors: `log/untrusted`, `log/chain-broken` (an alarm: same key and seq, another hash), `log/gap` (with what it has).
+   * Verifies the lease, head and hash chain of a peer's entries, then stores and applies the new ones. Idempotent.
+   * @throws `log/untrusted`, `log/chain-broken` (same key and seq with another hash), `log/gap` (with the local
+   * position)
    */
   receive(run: SegmentRun): Promise<SegmentPosition>;
-  /** One entry, decoded. */
+  /** Reads and decodes one entry. */
   entry(key: SegmentKey, seq: number): Promise<Entry | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
   journal(writer: WriterId, position: number, limit: number): Promise<JournalItem[]>;
-  /** Writers with a journal here (this process's and those of earlier starts), with the last position of each. */
+  /** Lists the local journals, of this process and of earlier starts, with the last position of each. */
   writers(): Promise<{ writer: WriterId; last: number }[]>;
   /**
-   * Up to which position of its journal this process wrote what it had applied by then (`applied` of a record), also what
-   * is still on its way to the disk. What is older than the journal is in those of earlier writers.
+   * Returns the journal position that covers this process's writes up to a record's `applied` time, including
+   * uncommitted ones. Changes older than this journal are in those of earlier writers.
    */
   writtenBy(applied: number): { writer: WriterId; position: number };
-  /** Ends this process's segment of the account: later appends fail with `log/sealed` until a newer lease is current. */
+  /** Closes this process's segment of the account. Appends fail with `log/sealed` until there is a newer lease. */
   seal(account: string): Promise<SegmentPosition | undefined>;
-  /** A seal before a hand-over that did not come about: the same segment goes on under the same lease. */
+  /** Reverts `seal` after a cancelled handover. The segment continues under the same lease. */
   unseal(account: string): void;
   /**
-   * On becoming the account's home: bumps every history's `applied` above the largest time known, so that a page that
-   * polled the former home sees what changes from here on.
+   * Call on becoming the account's home node. Raises each history's `applied` above all known times, so that a client
+   * that polled the former home sees later changes.
    */
   adopted(account: string): Promise<void>;
   /** Waits for the work that began before an account was erased, and drops the account from memory. */
   unload?(account: string): Promise<void>;
-  /** Where `applied` comes from: for polls, and for changes that are in no log. */
+  /** The source of `applied` timestamps, for polling and for changes that are not logged. */
   readonly times: Pick<ChangeTimes, 'next' | 'tell'> & { readonly ceiling?: number };
-  /** Called after the batch is fsynced. */
+  /** Registers a listener that is called after each batch of entries is fsynced. */
   onApplied(listener: (applied: Applied) => void): () => void;
 }

@@ -1,9 +1,8 @@
 /**
- * One account in memory: its view, its clock and where each of its segments stands. Memory runs ahead of the disk by what
- * is being committed; when a commit fails the whole state is forgotten, never repaired.
- *
- * `stage` is the only way in: it folds entries into the view and gives the store operations that make the same change on
- * disk, so the two cannot part.
+ * The in-memory state of one account: its view, clock and segment positions. Memory is ahead of the disk by the pending
+ * commits; if one fails, the state is discarded.
+ * All entries go through `stage`, which updates the view and returns the matching store operations, so that the two
+ * cannot diverge.
  */
 import { patchesOf } from '../account/entries.js';
 import { type HybridTime, type SegmentKey, segmentKeyText, stampOf } from '../account/entry.js';
@@ -22,11 +21,13 @@ import { countChanges, type Tally } from './tally.js';
 import type { FoldedView } from './view.js';
 
 /**
- * A reader of a segment can be served only up to a head that its writer signed. Of the heads that arrived, enough are
- * kept that two neighbours lie at most this far apart, or as far as one run did.
+ * Maximum distance between the signed heads retained for a segment, unless one received batch was larger. Entries can
+ * be served only up to a signed head.
  */
 export const HEAD_SPACING_BYTES = 256 * 1024;
-/** A reader folds all that lies between two heads in one turn (short-runs.ts). */
+/**
+ * Maximum number of entries between retained heads. A receiver applies them all in one event loop turn (short-runs.ts).
+ */
 const HEAD_SPACING_ENTRIES = 128;
 
 interface HeadMark {
@@ -37,26 +38,26 @@ interface HeadMark {
 export interface SegmentState extends SegmentRow {
   readonly key: SegmentKey;
   readonly text: string;
-  /** `seq` 0 and the header's hash while it is empty. */
+  /** The end of the hash chain. An empty segment has `seq` 0 and the header's hash. */
   chain: ChainState;
   bytes: number;
   head?: HeadMark;
   checkpoint?: HeadMark;
-  /** The last commit that touched it: what is here is on disk once this has resolved. */
+  /** Resolves when the segment's latest change is on disk. */
   committed: Promise<void>;
 }
 
 export interface AccountState {
   readonly account: string;
-  /** The log's when this was loaded; another one means: forgotten. */
+  /** The cache generation in which this state was loaded. The state is stale once the generation changes. */
   readonly generation: number;
   readonly view: FoldedView;
   readonly tally: Tally;
   readonly clock: HybridClock;
   readonly segments: Map<string, SegmentState>;
-  /** The number of its last row of outlines. */
+  /** The sequence number of the account's last record index row. */
   lastOutlines: number;
-  /** Operations that hold it; while there are any it is not evicted. */
+  /** The number of operations using this state. It is not evicted while this is above zero. */
   users: number;
 }
 
@@ -82,9 +83,9 @@ export function loadedSegment(key: SegmentKey, row: SegmentRow, position: Positi
 }
 
 /**
- * Takes entries that continue `segment` into memory and returns the operations for the disk, and the blobs that the account
- * needs from now on. `head` is the signed head that covers the last of them, for segments of other nodes. Synchronous, so
- * that nothing of the account runs between.
+ * Applies entries that continue `segment` in memory, and returns the store operations and newly referenced blobs. For
+ * another node's segment, `head` is the signed head that covers the last entry. Synchronous, so that nothing can
+ * interleave.
  */
 export function stage(
   state: AccountState,
@@ -110,7 +111,7 @@ export function stage(
     segment.chain = { seq: entry.seq, hash, time: entry.time };
     segment.bytes += bytes.byteLength;
     const stamp = stampOf(entry);
-    // What this process writes it can read.
+    // Only entries from other nodes can contain blob ids in fields that this version does not know.
     if (head !== undefined) needs.read(entry);
     for (const patch of patchesOf(entry.type, deepFreeze(entry.payload))) {
       needs.willApply(patch);
@@ -121,7 +122,7 @@ export function stage(
       changed.set(name, { before: changed.has(name) ? changed.get(name)?.before : before, record });
     }
   }
-  if (head !== undefined) ops.push(...keepHead(segment, head));
+  if (head !== undefined) ops.push(...storeHead(segment, head));
   for (const { before, record } of changed.values()) {
     ops.push(putRecord(state.account, record), ...shareableOps(state.account, before, record));
   }
@@ -132,7 +133,7 @@ export function stage(
   return { ops, needed };
 }
 
-/** To be followed by the commit that `WorkingMemory.commit` makes. */
+/** Returns the store operations for the view's pending index changes. Commit them with `WorkingMemory.commit`. */
 export function newsOfView(state: AccountState): StoreOp[] {
   const { ops, last } = newsOps(state.account, state.view.takeNews(), state.lastOutlines);
   state.lastOutlines = last;
@@ -166,7 +167,7 @@ function putPosition(segment: SegmentState): StoreOp {
   return putJson(LOG_NAMESPACE.position, segment.text, row);
 }
 
-function keepHead(segment: SegmentState, token: string): StoreOp[] {
+function storeHead(segment: SegmentState, token: string): StoreOp[] {
   const { seq } = segment.chain;
   const ops: StoreOp[] = [{ ns: LOG_NAMESPACE.head, key: entryKey(segment.text, seq), value: token }];
   const before = segment.head;

@@ -1,9 +1,8 @@
 /**
- * Which blobs the accounts here need: a row for each record that names one, written in the same batch as the record. So
- * nobody walks an account to find out whether bytes may go. When the record ceases to need it, the row says since when.
- *
- * What this version cannot read (an entry type or a field of a newer one) may mean any blob whose id stands in it: those are
- * needed until a version that reads it has folded the account anew.
+ * The index of blob references: one row per record and blob, written in the same batch as the record, so that garbage
+ * collection never scans accounts. When a reference is removed, its row records the time.
+ * Any blob id in an entry type or field from a newer version counts as referenced, until a version that understands it
+ * rebuilds the account.
  */
 import { definitionOf } from '../account/entries.js';
 import type { Entry } from '../account/entry.js';
@@ -19,31 +18,31 @@ import type { Refolding } from './refolding.js';
 import type { FoldedView } from './view.js';
 
 export interface BlobUse {
-  /** Accounts with a record that needs it. */
+  /** The accounts with a record that references the blob. */
   neededBy: ReadonlySet<string>;
-  /** When the last record that needed it ceased to, as far as it came here, ms since 1970. Undefined: none ever did. */
+  /** When the last locally known reference was removed, in Unix milliseconds. Undefined if none was removed. */
   endedAt: number | undefined;
 }
 
 const BLOB_IDS = /bafkr4i[a-z2-7]{52}/g;
 const BLOB_ID = /^bafkr4i[a-z2-7]{52}$/;
-/** In place of a kind of record: an entry that was not understood whole. */
-const UNREAD = 'unread';
+/** The pseudo record kind for references from entries that this version cannot fully parse. */
+const UNPARSED_KIND = 'unread';
 
-type Needs = ReadonlySet<string>;
+type BlobIdSet = ReadonlySet<string>;
 
-/** What one change of an account makes of the blobs that it needs. Made before the first patch is applied. */
+/** Computes how a batch of patches changes an account's blob references. Create it before applying the first patch. */
 export class NeedChanges {
-  /** By `kind/id`. */
-  private readonly before = new Map<string, Needs>();
+  /** The blobs that each affected record referenced before the change, keyed by `kind/id`. */
+  private readonly before = new Map<string, BlobIdSet>();
   private readonly unread = new Set<string>();
 
   constructor(private readonly view: FoldedView) {}
 
-  /** Before the patch is applied. */
+  /** Captures the current references of the records that a patch affects. Call before applying the patch. */
   willApply(patch: Patch): void {
-    for (const name of concernedBy(this.view, patch)) {
-      if (!this.before.has(name)) this.before.set(name, needsOf(this.view, name));
+    for (const name of getAffectedRecords(this.view, patch)) {
+      if (!this.before.has(name)) this.before.set(name, getRecordBlobs(this.view, name));
     }
   }
 
@@ -51,13 +50,13 @@ export class NeedChanges {
     for (const blob of unreadBlobs(entry)) this.unread.add(blob);
   }
 
-  /** After the last one. `needed`: what a record needs that did not before. */
+  /** Returns the index updates and the newly referenced blobs. Call after applying the last patch. */
   ops(at: number): { ops: StoreOp[]; needed: string[] } {
     const { account } = this.view;
     const ops: StoreOp[] = [];
     const needed = [...this.unread];
     for (const [name, before] of this.before) {
-      const after = needsOf(this.view, name);
+      const after = getRecordBlobs(this.view, name);
       for (const blob of after) {
         if (before.has(blob)) continue;
         ops.push(row(account, name, blob, undefined));
@@ -70,11 +69,11 @@ export class NeedChanges {
   }
 }
 
-/** All rows of an account that was folded anew. `before`: as another version had it. */
+/** Returns all blob reference rows of a rebuilt account. `before` is the view that the other version produced. */
 export function needRows(before: FoldedView, after: FoldedView, unread: Iterable<string>, at: number): StoreOp[] {
   const ops: StoreOp[] = [];
-  const all = allNeeds(after);
-  for (const [name, needs] of allNeeds(before)) {
+  const all = getAllRecordBlobs(after);
+  for (const [name, needs] of getAllRecordBlobs(before)) {
     for (const blob of needs) if (!all.get(name)?.has(blob)) ops.push(row(after.account, name, blob, at));
   }
   for (const [name, needs] of all) for (const blob of needs) ops.push(row(after.account, name, blob, undefined));
@@ -82,34 +81,40 @@ export function needRows(before: FoldedView, after: FoldedView, unread: Iterable
   return ops;
 }
 
-/** Answers from these rows. */
+/** Queries the index of blob references. */
 export class BlobNeeds {
   private readonly listeners = new Listeners<readonly string[]>();
 
   constructor(private readonly deps: { store: Pick<Store, 'iterate'>; refolding: Pick<Refolding, 'whenSaved'> }) {}
 
-  /** Errors: `log/not-folded`. */
+  /**
+   * Returns which accounts reference a blob, and when the last reference was removed.
+   * @throws `log/not-folded`
+   */
   async of(blob: string): Promise<BlobUse> {
     await this.deps.refolding.whenSaved();
     const neededBy = new Set<string>();
     let endedAt: number | undefined;
     for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob, below(blob))) {
       const [, account = '', kind, id] = key.split('/');
-      // Read by now, and told by rows of its own.
-      if (kind === UNREAD && id !== String(REDUCER_VERSION)) continue;
+      // Skip another version's placeholder rows: the rebuild has replaced them with current ones.
+      if (kind === UNPARSED_KIND && id !== String(REDUCER_VERSION)) continue;
       if (value.length === 0) neededBy.add(account);
       else endedAt = Math.max(endedAt ?? 0, Number(Buffer.from(value).toString('latin1')));
     }
     return { neededBy, endedAt };
   }
 
-  /** Every blob that an account here needs, with these accounts; in order of ids. Error: `log/not-folded`. */
+  /**
+   * Lists every referenced blob with its accounts, in id order.
+   * @throws `log/not-folded`
+   */
   async *all(): AsyncGenerator<{ blob: string; neededBy: ReadonlySet<string> }, void, undefined> {
     await this.deps.refolding.whenSaved();
     let last: { blob: string; neededBy: Set<string> } | undefined;
     for await (const [key, value] of this.deps.store.iterate(LOG_NAMESPACE.blob)) {
       const [blob = '', account = '', kind, id] = key.split('/');
-      if (value.length > 0 || (kind === UNREAD && id !== String(REDUCER_VERSION))) continue;
+      if (value.length > 0 || (kind === UNPARSED_KIND && id !== String(REDUCER_VERSION))) continue;
       if (last?.blob !== blob) {
         if (last !== undefined) yield last;
         last = { blob, neededBy: new Set() };
@@ -119,18 +124,18 @@ export class BlobNeeds {
     if (last !== undefined) yield last;
   }
 
-  /** Called with what is needed from now on, in the step that takes the entries in, before they are saved. */
+  /** Registers a listener for newly referenced blobs. It is called when entries are applied, before they are saved. */
   onNeeded(listener: (blobs: readonly string[]) => void): () => void {
     return this.listeners.add(listener);
   }
 
-  /** By the log. */
+  /** Notifies the listeners of newly referenced blobs. Called by the account log. */
   tell(needed: readonly string[]): void {
     if (needed.length > 0) this.listeners.tell(needed);
   }
 }
 
-/** Ids of blobs in what the schemas of this version leave out. */
+/** Returns the blob ids in those parts of an entry that this version's schemas do not recognise. */
 export function unreadBlobs({ type, payload }: Pick<Entry, 'type' | 'payload'>): string[] {
   const named = blobsIn(payload);
   if (named.size === 0) return [];
@@ -153,31 +158,33 @@ function row(account: string, name: string, blob: string, endedAt: number | unde
 }
 
 function unreadRow(account: string, blob: string): StoreOp {
-  return row(account, `${UNREAD}/${REDUCER_VERSION}`, blob, undefined);
+  return row(account, `${UNPARSED_KIND}/${REDUCER_VERSION}`, blob, undefined);
 }
 
-/** Not what only changes a name or a mark. With a job's outcome every dataset that shows what it made. */
-function concernedBy(view: FoldedView, { kind, id, creates, once, best, keys }: Patch): string[] {
+/**
+ * Returns the records whose blob references a patch may change. A job outcome also affects the job's output datasets.
+ */
+function getAffectedRecords(view: FoldedView, { kind, id, creates, once, best, keys }: Patch): string[] {
   const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
   if (!mayMatter || kindOf(kind)?.needs === undefined) return [];
-  const shown = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
-  return [`${kind}/${id}`, ...shown.map((dataset) => `dataset/${dataset}`)];
+  const outputs = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
+  return [`${kind}/${id}`, ...outputs.map((dataset) => `dataset/${dataset}`)];
 }
 
-function needsOf(view: FoldedView, name: string): Needs {
+function getRecordBlobs(view: FoldedView, name: string): BlobIdSet {
   const [kind, id] = name.split('/') as [string, string];
   const record = view.storedOf(kind, id);
   if (record === undefined) return new Set();
   const outcomeOf = (job: string) => view.storedOf('job', job)?.best.outcome?.value as MadeFiles | undefined;
   const needs = kindOf(kind)?.needs?.(asFarAsKnown(record) as Partial<Folded>, outcomeOf) ?? [];
-  // Other names than those of blobs come from broken nodes, and no bytes can have them.
+  // Ignore malformed blob ids, which only a faulty node writes and no blob can have.
   return new Set(needs.map(({ blob }) => blob).filter((blob) => BLOB_ID.test(blob)));
 }
 
-function allNeeds(view: FoldedView): Map<string, Needs> {
-  const all = new Map<string, Needs>();
+function getAllRecordBlobs(view: FoldedView): Map<string, BlobIdSet> {
+  const all = new Map<string, BlobIdSet>();
   for (const { kind, id } of view.stored()) {
-    if (kindOf(kind)?.needs) all.set(`${kind}/${id}`, needsOf(view, `${kind}/${id}`));
+    if (kindOf(kind)?.needs) all.set(`${kind}/${id}`, getRecordBlobs(view, `${kind}/${id}`));
   }
   return all;
 }

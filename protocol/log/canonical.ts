@@ -1,4 +1,6 @@
-/** One text per JSON value: keys sorted, no spaces. For ties between equal stamps and for comparing views. */
+/**
+ * Canonical JSON, with sorted keys and no white space. Used to break ties between equal stamps and to compare views.
+ */
 import type { JsonValue } from '../account/entry.js';
 
 export function canonicalJson(value: JsonValue): string {
@@ -10,7 +12,10 @@ export function canonicalJson(value: JsonValue): string {
   return `{${fields.join(',')}}`;
 }
 
-/** Values of the fold are shared between records, views and callers: a caller that writes into one must fail, not corrupt. */
+/**
+ * Recursively freezes a value. Records, views and callers share values, so a mutation must throw instead of corrupting
+ * them.
+ */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   for (const inner of Array.isArray(value) ? value : Object.values(value))

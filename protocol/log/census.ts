@@ -1,6 +1,6 @@
 /**
- * Questions about all accounts, answered from one or two small rows of each: no account is brought into memory for them.
- * The answers come from the disk, so they hold every append that has resolved.
+ * Queries over all accounts that read one or two small rows per account instead of loading it. The results come from
+ * disk, so they reflect every completed append.
  */
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
@@ -14,9 +14,11 @@ import type { Tally } from './tally.js';
 
 export interface Counted {
   account: string;
-  /** Undefined when its row has none that can be believed: the account may then hold anything. Reading it mends that. */
+  /**
+   * The account's totals. Undefined if the stored ones are missing or unreliable; loading the account recomputes them.
+   */
   tally: Tally | undefined;
-  /** No record of it was applied here later than this. */
+  /** An upper bound on the time of the account's last change on this node. */
   changedUntil: number;
 }
 
@@ -24,35 +26,35 @@ export interface CensusDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate'>;
   rows: RowReader;
   refolding: Pick<Refolding, 'noneIsOld'>;
-  /** Reads an account without pushing others out of memory. */
+  /** Loads an account without evicting active ones. */
   view: (account: string) => Promise<AccountView>;
 }
 
 export class Census {
   constructor(private readonly deps: CensusDeps) {}
 
-  /** Every account, in order of ids. */
+  /** Lists the summary of every account, in id order. */
   async *all(): AsyncIterable<Counted> {
     let isAnyOld = false;
     for await (const [account, bytes] of this.deps.store.iterate(LOG_NAMESPACE.account)) {
-      const row = this.foldedRow(account, bytes);
+      const row = this.parseCurrentRow(account, bytes);
       if (row === undefined) isAnyOld = true;
-      yield counted(account, row);
+      yield toSummary(account, row);
     }
     if (!isAnyOld) this.deps.refolding.noneIsOld();
   }
 
   async of(account: string): Promise<Counted> {
     const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
-    return counted(account, bytes && this.foldedRow(account, bytes));
+    return toSummary(account, bytes && this.parseCurrentRow(account, bytes));
   }
 
-  /** The accounts whose totals are as `isWanted` says, and those whose totals are not known. */
+  /** Lists the accounts whose totals match the predicate or are unknown. */
   async *where(isWanted: (tally: Tally) => boolean): AsyncIterable<string> {
     for await (const { account, tally } of this.all()) if (tally === undefined || isWanted(tally)) yield account;
   }
 
-  /** The accounts that have a segment of another writer than these, each once. */
+  /** Lists each account that has a segment from a writer outside the given set. */
   async *writtenByOthers(writers: ReadonlySet<string>): AsyncIterable<string> {
     let last: string | undefined;
     for await (const [segment] of this.deps.store.iterate(LOG_NAMESPACE.position)) {
@@ -63,7 +65,10 @@ export class Census {
     }
   }
 
-  /** The account's own record, with its address and name. Errors: `log/corrupt`. */
+  /**
+   * Returns the account record, which has the e-mail address and username.
+   * @throws `log/corrupt`
+   */
   async recordOf({ account, tally }: Counted): Promise<AccountRecord | undefined> {
     const { store, rows, view } = this.deps;
     if (tally === undefined) return (await view(account)).get('account', account);
@@ -72,8 +77,11 @@ export class Census {
     return bytes && (toPlain(rows.record(key, bytes)) as unknown as AccountRecord | undefined);
   }
 
-  /** Undefined when another version folded the account, or the row is damaged. Who reads the account is told of the damage. */
-  private foldedRow(account: string, bytes: Uint8Array): AccountRow | undefined {
+  /**
+   * Parses an account row. Returns undefined if it is from another reducer version or corrupt; loading the account
+   * reports corruption.
+   */
+  private parseCurrentRow(account: string, bytes: Uint8Array): AccountRow | undefined {
     try {
       const row = this.deps.rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
       return row.reducer === REDUCER_VERSION ? row : undefined;
@@ -84,6 +92,6 @@ export class Census {
   }
 }
 
-function counted(account: string, row: AccountRow | undefined): Counted {
+function toSummary(account: string, row: AccountRow | undefined): Counted {
   return { account, tally: row?.tally, changedUntil: row?.applied ?? Number.MAX_SAFE_INTEGER };
 }

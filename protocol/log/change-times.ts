@@ -1,80 +1,84 @@
 /**
- * When a change was applied here: whole milliseconds that never go back, shown as `update_time`. A page polls with the last time
- * that it was told, so every later change needs a higher one. But a millisecond for each change would run ahead of the clock
- * in a burst. So each change gets its own only until the times lead by OWN_LEAD_MS. From there on the changes within one
- * millisecond of the clock share a time, unless a poll is told it in between (docs/decisions/053-limits-at-the-doors.md).
- *
- * A time from a faster clock is followed, or a page that knows it would see no change until this clock has caught up. The
- * lead then counts from that time.
- *
- * The times go back in one case: when they are more than REWIND_AFTER_MS ahead of the clock, which was then corrected.
+ * Issues the monotonic millisecond timestamps that are shown as `update_time`. A client polls with the last timestamp
+ * it saw, so each later change needs a higher one. Changes get distinct timestamps until these lead the clock by
+ * `OWN_LEAD_MS`. After that, changes in the same millisecond share one, unless a poll has seen it
+ * (docs/decisions/053-limits-at-the-doors.md).
+ * A timestamp from a faster clock is adopted, or a client that saw it would miss changes until this clock caught up.
+ * The lead is then measured from that timestamp.
+ * Timestamps go back only if they lead by more than `REWIND_AFTER_MS`, which means that the clock was corrected.
  */
 
 import type { Clock } from '../runtime/clock.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 const OWN_LEAD_MS = 300;
-/** Less than half a second: a new home begins above the lead of the former one, and adds its own. */
+/**
+ * Maximum lead of change timestamps over the clock. Under half a second, because a new home node adds its lead to that
+ * of the former one.
+ */
 export const LEAD_MAX_MS = 480;
-/** A smaller lead soon runs out by itself. Keeping it spares scripts that filter by the last time they saw. */
+/**
+ * Timestamps are reset if they lead the clock by more than this. A smaller lead is left to expire, so as not to disturb
+ * scripts that filter by time.
+ */
 const REWIND_AFTER_MS = 90 * 60_000;
 
 export class ChangeTimes {
   private last = 0;
-  /** The highest time that was followed or found stored. */
+  /** The highest timestamp adopted from another writer or from the store. */
   private followed = 0;
-  /** What the clock said when `last` rose. */
-  private roseAt = 0;
-  /** Somebody may know `last`, so no further change may get it. */
-  private isTold = false;
+  /** The clock time at which `last` was last increased. */
+  private increasedAt = 0;
+  /** Whether a client may have seen `last`, in which case the next change needs a higher timestamp. */
+  private isReported = false;
 
   constructor(private readonly deps: { clock: Pick<Clock, 'now'>; onRewind?: ((now: number) => void) | undefined }) {}
 
-  /** No valid apply time is above this one. */
+  /** The upper bound of all valid change timestamps. */
   get ceiling(): number {
     return Math.max(this.now(), this.last);
   }
 
-  /** The time of a change that is applied at once. `seen` is a writer's time, which is followed as far as it is plausible. */
+  /** Returns the timestamp for a change applied now. `seen` is a writer's timestamp, which is adopted if plausible. */
   next(seen = 0): number {
     const now = this.now();
     if (seen <= now + CLOCK_SKEW_MAX_MS) this.followed = Math.max(this.followed, seen);
     const near = Math.max(now, this.followed);
-    if (this.isTold || now !== this.roseAt || this.last < near + OWN_LEAD_MS) {
+    if (this.isReported || now !== this.increasedAt || this.last < near + OWN_LEAD_MS) {
       this.last = Math.max(near, this.last + 1);
-      this.roseAt = now;
-      this.isTold = false;
+      this.increasedAt = now;
+      this.isReported = false;
     }
     return this.last;
   }
 
-  /** A time from the disk. An earlier process may have told it. */
+  /** Advances to a timestamp read from disk, which an earlier process may have reported to clients. */
   found(time: number): void {
     if (time > this.now() + REWIND_AFTER_MS || time <= this.last) return;
     this.last = time;
     this.followed = time;
-    this.isTold = true;
+    this.isReported = true;
   }
 
   /**
-   * What a poll may be told of a change at this time: every later change gets a higher time than the result. That is the time
-   * itself, or one millisecond less while it is still being shared, so that the next poll finds a change again.
+   * Returns the timestamp to report to a polling client, such that all later changes are newer. That is `time`, or 1 ms
+   * less while further changes may still share it.
    */
   tell(time: number): number {
-    if (time < this.last || this.isTold) return time;
+    if (time < this.last || this.isReported) return time;
     const now = this.now();
-    if (now === this.roseAt && this.last >= Math.max(now, this.followed) + LEAD_MAX_MS) return time - 1;
-    this.isTold = true;
+    if (now === this.increasedAt && this.last >= Math.max(now, this.followed) + LEAD_MAX_MS) return time - 1;
+    this.isReported = true;
     return time;
   }
 
   private now(): number {
     const now = Math.floor(this.deps.clock.now());
     if (this.last > now + REWIND_AFTER_MS) {
-      // Changes from just before the clock went wrong may have led it.
+      // Stay above the changes made just before the clock went wrong, which may have been ahead of it.
       this.last = now + LEAD_MAX_MS;
       this.followed = this.last;
-      this.isTold = true;
+      this.isReported = true;
       this.deps.onRewind?.(now);
     }
     return now;

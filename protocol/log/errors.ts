@@ -1,66 +1,66 @@
-/** What can go wrong with an account log, for people and for the wire. */
+/** Errors of the account log. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const logErrors = defineErrors('log', {
   'not-home': {
     kind: 'unavailable',
-    say: 'This process holds no lease for account {account}, so it may not change it.',
-    mend: "Ask the network's address for the account's home and repeat the change there.",
+    say: 'Account {account} cannot be changed here, because this node is not its current home node.',
+    mend: "Repeat the change through the network's address, which leads to the account's home node.",
   },
   'home-only': {
     kind: 'unavailable',
-    say: 'This node only stands in for the home of the account, and may not change who gets into it.',
-    mend: 'Nothing of this change was saved; repeat it when the home or the coordinator is back.',
+    say: 'Sign-in details and API keys cannot be changed while this node is only a temporary home for the account.',
+    mend: 'The change was not saved. Repeat it when the home node or the coordinator is available again.',
   },
   sealed: {
     kind: 'unavailable',
-    say: 'The log of account {account} is sealed here under epoch {epoch}.',
-    mend: 'Repeat the change at the account’s new home.',
+    say: 'Account {account} is read-only on this node because it is being handed over (epoch {epoch}).',
+    mend: 'Repeat the change on the account’s new home node.',
   },
   'invalid-entry': {
     kind: 'bad-request',
-    say: 'An entry of type "{type}" cannot be written: {reason}.',
-    mend: 'Nothing of this change was saved; correct the value named.',
+    say: 'Cannot save a change of type "{type}": {reason}.',
+    mend: 'The change was not saved. Correct the invalid value and try again.',
   },
   'too-large': {
     kind: 'too-large',
-    say: 'An entry of type "{type}" has {bytes} bytes; an entry may have {bytesMax}.',
-    mend: 'Nothing of this change was saved; put large values into a dataset.',
+    say: 'A change of type "{type}" is too large to save: {bytes} bytes, and the limit is {bytesMax}.',
+    mend: 'The change was not saved. Shorten large values, or upload them as a dataset.',
   },
   untrusted: {
     kind: 'untrusted',
-    say: 'A run of segment {segment} was refused: {reason}.',
-    mend: 'Nothing of it was stored; look at the node that sent it and at the one that wrote it.',
+    say: 'Entries of log segment {segment} were rejected: {reason}.',
+    mend: 'The entries were not stored. Check the node that sent them and the node that wrote them.',
   },
   'chain-broken': {
     kind: 'untrusted',
-    say: 'Segment {segment} exists in two versions that differ at or before entry {seq}.',
-    mend: 'Nothing was stored. A data folder was probably copied or restored: that node must start anew, with `galaxy-node init` in an empty folder and a new invitation.',
+    say: 'Log segment {segment} exists in two versions that differ at or before entry {seq}.',
+    mend: 'Nothing was stored. A data folder was probably copied or restored. Set that node up again with `galaxy-node init`, an empty folder and a new invitation.',
   },
   gap: {
     kind: 'conflict',
-    say: 'A run of segment {segment} begins at entry {from}, and entries are here up to {has}.',
-    mend: 'Send the segment from the entry after that one.',
+    say: 'The received entries of log segment {segment} start at {from}, but the local copy ends at {has}.',
+    mend: 'Resend the segment, starting with the first missing entry.',
   },
   'wrong-lease': {
     kind: 'untrusted',
-    say: 'A lease is not for account {account} and epoch {epoch}.',
-    mend: 'Nothing was accepted. The sender has mixed up its leases.',
+    say: 'The lease does not match account {account} and epoch {epoch}.',
+    mend: 'Nothing was accepted. Check the node that sent the wrong lease.',
   },
   'other-origin': {
     kind: 'untrusted',
-    say: 'A lease of epoch 0 for account {account} is of another node than made the account.',
-    mend: 'Nothing was accepted. Look at the node that wrote it.',
+    say: 'The epoch 0 lease for account {account} is not from the node that created the account.',
+    mend: 'Nothing was accepted. Check the node that issued the lease.',
   },
   'not-folded': {
     kind: 'unavailable',
-    say: 'What account {account} needs could not be written down.',
-    mend: 'Nothing is deleted before it is. Free some space on the disk; it is tried again.',
+    say: 'The index of the files that account {account} uses could not be saved.',
+    mend: 'No files are deleted until the index is saved. Free up disk space; saving is retried automatically.',
   },
   stopped: {
     kind: 'unavailable',
-    say: 'The account log is stopped.',
-    mend: 'Repeat the change when the node runs again.',
+    say: 'The account log has been shut down.',
+    mend: 'Repeat the change after the node has restarted.',
   },
   corrupt: {
     kind: 'corrupt',

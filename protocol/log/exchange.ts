@@ -1,7 +1,7 @@
 /**
- * `/galaxy/log/1`: how entries travel. A node pushes its journal to its log partners and the repository; a node that
- * takes an account over asks holders what they have and reads it. Runs are verified by whoever receives them
- * (account-log.ts), so this file only carries, bounds and authorises. See docs/protocol/log.md.
+ * `/galaxy/log/1` transfers log entries. A node pushes its journal to its log partners and the repository, and a new
+ * home node pulls the account's log from holders. The receiving log verifies entries (account-log.ts), so this file
+ * handles only transport, limits and authorisation. See docs/protocol/log.md.
  */
 
 import { z } from 'zod';
@@ -32,19 +32,23 @@ import { RUNS_MAX, shortRuns } from './short-runs.js';
 export const exchangeErrors = defineErrors('exchange', {
   'not-allowed': {
     kind: 'forbidden',
-    say: 'This log is not served to you: {reason}.',
-    mend: 'Only the home, its placed holders and the repository may read it.',
+    say: 'Access to this account log was denied: {reason}.',
+    mend: "Only the account's home node, its assigned holders and the repository may read the log.",
   },
-  'not-held': { kind: 'not-found', say: 'Nothing of this segment is here.', mend: 'Ask another holder.' },
+  'not-held': {
+    kind: 'not-found',
+    say: 'This node does not have the requested entries of the log segment.',
+    mend: 'Request them from another holder.',
+  },
   incomplete: {
     kind: 'bad-request',
-    say: 'A push of journal {writer} was refused: {reason}.',
-    mend: 'Nothing is confirmed beyond what was before. Look at the node that sent it.',
+    say: 'A push of journal {writer} was rejected: {reason}.',
+    mend: 'No new entries were confirmed. Check the node that sent the push.',
   },
   'wrong-answer': {
     kind: 'untrusted',
-    say: 'The answer about account {account} was not used: {reason}.',
-    mend: 'Nothing of it was stored. Look at the node that gave it.',
+    say: "A peer's response about account {account} was rejected: {reason}.",
+    mend: 'Nothing from the response was stored. Check the node that sent it.',
   },
 });
 
@@ -52,12 +56,12 @@ const protocol = 'log';
 
 export { RUNS_MAX };
 
-/** Each may be a question to the directory, which has so many streams for a node. */
-const ORIGINS_AT_ONCE = LIMITS.directory.outboundStreamsMax;
-/** Checking and folding so many takes some 20 ms. */
+/** Maximum concurrent origin checks. Each may query the directory, so this equals the directory's stream limit. */
+const ORIGIN_CHECK_CONCURRENCY = LIMITS.directory.outboundStreamsMax;
+/** Entries processed per event loop turn. Verifying and applying them takes about 20 ms. */
 const ENTRIES_PER_TURN = 100;
 const ACCOUNTS_PAGE_MAX = 1000;
-/** What is no base64 gives other bytes, and those break the chain. */
+/** A base64 string. The syntax is not checked, because invalid input fails the hash chain verification. */
 const base64 = z.string().max(LIMITS.log.messageBytesMax);
 const accountId = z.string().regex(/^[0-9a-f]{16}$/);
 const writerId = z.string().regex(/^[0-9a-f]{16}$/);
@@ -74,7 +78,7 @@ const wireRun = z.object({
 });
 
 export const logCalls = {
-  /** Journal positions `after` < p ≤ `through` of one writer of the caller, as runs. Answers after the fsync. */
+  /** Stores the entries at positions `after` < p ≤ `through` of the caller's journal. Responds after the fsync. */
   push: defineCall({
     protocol,
     name: 'push',
@@ -88,35 +92,35 @@ export const logCalls = {
     }),
     response: z.object({ position, storeId }),
   }),
-  /** How far the callee follows that writer of the caller. */
+  /** Returns the position up to which the peer has stored one of the caller's journals. */
   position: defineCall({
     protocol,
     name: 'position',
     request: z.object({ writer: writerId }),
     response: z.object({ position, storeId }),
   }),
-  /** Runs outside any journal: an account's older segments for a new holder. */
+  /** Stores entries independently of any journal, such as an account's older segments for a new holder. */
   offer: defineCall({
     protocol,
     name: 'offer',
     request: z.object({ runs: z.array(wireRun).max(RUNS_MAX) }),
     response: z.object({ storeId }),
   }),
-  /** What the callee has of an account. */
+  /** Returns the peer's version vector for an account. */
   vector: defineCall({
     protocol,
     name: 'vector',
     request: z.object({ account: accountId }),
     response: z.object({ vector: vectorSchema, storeId }),
   }),
-  /** With `short` the entries may come as several runs; `more` are those behind the first. */
+  /** Reads entries of a segment. With `short`, they may be split into several batches: `run`, followed by `more`. */
   read: defineCall({
     protocol,
     name: 'read',
     request: z.object({ key: segmentKeySchema, from: z.number().int().positive(), short: z.boolean().optional() }),
     response: z.object({ run: wireRun, more: z.array(wireRun).max(RUNS_MAX).optional() }),
   }),
-  /** Whose logs the callee has, in order of ids: for a repository that has lost its own. */
+  /** Lists the accounts whose logs the peer stores, in id order. Used by a repository that has lost its data. */
   accounts: defineCall({
     protocol,
     name: 'accounts',
@@ -125,32 +129,38 @@ export const logCalls = {
   }),
 } as const;
 
-/** Base64 grows by a third, and lease, base and head come on top. */
+/** Maximum entry bytes per read response. Leaves space for base64 overhead and for the lease, base and head. */
 export const READ_BYTES_MAX = LIMITS.log.messageBytesMax / 4;
 
 const NS_FOLLOWED = 'log.followed';
 
 export interface LogExchangePolicy {
-  /** May `peer` read the account's entries? A reason when not. */
+  /** Returns why the peer may not read the account's entries, or undefined if it may. */
   mayRead(peer: string, account: string): string | undefined;
-  /** May `peer`, which may not read the account, know how far it is here? A reason when not; without it, nobody. */
+  /**
+   * Returns why a peer without read access may not see the account's version vector. If absent, all such peers are
+   * denied.
+   */
   mayCompare?(peer: string, account: string): string | undefined;
-  /** Rejects if placement rules keep the account from `peer`. */
+  /** Rejects if placement rules forbid sending the account's data to the peer. */
   requirePlace?(peer: string, account: string): Promise<void>;
   /** Whether the account is left out of the list of logs. */
   isUnlisted?(account: string): boolean;
-  /** May `peer` know whose logs are here? A reason when not; without it, nobody. */
+  /** Returns why the peer may not list the stored accounts, or undefined if it may. If absent, all peers are denied. */
   mayList?(peer: string): string | undefined;
-  /** May `peer` store entries here? A reason when not. `offered` names the accounts of an offer. */
+  /**
+   * Returns why the peer may not store entries on this node, or undefined if it may. `offered` lists an offer's
+   * accounts.
+   */
   mayPush(peer: string, offered?: readonly string[]): string | undefined;
   /**
-   * May entries of a segment of epoch 0 be stored, which `node` wrote by its own word? A reason when not; then, as when it
-   * throws, nothing of the push is stored or confirmed and its sender comes again.
+   * Returns why an epoch 0 segment, whose lease `node` signed itself, may not be stored. A reason or an exception
+   * rejects the whole push, and the sender retries.
    */
   mayStore?(peer: string, segment: { account: string; node: string }): Promise<string | undefined>;
 }
 
-/** Serves `/galaxy/log/1`. Positions followed are kept in the store, written after the entries they stand for. */
+/** Serves `/galaxy/log/1`. Each sender's journal position is saved only after the corresponding entries. */
 export async function serveLog(deps: {
   host: Pick<Host, 'handle'>;
   log: AccountLog;
@@ -162,21 +172,22 @@ export async function serveLog(deps: {
 }): Promise<void> {
   const { log, store, policy } = deps;
   const pushing = new Turns();
-  const followed = async (peer: string, writer: string): Promise<number> => {
+  const readPosition = async (peer: string, writer: string): Promise<number> => {
     const bytes = await store.get(NS_FOLLOWED, `${peer}/${writer}`);
     return bytes === undefined ? 0 : position.parse(JSON.parse(Buffer.from(bytes).toString('utf8')));
   };
-  const take = async (peer: string, runs: z.output<typeof wireRun>[], offered?: readonly string[]) => {
+  const receiveRuns = async (peer: string, runs: z.output<typeof wireRun>[], offered?: readonly string[]) => {
     const reason = policy.mayPush(peer, offered);
     if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
     const origins = [...new Map(runs.map((run) => [`${segmentKeyText(run.key)} ${run.lease}`, run])).values()];
-    for (let first = 0; first < origins.length; first += ORIGINS_AT_ONCE) {
-      const some = origins.slice(first, first + ORIGINS_AT_ONCE);
-      await Promise.all(some.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
+    for (let first = 0; first < origins.length; first += ORIGIN_CHECK_CONCURRENCY) {
+      const batch = origins.slice(first, first + ORIGIN_CHECK_CONCURRENCY);
+      await Promise.all(batch.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
     }
-    // Side by side, so that many small segments share their fsyncs; and in slices, so that heartbeats go on meanwhile.
+    // Receive concurrently, so that small segments share fsyncs, and yield between batches, so that heartbeats
+    // continue.
     const slices = [];
-    for (const slice of slicesOf(runs)) {
+    for (const slice of splitIntoBatches(runs)) {
       if (slices.length > 0) await nextTurn();
       slices.push(Promise.allSettled(slice.map((run) => log.receive(fromWire(run)))));
     }
@@ -184,28 +195,29 @@ export async function serveLog(deps: {
     if (failed !== undefined) throw failed.reason;
   };
   await serveCalls({ host: deps.host, clock: deps.clock, log: deps.logger }, protocol, [
-    // In turn: a push that its sender gave up and repeated may still be on its way to the disk.
+    // Serialise pushes per writer, because a push that the sender timed out and repeated may still be committing.
     answer(logCalls.push, ({ writer, after, through, runs, erased = 0 }, { peer }) =>
       pushing.take(`${peer}/${writer}`, async () => {
-        const here = await followed(peer, writer);
-        // A gap: the sender has a newer idea of this holder than the holder itself. It starts again from here.
-        if (after > here) return { position: here, storeId: deps.storeId };
-        const problem = whyIncomplete({ writer, after, through, runs, erased });
+        const stored = await readPosition(peer, writer);
+        // The sender assumes more entries than this holder has. Return the actual position, so that it resends from
+        // there.
+        if (after > stored) return { position: stored, storeId: deps.storeId };
+        const problem = findPushProblem({ writer, after, through, runs, erased });
         if (problem !== undefined) throw exchangeErrors('incomplete', { writer, reason: problem });
-        await take(peer, runs);
-        if (through > here) {
+        await receiveRuns(peer, runs);
+        if (through > stored) {
           await store.commit([{ ns: NS_FOLLOWED, key: `${peer}/${writer}`, value: JSON.stringify(through) }]);
         }
-        return { position: Math.max(here, through), storeId: deps.storeId };
+        return { position: Math.max(stored, through), storeId: deps.storeId };
       }),
     ),
     answer(logCalls.position, async ({ writer }, { peer }) => ({
-      position: await followed(peer, writer),
+      position: await readPosition(peer, writer),
       storeId: deps.storeId,
     })),
     answer(logCalls.offer, async ({ runs }, { peer }) => {
       const accounts = runs.map(({ key }) => key.account);
-      await take(peer, runs, accounts);
+      await receiveRuns(peer, runs, accounts);
       return { storeId: deps.storeId };
     }),
     answer(logCalls.vector, async ({ account }, { peer }) => {
@@ -216,14 +228,14 @@ export async function serveLog(deps: {
     }),
     answer(logCalls.read, async ({ key, from, short }, { peer }) => {
       await policy.requirePlace?.(peer, key.account);
-      allow(policy.mayRead(peer, key.account));
+      assertAllowed(policy.mayRead(peer, key.account));
       const run = await log.read(key, from, READ_BYTES_MAX);
       if (run === undefined || run.entries.length === 0) throw exchangeErrors('not-held');
       const [first = run, ...more] = short ? await shortRuns(log, [run]) : [];
       return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
     answer(logCalls.accounts, async ({ after = '' }, { peer }) => {
-      allow(policy.mayList === undefined ? 'nobody may ask for it' : policy.mayList(peer));
+      assertAllowed(policy.mayList === undefined ? 'this node does not list its accounts' : policy.mayList(peer));
       const accounts: string[] = [];
       for await (const account of log.accounts(after)) {
         if (accounts.length === ACCOUNTS_PAGE_MAX) return { accounts, more: true };
@@ -234,20 +246,22 @@ export async function serveLog(deps: {
   ]);
 }
 
-/** What a holder now has of an account, and in which of its stores. */
+/** The result of sending an account's log to a holder. */
 export interface Offered {
   storeId: string;
-  /** Sent; 0 when the holder had it all. */
+  /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
 }
 
-/** The calling side. */
+/** The client side of `/galaxy/log/1`. */
 export class LogExchange {
   constructor(
     private readonly deps: {
       host: Pick<Host, 'openStream'>;
       log: AccountLog;
-      /** As in `LogExchangePolicy`, for what is fetched; without it, everything that its lease allows is taken. */
+      /**
+       * Like `LogExchangePolicy.mayStore`, for pulled entries. If absent, any segment with a valid lease is accepted.
+       */
       mayStore?: (segment: { account: string; node: string }) => Promise<string | undefined>;
     },
   ) {}
@@ -265,32 +279,38 @@ export class LogExchange {
     return call(this.deps.host, peer, logCalls.position, { writer }, signal);
   }
 
-  /** Errors: `exchange/not-allowed`, `exchange/wrong-answer`. */
+  /**
+   * Requests a peer's version vector for an account.
+   * @throws `exchange/not-allowed`, `exchange/wrong-answer`
+   */
   async vector(peer: string, account: string, signal: AbortSignal): Promise<{ vector: Vector; storeId: string }> {
-    const answered = await call(this.deps.host, peer, logCalls.vector, { account }, signal);
-    const foreign = Object.keys(answered.vector).find((name) => !name.startsWith(`${account}/`));
+    const response = await call(this.deps.host, peer, logCalls.vector, { account }, signal);
+    const foreign = Object.keys(response.vector).find((name) => !name.startsWith(`${account}/`));
     if (foreign !== undefined) {
-      throw exchangeErrors('wrong-answer', { account, reason: `it names a segment of another account, ${foreign}` });
+      throw exchangeErrors('wrong-answer', { account, reason: `it includes segment ${foreign} of another account` });
     }
-    return answered;
+    return response;
   }
 
-  /** Whose logs a holder has. Error: `exchange/not-allowed`. */
+  /**
+   * Lists the accounts whose logs a holder stores.
+   * @throws `exchange/not-allowed`
+   */
   async *accounts(peer: string, signal: AbortSignal): AsyncGenerator<string, void, undefined> {
     let after: string | undefined;
     do {
       const page = await call(this.deps.host, peer, logCalls.accounts, { ...(after && { after }) }, signal);
       yield* page.accounts;
       const last = page.accounts.at(-1);
-      // One that names the same again and again would be asked for ever.
+      // Stop unless the cursor advances, so that a faulty peer cannot cause an endless loop.
       after = page.more && last !== undefined && last > (after ?? '') ? last : undefined;
     } while (after !== undefined);
   }
 
   /**
-   * Brings everything a holder has of the account and this process lacks. Returns how many entries were new here.
-   * Segments of an older base come first, by key order, so an interruption leaves valid prefixes. One segment that
-   * cannot be taken does not keep the others back; it is thrown when they are here.
+   * Pulls an account's missing entries from a holder and returns their number. Segments are fetched in key order,
+   * oldest first, so an interruption leaves valid prefixes. If a segment is rejected, the others are fetched before the
+   * error is thrown.
    */
   async pull(
     peer: string,
@@ -308,12 +328,13 @@ export class LogExchange {
       let have = ours[name]?.seq ?? 0;
       while (have < wanted) {
         try {
-          const seq = await this.pullRun(peer, keyOf(name), have + 1, signal);
-          if (seq <= have) throw exchangeErrors('wrong-answer', { account, reason: `${name} does not go on` });
+          const seq = await this.pullRun(peer, requireSegmentKey(name), have + 1, signal);
+          if (seq <= have)
+            throw exchangeErrors('wrong-answer', { account, reason: `it has no new entries of ${name}` });
           entries += seq - have;
           have = seq;
         } catch (error) {
-          if (!isRefusal(error)) throw error;
+          if (!isSegmentRejection(error)) throw error;
           refused ??= error;
           break;
         }
@@ -328,11 +349,11 @@ export class LogExchange {
     const name = segmentKeyText(key);
     const other = [run, ...more].find((one) => segmentKeyText(one.key) !== name);
     if (other !== undefined) {
-      const reason = `asked for ${name}, it gave ${segmentKeyText(other.key)}`;
+      const reason = `requested ${name} but received ${segmentKeyText(other.key)}`;
       throw exchangeErrors('wrong-answer', { account: key.account, reason });
     }
     const { mayStore, log } = this.deps;
-    // The others continue the first, so `receive` refuses one that has another lease.
+    // Checking the first batch suffices, because `receive` rejects later ones with a different lease.
     if (mayStore !== undefined) await checkOrigin(log, run, mayStore);
     let position = await log.receive(fromWire(run));
     for (const next of more) {
@@ -342,7 +363,7 @@ export class LogExchange {
     return position.seq;
   }
 
-  /** Sends a holder everything of the account that it lacks. */
+  /** Sends a holder all entries of the account that it is missing. */
   async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<Offered> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
@@ -351,7 +372,7 @@ export class LogExchange {
       const wanted = ours[name]?.seq ?? 0;
       let have = theirs[name]?.seq ?? 0;
       while (have < wanted) {
-        const run = await this.deps.log.read(keyOf(name), have + 1, READ_BYTES_MAX);
+        const run = await this.deps.log.read(requireSegmentKey(name), have + 1, READ_BYTES_MAX);
         if (run === undefined || run.entries.length === 0) break;
         const runs = await shortRuns(this.deps.log, [run]);
         await call(this.deps.host, peer, logCalls.offer, { runs: runs.map(toWire) }, signal);
@@ -364,8 +385,9 @@ export class LogExchange {
 }
 
 /**
- * Before anything of a run is stored. Asked for each run, because an account may have been claimed by its maker since its
- * first entries came; what is here goes on while nobody can be asked. Error: `log/untrusted`.
+ * Checks that an epoch 0 segment comes from the account's creator. Runs for each batch, because the creator may have
+ * claimed the account meanwhile. If the check is unavailable, already stored segments may continue.
+ * @throws `log/untrusted`
  */
 async function checkOrigin(
   log: Pick<AccountLog, 'vector'>,
@@ -377,18 +399,18 @@ async function checkOrigin(
   const segment = segmentKeyText(key);
   const { node } = checkLease(lease, { coordinator: undefined });
   const reason = await mayStore({ account: key.account, node }).catch(async (error: unknown) => {
-    const isAway = isDomainError(error) && error.kind === 'unavailable';
-    if (isAway && (await log.vector(key.account))[segment] !== undefined) return undefined;
+    const isUnavailable = isDomainError(error) && error.kind === 'unavailable';
+    if (isUnavailable && (await log.vector(key.account))[segment] !== undefined) return undefined;
     throw error;
   });
   if (reason !== undefined) throw logErrors('untrusted', { segment, reason });
 }
 
 /**
- * Each position stands for one entry of its writer, so the runs must hold at least as many: a position is never noted as
- * followed for entries that did not come.
+ * Returns why a push is inconsistent, if it is. It must contain an entry for each journal position, so that no position
+ * is confirmed without its entry.
  */
-function whyIncomplete(push: {
+function findPushProblem(push: {
   writer: string;
   after: number;
   through: number;
@@ -396,20 +418,21 @@ function whyIncomplete(push: {
   runs: z.output<typeof wireRun>[];
 }): string | undefined {
   const { writer, after, through, runs, erased } = push;
-  if (through < after) return `it ends at ${through}, before its beginning at ${after}`;
+  if (through < after) return `its end position ${through} is before its start position ${after}`;
   const other = runs.find(({ key }) => key.writer !== writer);
-  if (other !== undefined) return `it holds a segment of the writer ${other.key.writer}`;
+  if (other !== undefined) return `it contains a segment of another writer, ${other.key.writer}`;
   const entries = runs.reduce((sum, run) => sum + run.entries.length, 0);
-  if (entries + erased < through - after) return `it covers ${through - after} positions with ${entries} entries`;
+  if (entries + erased < through - after)
+    return `it covers ${through - after} positions but has only ${entries} entries`;
   return undefined;
 }
 
-function* slicesOf<Run extends { entries: readonly unknown[] }>(runs: readonly Run[]): Generator<Run[]> {
+function* splitIntoBatches<Run extends { entries: readonly unknown[] }>(runs: readonly Run[]): Generator<Run[]> {
   let slice: Run[] = [];
   let entries = 0;
   for (const run of runs) {
     slice.push(run);
-    // Its signatures cost as much as an entry does.
+    // Verifying a batch's signatures costs about as much as one entry.
     entries += 1 + run.entries.length;
     if (entries < ENTRIES_PER_TURN) continue;
     yield slice;
@@ -419,12 +442,12 @@ function* slicesOf<Run extends { entries: readonly unknown[] }>(runs: readonly R
   if (slice.length > 0) yield slice;
 }
 
-function allow(reason: string | undefined): void {
+function assertAllowed(reason: string | undefined): void {
   if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
 }
 
-/** What was said of one segment does not hold; the others may. */
-function isRefusal(error: unknown): boolean {
+/** Whether the error rejects only one segment, so that the others can still be pulled. */
+function isSegmentRejection(error: unknown): boolean {
   return isDomainError(error) && /^(log|exchange)\//.test(error.code) && error.code !== 'log/stopped';
 }
 
@@ -437,7 +460,7 @@ function fromWire(run: z.output<typeof wireRun>): SegmentRun {
 }
 
 /** The inverse of `segmentKeyText`; the vector's schema has checked the shape. */
-function keyOf(name: string): SegmentKey {
+function requireSegmentKey(name: string): SegmentKey {
   const key = parseSegmentKey(name);
   if (key === undefined) throw new Error(`${name} is not a segment key`);
   return key;

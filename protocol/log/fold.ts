@@ -1,6 +1,6 @@
 /**
- * Entries to records, as a pure function: what a view is rebuilt from, and what tests compare with. The order of the
- * entries does not matter, and neither does their repetition.
+ * Reduces entries to records as a pure function, for rebuilding views and for tests. The result does not depend on the
+ * order or duplication of entries.
  */
 import { patchesOf } from '../account/entries.js';
 import { type Entry, stampOf } from '../account/entry.js';
@@ -9,14 +9,17 @@ import { deepFreeze } from './canonical.js';
 import { mergePatch } from './merge.js';
 
 /**
- * Raised whenever folding the same entries gives other records than before, or other rows beside them: a stored view of
- * another version is folded anew from its entries.
+ * Increase this whenever the same entries produce different records or index rows. Records stored by another version
+ * are rebuilt from the entries.
  */
 export const REDUCER_VERSION = 12;
 
 export type FoldedEntry = Pick<Entry, 'time' | 'writer' | 'type' | 'payload'>;
 
-/** By `kind/id`, including records whose creation has not arrived. `into` is what was folded before. */
+/**
+ * Applies entries to a copy of `into`. Returns the records by `kind/id`, including those whose creation entry has not
+ * arrived.
+ */
 export function fold(
   entries: Iterable<FoldedEntry>,
   into: ReadonlyMap<string, StoredRecord> = new Map(),
@@ -26,7 +29,7 @@ export function fold(
   return records;
 }
 
-/** One entry; changes `records`. For callers that stream entries from disk. */
+/** Applies one entry to `records` in place, for callers that stream entries from disk. */
 export function foldInto(records: Map<string, StoredRecord>, entry: FoldedEntry): void {
   const stamp = stampOf(entry);
   for (const patch of patchesOf(entry.type, deepFreeze(entry.payload))) {

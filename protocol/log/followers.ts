@@ -1,15 +1,18 @@
-/** Who wants to know what changes in one view: protocol/account/changes.ts. A set of ids is never larger than what it follows. */
+/**
+ * Implements change subscriptions for one view (protocol/account/changes.ts). Each set of changed ids is bounded by the
+ * number of tracked records.
+ */
 import type { ChangedItems, PlacedItem, ViewChanges } from '../account/changes.js';
 import { isItem, type Outlines } from './outline.js';
 
 export class Followers implements ViewChanges {
-  private readonly ofItems = new Map<string, ChangedItems[]>();
-  private readonly ofJobs: Set<string>[] = [];
+  private readonly itemSubscribers = new Map<string, ChangedItems[]>();
+  private readonly jobSubscribers: Set<string>[] = [];
 
   constructor(private readonly outlines: Outlines) {}
 
   get isFollowed(): boolean {
-    return this.ofItems.size > 0 || this.ofJobs.length > 0;
+    return this.itemSubscribers.size > 0 || this.jobSubscribers.length > 0;
   }
 
   prepareSome(): boolean {
@@ -19,13 +22,13 @@ export class Followers implements ViewChanges {
   followItems(history: string): ChangedItems {
     const items = this.outlines.itemsOf(history);
     const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };
-    this.ofItems.set(history, [...(this.ofItems.get(history) ?? []), changed]);
+    this.itemSubscribers.set(history, [...(this.itemSubscribers.get(history) ?? []), changed]);
     return changed;
   }
 
   followJobs(): Set<string> {
     const changed = new Set(this.outlines.inOrder('job'));
-    this.ofJobs.push(changed);
+    this.jobSubscribers.push(changed);
     return changed;
   }
 
@@ -40,7 +43,7 @@ export class Followers implements ViewChanges {
 
   itemsBehind(job: string): PlacedItem[] {
     const items: PlacedItem[] = [];
-    // A set is walked to its end while it grows, and a collection that holds itself is in it once.
+    // Iterating a `Set` also visits values added meanwhile, and deduplication stops cycles of collections.
     const names = new Set(this.outlines.derivedFrom(`job/${job}`));
     for (const name of names) {
       const [kind, id] = name.split('/') as [PlacedItem['kind'], string];
@@ -52,10 +55,10 @@ export class Followers implements ViewChanges {
     return items;
   }
 
-  /** `history`: the one that it is in, or has just left. */
+  /** Reports a changed record to subscribers. `history` is the history that contains it or that it has just left. */
   note(kind: string, id: string, history: string | undefined): void {
-    if (kind === 'job') for (const changed of this.ofJobs) changed.add(id);
-    const following = history === undefined ? undefined : this.ofItems.get(history);
+    if (kind === 'job') for (const changed of this.jobSubscribers) changed.add(id);
+    const following = history === undefined ? undefined : this.itemSubscribers.get(history);
     if (following !== undefined && isItem(kind)) for (const changed of following) changed[kind].add(id);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The account logs between formats 1 and 2, for nodes and the repository. Entries are the same in both and are never touched.
- * Format 2 keeps more beside them: outlines, owners, lists of what is shared, and which blobs are needed.
+ * Migrates account logs between formats 1 and 2. Entries are never modified. Format 2 adds the record index and the
+ * indexes of owners, shared items and blob references.
  */
 import { describeError, isDomainError } from '../runtime/errors.js';
 import type { Step } from '../runtime/store/migrations/migration.js';
@@ -12,9 +12,9 @@ import { REDUCER_VERSION } from './fold.js';
 import { LOG_NAMESPACE } from './namespaces.js';
 import { accountRow, putJson, RowReader, segmentRow } from './rows.js';
 
-const ROWS_AT_ONCE = 4096;
-/** No program has this version of the reducers, so each one folds the account anew. */
-const NOT_FOLDED = 0;
+const BATCH_ROWS = 4096;
+/** A reducer version that no release uses, which forces every release to rebuild the account. */
+const NEEDS_REBUILD = 0;
 
 export const indexAccounts: Step = {
   doing: 'indexing the accounts',
@@ -30,9 +30,9 @@ export const indexAccounts: Step = {
         const request = { account, generation: 0, check: false, save: true, applied: clock.now() };
         if (reducer !== REDUCER_VERSION || outlines !== 1) await loadAccount({ store, clock, rows }, request);
       } catch (error) {
-        // It is refused whenever it is opened, as it was before. That must not keep everybody else out.
+        // A corrupt account stays unreadable, as before, but must not block the upgrade for other users.
         if (!isDomainError(error, 'log/corrupt')) throw error;
-        log.error({ account, reason: describeError(error) }, 'a damaged account was left as it is');
+        log.error({ account, reason: describeError(error) }, 'skipped a corrupt account');
       }
       done += 1;
       progress(done, total);
@@ -40,18 +40,21 @@ export const indexAccounts: Step = {
   },
 };
 
-/** The older program would not keep these rows up, and a later upgrade would believe them. */
+/**
+ * Downgrade step that deletes the indexes. The older version would not maintain them, and a later upgrade would trust
+ * stale rows.
+ */
 export const dropAccountIndexes: Step = {
-  doing: 'removing the indexes of the accounts',
+  doing: 'removing the account indexes',
   async run({ store, progress }) {
     const { account, outline, changed, owner, listed, blob } = LOG_NAMESPACE;
-    const gone = (ns: string) => (key: string) => ({ ns, key, delete: true as const });
+    const deleteFrom = (ns: string) => (key: string) => ({ ns, key, delete: true as const });
     const edits: [string, Edit][] = [
-      // First: from then on nobody counts on the rows that follow.
-      [account, unfolded],
-      ...[outline, changed, owner, listed].map((ns): [string, Edit] => [ns, gone(ns)]),
-      // Since when a blob is not needed cannot be found out again, and its grace period begins there.
-      [blob, (key, value) => (value.length === 0 ? gone(blob)(key) : undefined)],
+      // Mark the accounts for rebuilding first, so that nothing relies on the rows deleted next.
+      [account, markForRebuild],
+      ...[outline, changed, owner, listed].map((ns): [string, Edit] => [ns, deleteFrom(ns)]),
+      // Retain the times at which blobs became unreferenced: they start the grace period and cannot be recomputed.
+      [blob, (key, value) => (value.length === 0 ? deleteFrom(blob)(key) : undefined)],
     ];
     for (const [index, [ns, edit]] of edits.entries()) {
       progress(index, edits.length);
@@ -63,32 +66,34 @@ export const dropAccountIndexes: Step = {
 
 type Edit = (key: string, value: Uint8Array) => StoreOp | undefined;
 
-function unfolded(account: string, value: Uint8Array): StoreOp {
+function markForRebuild(account: string, value: Uint8Array): StoreOp {
   const { clock, applied } = accountRow.parse(readJson(value));
-  return putJson(LOG_NAMESPACE.account, account, { reducer: NOT_FOLDED, clock, applied });
+  return putJson(LOG_NAMESPACE.account, account, { reducer: NEEDS_REBUILD, clock, applied });
 }
 
 async function editAll(store: Store, ns: string, edit: Edit): Promise<void> {
   let ops: StoreOp[] = [];
   for await (const [key, value] of store.iterate(ns)) {
     const op = edit(key, value);
-    if (op === undefined || ops.push(op) < ROWS_AT_ONCE) continue;
+    if (op === undefined || ops.push(op) < BATCH_ROWS) continue;
     await store.commit(ops);
     ops = [];
   }
   await store.commit(ops);
 }
 
-/** Segments of stand-ins are part of a log for ever, and the program of format 1 refuses them. */
+/**
+ * Returns the reasons why the logs prevent a downgrade to format 1, which rejects segments written by a temporary home.
+ */
 export async function logObstacles(store: Pick<Store, 'iterate'>): Promise<string[]> {
   for await (const [, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
     const { lease } = segmentRow.parse(readJson(bytes));
     try {
       checkLease(lease, { coordinator: undefined });
     } catch (error) {
-      // Who signed it was checked when it came.
+      // Ignore other errors: the signer was verified when the segment arrived.
       if (!isDomainError(error, 'trust/wrong-kind')) continue;
-      return ['a node has stood in for the home of an account, and the older version cannot read what it wrote'];
+      return ['an account was changed at a temporary home, and the older version cannot read those changes'];
     }
   }
   return [];

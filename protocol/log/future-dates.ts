@@ -1,17 +1,17 @@
 /**
- * Warns of a node whose entries are dated in the future. After one step of a clock, every entry of an account is so dated
- * until time has caught up: the operator hears of each node once an hour, and not once for each entry.
+ * Warns about nodes whose entries have future timestamps. One clock jump affects all later entries of an account until
+ * time catches up, so each node is reported at most once an hour.
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 const WARN_EVERY_MS = 3600_000;
-/** When more nodes than this are ahead, it is this machine's clock that is behind. */
+/** Maximum number of nodes to warn about. If more are ahead, this machine's clock is probably behind. */
 const NODES_MAX = 16;
 
 export class FutureDates {
-  /** When each node was warned of, monotonic. */
+  /** The monotonic time of the last warning about each node. */
   private readonly warned = new Map<string, number>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'>; log: Logger }) {}
@@ -22,6 +22,6 @@ export class FutureDates {
     for (const [other, at] of this.warned) if (now - at >= WARN_EVERY_MS) this.warned.delete(other);
     if (this.warned.has(node) || this.warned.size >= NODES_MAX) return;
     this.warned.set(node, now);
-    this.deps.log.warn({ node, segment, aheadMs }, 'entries are dated in the future');
+    this.deps.log.warn({ node, segment, aheadMs }, 'received entries with timestamps in the future');
   }
 }

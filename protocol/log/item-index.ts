@@ -1,6 +1,6 @@
 /**
- * An index over the outlines of datasets and collections. It is begun when it is first wanted, and can be made in pieces while
- * the outlines change: so placing an outline twice must do no harm, and neither must taking out one that was never placed.
+ * A lazily built index over datasets and collections. It can be built in batches while items change, so adding an item
+ * twice, or removing one that was never added, must be harmless.
  */
 import type { Outline } from './outline.js';
 
@@ -10,7 +10,7 @@ export class ItemIndex<T> {
   private readonly index = new Map<string, T>();
   private state: 'unwanted' | 'begun' | 'whole' = 'unwanted';
 
-  /** `rest` gives each outline as it is when its turn comes. */
+  /** `rest` must yield each item's current summary at the time of iteration. */
   constructor(
     private readonly rest: Iterator<[ItemKind, Outline]>,
     private readonly place: (index: Map<string, T>, kind: ItemKind, before: Outline | undefined, now: Outline) => void,
@@ -21,7 +21,7 @@ export class ItemIndex<T> {
     return this.index;
   }
 
-  /** Places so many more. True while some may be left. */
+  /** Indexes up to `count` more items. Returns true if more may remain. */
   build(count: number): boolean {
     if (this.state === 'whole') return false;
     this.state = 'begun';

@@ -1,13 +1,11 @@
 /**
- * Which stretch of this process's journal holds everything that it applied up to some time. Apply times never fall with journal
- * positions, so one mark per batch tells it, and a thing in a view carries its apply time. Marks are made when a batch is
- * staged, not when it is saved: what somebody sees in memory is never taken for older than it is.
- *
- * Bounded: when there are too many, every second one goes, and the answer for what lay between is a little later than need be.
+ * Maps a record's apply time to the journal position that covers it. Apply times increase with position, so one mark
+ * per batch suffices. Marks are added when a batch is staged, so unsaved changes are covered too.
+ * When there are too many marks, every second one is dropped, which makes some results slightly later than necessary.
  */
 interface Mark {
   applied: number;
-  /** Last position before the batch that was applied then. */
+  /** The journal position just before the batch. */
   before: number;
 }
 
@@ -17,25 +15,25 @@ export class JournalMarks {
 
   constructor(private readonly options: { marksMax: number } = { marksMax: 10_000 }) {}
 
-  /** The last position. */
+  /** The last position in the journal. */
   get last(): number {
     return this.end;
   }
 
-  /** A batch that was applied at this time ends at `last`. */
+  /** Records that the batch applied at the given time ends at position `last`. */
   add(applied: number, last: number): void {
     this.marks.push({ applied, before: this.end });
     this.end = last;
-    // The first one stays: it tells what is older than the journal.
+    // Always retain the first mark, which identifies times before the journal's start.
     if (this.marks.length > this.options.marksMax) this.marks = this.marks.filter((_, index) => index % 2 === 0);
   }
 
-  /** The apply times have gone back to `now`. Later batches count as applied then, so the marks stay in order. */
+  /** Clamps all marks to `now` after the clock was set back, so that they stay sorted. */
   rewind(now: number): void {
     for (const mark of this.marks) mark.applied = Math.min(mark.applied, now);
   }
 
-  /** By which position everything is written that was applied up to then; 0 for what is older than the journal. */
+  /** Returns the position that covers all changes applied up to the given time, or 0 if that precedes the journal. */
   through(applied: number): number {
     let low = 0;
     let high = this.marks.length;

@@ -6,7 +6,7 @@ import { below, LOG_NAMESPACE } from './namespaces.js';
 export async function libraryObstacles(store: Pick<Store, 'iterate'>): Promise<string[]> {
   for await (const _ of store.iterate(LOG_NAMESPACE.listed, below(`${CONTRIBUTIONS}/libraryLink`))) {
     return [
-      "a data library was changed away from its creator's home, and 0.2.0 would miss those datasets and restrictions",
+      "a data library was changed on a node other than its creator's home node, and 0.2.0 would miss those datasets and restrictions",
     ];
   }
   return [];

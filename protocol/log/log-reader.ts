@@ -1,6 +1,6 @@
 /**
- * What others may see of the log: always from disk, never from memory, because memory runs ahead of the disk. An entry
- * that was shown to a peer and then lost in a failed write would come back as a fork.
+ * Reads the log for peers, always from disk. Memory may hold uncommitted entries, and an entry that was sent to a peer
+ * but then lost in a failed write would fork the segment.
  */
 
 import { type Entry, type SegmentKey, segmentKeyText, type WriterId } from '../account/entry.js';
@@ -59,7 +59,10 @@ export class LogReader {
     return (await this.chained(key, seq))?.entry;
   }
 
-  /** An entry with its chain hash, where the caller knows that it must be there. */
+  /**
+   * Returns the chain hash and timestamp of an entry that must exist.
+   * @throws `log/corrupt`
+   */
   async needed(key: SegmentKey, seq: number): Promise<{ hash: Uint8Array; time: string }> {
     const found = await this.chained(key, seq);
     if (!found) throw this.deps.rows.corrupt(LOG_NAMESPACE.entry, entryKey(segmentKeyText(key), seq), 'it is missing');
@@ -78,7 +81,7 @@ export class LogReader {
     }
   }
 
-  /** See AccountLog.read. */
+  /** Reads a signed batch of a segment's entries. See `AccountLog.read`. */
   async run(
     key: SegmentKey,
     from: number,
@@ -90,21 +93,22 @@ export class LogReader {
     const headerBytes = await store.get(LOG_NAMESPACE.segment, text);
     if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
     const { node, lease, base } = rows.json(segmentRow, LOG_NAMESPACE.segment, text, headerBytes);
-    // Heads before the position: one that arrives in between must not outdate the list.
+    // For another node's segment, derive the end from the heads, so that a concurrent write cannot make the two
+    // disagree.
     const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from) - 1));
     const last = heads ? Math.max(0, ...heads.keys()) : (await this.position(text))?.seq;
     if (last === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'it is missing');
-    // Written here under a key that this node no longer has: nobody can sign for it.
+    // This node wrote the segment with a key that it no longer has, so no head can be signed.
     if (last === 0) return undefined;
     const first = Math.min(Math.max(1, Math.floor(from)), last + 1);
     const start = first === 1 ? headerHash({ key, lease, base }) : (await this.needed(key, first - 1)).hash;
     const entries: Uint8Array[] = [];
-    // Where the run may end: anywhere in what this node wrote, else at a signed head.
+    // The last valid end of the batch: any entry in this node's own segment, otherwise a signed head.
     let end = { length: 0, hash: start };
     let hash = start;
     let bytesRead = 0;
     const limit = Math.min(maxBytes, RUN_BYTES_MAX);
-    // A run of this node's own may end at any entry, so none behind `through` is read.
+    // This node's own segment can be cut at any entry, so do not read past `through`.
     const until = heads ? last : Math.min(last, Math.max(first, through));
     const range = { gte: entryKey(text, first), lte: entryKey(text, until), limit: until - first + 1 };
     for await (const [name, row] of first > last ? [] : store.iterate(LOG_NAMESPACE.entry, range)) {
@@ -112,11 +116,11 @@ export class LogReader {
       const seq = first + entries.length;
       if (name !== entryKey(text, seq)) throw rows.corrupt(LOG_NAMESPACE.entry, entryKey(text, seq), 'it is missing');
       bytesRead += stored.bytes.byteLength;
-      // The first step is given whatever it weighs, or a reader with a small appetite would never get on.
+      // Always read up to the first valid end, so that a reader with a small limit still makes progress.
       if ((bytesRead > limit || seq > through) && end.length > 0) break;
       hash = chainHash(hash, stored.bytes);
       if (Buffer.compare(hash, stored.hash) !== 0)
-        throw rows.corrupt(LOG_NAMESPACE.entry, name, 'its hash does not fit');
+        throw rows.corrupt(LOG_NAMESPACE.entry, name, 'its hash does not match');
       entries.push(stored.bytes);
       if (heads === undefined || heads.has(seq)) end = { length: entries.length, hash };
     }
@@ -162,7 +166,7 @@ export class LogReader {
     return writers;
   }
 
-  /** Signed heads from `from` on, else the last one; bounded, because heads are spaced. */
+  /** Returns up to `HEADS_MAX` signed heads starting at `from`, or the last head if there are none after it. */
   private async heads(text: string, from: number): Promise<Map<number, string>> {
     const heads = new Map<number, string>();
     const collect = async (range: Range) => {

@@ -1,7 +1,7 @@
 /**
- * Merging a patch into a record, by the four rules of patch.ts. Every rule takes a maximum (or a minimum, or a union)
- * under a total order, which is why merging is commutative, associative and idempotent. Stamps are unique within an
- * account unless a writer is broken; then the canonical JSON decides, so that even broken entries fold alike everywhere.
+ * Merges patches into records by the four rules of patch.ts. Each rule is a maximum, minimum or union, so merging is
+ * commutative, associative and idempotent. If a faulty writer reuses a stamp, canonical JSON breaks the tie, so that
+ * all nodes still agree.
  */
 
 import { type JsonObject, type JsonValue, type Stamp, timeOf } from '../account/entry.js';
@@ -12,8 +12,8 @@ import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
 
 /**
- * The record with the patch merged in: a new object, or `record` itself when the patch changes nothing. `applied` is
- * carried over; whoever applies sets it.
+ * Merges a patch into a record. Returns a new object, or `record` itself if nothing changes. The caller must update
+ * `applied`.
  */
 export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp: Stamp): StoredRecord {
   const next: StoredRecord = record
@@ -31,48 +31,48 @@ export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp
   }
   for (const [field, values] of Object.entries(patch.keys ?? {})) {
     if (field === UNNAMEABLE) continue;
-    const before = own(next.keys, field) ?? {};
+    const before = getOwn(next.keys, field) ?? {};
     const merged = mergeLast(before, values, stamp);
-    // An empty object is no news: it must not make a record differ from one that never saw it.
+    // Skip empty changes, so that the record stays equal to one that never received this patch.
     if (merged === before) continue;
     next.keys = { ...next.keys, [field]: merged };
     changed = true;
   }
   for (const field of patch.once ?? []) {
-    if (field === UNNAMEABLE || own(next.once, field)) continue;
+    if (field === UNNAMEABLE || getOwn(next.once, field)) continue;
     next.once = { ...next.once, [field]: true };
     changed = true;
   }
   for (const [field, offered] of Object.entries(patch.best ?? {})) {
     if (field === UNNAMEABLE) continue;
     const { rank, value, variant } = offered;
-    const held = own(next.best, field);
-    const merged = mergeBest(held, variant === undefined ? { rank, stamp, value } : { rank, stamp, value, variant });
-    if (merged === held) continue;
+    const current = getOwn(next.best, field);
+    const merged = mergeBest(current, variant === undefined ? { rank, stamp, value } : { rank, stamp, value, variant });
+    if (merged === current) continue;
     next.best = { ...next.best, [field]: merged };
     changed = true;
   }
   return changed ? next : (record as StoredRecord);
 }
 
-/** Users name keys: `constructor` is a name like any other. */
-function own<T>(fields: { [field: string]: T }, field: string): T | undefined {
+/** Returns an own property only, since user-chosen keys may be names such as `constructor`. */
+function getOwn<T>(fields: { [field: string]: T }, field: string): T | undefined {
   return Object.hasOwn(fields, field) ? fields[field] : undefined;
 }
 
 type Stamped = { [field: string]: [Stamp, JsonValue] };
 
-function mergeLast(held: Stamped, offered: JsonObject, stamp: Stamp): Stamped {
+function mergeLast(current: Stamped, offered: JsonObject, stamp: Stamp): Stamped {
   let merged: Stamped | undefined;
   for (const field of Object.keys(offered)) {
     const value = offered[field];
     if (value === undefined || field === UNNAMEABLE) continue;
-    const before = own(held, field);
+    const before = getOwn(current, field);
     if (before && !isLater(stamp, value, before)) continue;
-    merged ??= Object.assign({}, held);
+    merged ??= Object.assign({}, current);
     merged[field] = [stamp, value];
   }
-  return merged ?? held;
+  return merged ?? current;
 }
 
 function isLater(stamp: Stamp, value: JsonValue, [heldStamp, heldValue]: [Stamp, JsonValue]): boolean {
@@ -82,31 +82,36 @@ function isLater(stamp: Stamp, value: JsonValue, [heldStamp, heldValue]: [Stamp,
 
 type Best = StoredRecord['best'][string];
 
-/** Returns `held` itself when the candidate changes nothing. */
-function mergeBest(held: Best | undefined, candidate: RankedValue): Best {
-  if (held === undefined) return candidate;
-  const { rivals: before = [], ...shown } = held;
-  const known = [shown, ...before];
-  const peer = candidate.variant === undefined ? shown : known.find(({ variant }) => variant === candidate.variant);
-  if (peer !== undefined && !isBetter(candidate, peer)) return held;
+/** Merges a candidate into a `best` field. Returns the existing value itself if nothing changes. */
+function mergeBest(current: Best | undefined, candidate: RankedValue): Best {
+  if (current === undefined) return candidate;
+  const { rivals: before = [], ...winner } = current;
+  const known = [winner, ...before];
+  const peer = candidate.variant === undefined ? winner : known.find(({ variant }) => variant === candidate.variant);
+  if (peer !== undefined && !isBetter(candidate, peer)) return current;
   const others = known.filter(({ variant }) => variant !== candidate.variant);
   const [best = candidate, ...rest] = [candidate, ...others].sort((a, b) => (isBetter(a, b) ? -1 : 1));
   const rivals = rest.filter(({ variant }) => variant !== undefined);
   return rivals.length > 0 ? { ...best, rivals } : best;
 }
 
-/** Higher [epoch, attempt]; among equals the earlier, because that is what was shown. */
-function isBetter(candidate: Best, held: Best): boolean {
-  if (candidate.rank[0] !== held.rank[0]) return candidate.rank[0] > held.rank[0];
-  if (candidate.rank[1] !== held.rank[1]) return candidate.rank[1] > held.rank[1];
-  if (candidate.stamp !== held.stamp) return candidate.stamp < held.stamp;
-  return canonicalJson(candidate.value) > canonicalJson(held.value);
+/**
+ * Whether the candidate wins: by higher [epoch, attempt], then by earlier stamp, so that a displayed value is stable.
+ */
+function isBetter(candidate: Best, current: Best): boolean {
+  if (candidate.rank[0] !== current.rank[0]) return candidate.rank[0] > current.rank[0];
+  if (candidate.rank[1] !== current.rank[1]) return candidate.rank[1] > current.rank[1];
+  if (candidate.stamp !== current.stamp) return candidate.stamp < current.stamp;
+  return canonicalJson(candidate.value) > canonicalJson(current.value);
 }
 
-/** `elements.3`: part 3 of the list `elements`. */
+/** Matches the field name of a list part. For example, `elements.3` is part 3 of `elements`. */
 const PART = /^(.+)\.(\d+)$/;
 
-/** Lists that were written in parts, in order, with their rank. Parts of another rank than the highest are of a list that lost. */
+/**
+ * Reassembles the lists that were written in parts. Parts below the highest rank are from a superseded run and are
+ * ignored.
+ */
 export function listsOf(record: Pick<StoredRecord, 'best'>): {
   [field: string]: { rank: [number, number]; items: JsonValue[] };
 } {
@@ -117,8 +122,8 @@ export function listsOf(record: Pick<StoredRecord, 'best'>): {
   }
   const lists: ReturnType<typeof listsOf> = {};
   for (const { field, best } of found.sort((a, b) => a.number - b.number)) {
-    const isOutdone = found.some((other) => other.field === field && compareRanks(other.best.rank, best.rank) > 0);
-    if (isOutdone || !Array.isArray(best.value)) continue;
+    const isSuperseded = found.some((other) => other.field === field && compareRanks(other.best.rank, best.rank) > 0);
+    if (isSuperseded || !Array.isArray(best.value)) continue;
     lists[field] = { rank: best.rank, items: [...(lists[field]?.items ?? []), ...best.value] };
   }
   return lists;
@@ -128,12 +133,12 @@ function compareRanks(a: [number, number], b: [number, number]): number {
   return a[0] - b[0] || a[1] - b[1];
 }
 
-/** What AccountView gives: plain values. Undefined while the creation has not arrived. */
+/** Converts a stored record to plain values. Returns undefined until its creation entry has arrived. */
 export function toPlain(record: StoredRecord): JsonObject | undefined {
   return record.created === undefined ? undefined : asFarAsKnown(record);
 }
 
-/** Also of a record whose creation has not arrived. */
+/** Converts a stored record to plain values, even if its creation entry has not arrived. */
 export function asFarAsKnown(record: StoredRecord): JsonObject {
   const plain: JsonObject = defaultsOf(record.kind);
   const { last } = record;
@@ -172,7 +177,7 @@ function writtenAt({ created, last, keys, best }: StoredRecord): number {
 
 function newestIn(fields: Stamped, known: Stamp): Stamp {
   let newest = known;
-  // Most fields have the very same stamp, which is seen without comparing letters.
+  // Most fields share the same string, so the identity check avoids most string comparisons.
   for (const field of Object.values(fields)) if (field[0] !== newest && field[0] > newest) newest = field[0];
   return newest;
 }

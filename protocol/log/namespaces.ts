@@ -1,6 +1,6 @@
 /**
  * Every namespace of the store that the account log writes, and the keys in it. `also` operations of an append may not
- * name them.
+ * write to them.
  *
  * | namespace       | key                          | value                                                     |
  * |-----------------|------------------------------|-----------------------------------------------------------|
@@ -8,15 +8,15 @@
  * | log.position    | account/epoch/writer         | JSON: seq, hash, time, and where its signed heads are      |
  * | log.entry       | account/epoch/writer/seq     | 32 bytes chain hash, then the entry's bytes               |
  * | log.head        | account/epoch/writer/seq     | signed head of a segment that another node wrote          |
- * | log.record      | account/kind/id              | JSON: the folded record with its stamps                   |
- * | log.outline     | account/number               | JSON: what a view must know of records; see outline.ts    |
+ * | log.record      | account/kind/id              | JSON: the merged record with its stamps                   |
+ * | log.outline     | account/number               | JSON: record summaries; see record-index.ts               |
  * | log.changed     | account/kind/id              | when anything in a history or a collection last changed   |
  * | log.account     | account                      | JSON: reducer version, clock, last apply time, totals     |
  * | log.journal     | writer/position              | JSON: account, epoch, seq                                 |
  * | log.writer      | writer                       | JSON: last position                                       |
- * | log.owner       | id                           | the account that a shareable thing belongs to             |
- * | log.listed      | for whom/kind/id             | the same; see `listedFor` of a kind                       |
- * | log.blob        | blob/account/kind/id         | nothing while that record needs it, else since when not   |
+ * | log.owner       | id                           | the account that owns a shareable record                  |
+ * | log.listed      | audience/kind/id             | the owning account; see `listedFor` of a record kind      |
+ * | log.blob        | blob/account/kind/id         | empty while referenced, else when the reference ended     |
  *
  * Numbers in keys are decimal with 16 digits, so that keys sort as numbers do.
  */
@@ -52,12 +52,12 @@ export function recordKey(account: string, kind: string, id: string): string {
   return `${account}/${kind}/${id}`;
 }
 
-/** Everything below `parent/`. */
+/** Returns the range of all keys that start with `parent/`. */
 export function below(parent: string): { gte: string; lt: string } {
   return { gte: `${parent}/`, lt: `${parent}0` };
 }
 
-/** The reverse of `segmentKeyText`; undefined when it is not one. */
+/** Parses the output of `segmentKeyText`. Returns undefined for any other text. */
 export function parseSegmentKey(text: string): SegmentKey | undefined {
   const match = /^([0-9a-f]{16})\/(\d{16})\/([0-9a-f]{16})$/.exec(text);
   if (!match) return undefined;

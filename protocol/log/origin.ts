@@ -1,18 +1,24 @@
 /**
- * Whose entries of epoch 0 count for an account. A lease of epoch 0 is the word of the node that it names, so by itself it
- * allows any member to write anywhere: what the directory says of who made the account decides.
+ * Decides which node may write an account's epoch 0 entries. An epoch 0 lease is self-signed, so any member could issue
+ * one. The directory's record of the account's creator therefore decides.
  */
 
-/** `known`: what the directory has of the account; undefined when nothing. Gives a reason when they do not count. */
+/**
+ * Returns why a node's epoch 0 entries must be rejected, if they must. `known` is the account's directory entry, if
+ * any.
+ */
 export function whyNotOrigin(
   run: { node: string; pusher: string },
   known: { origin?: string | undefined } | undefined,
 ): string | undefined {
   if (known === undefined) {
-    // A node's own, which it has not claimed yet, or whose name is taken: its journal must not stop at them.
-    return run.node === run.pusher ? undefined : 'the account is not in the directory, and another node wrote it';
+    // Accept the sender's own accounts that are unclaimed or have a name conflict, so that they do not block its
+    // journal.
+    return run.node === run.pusher
+      ? undefined
+      : 'the account is not in the directory, and the sender is not the node that wrote the entries';
   }
-  // Claimed before the directory noted who did.
+  // An account without `origin` was claimed before the directory recorded creators.
   if (known.origin === undefined || known.origin === run.node) return undefined;
-  return 'it was written without a lease of the coordinator, by another node than made the account';
+  return "the entries were written without the coordinator's lease, by a node that did not create the account";
 }

@@ -1,7 +1,7 @@
 /**
- * Outlines on the disk. Each batch that changes some writes them as one row, so appending costs the same however large the account
- * is; opening an account reads these rows alone, and joins small ones when there are many. Rows are numbered, and what a
- * later one says of a record takes the place of what an earlier one says.
+ * Persists the record index. Each batch writes its changed summaries as one numbered row, so the cost of an append does
+ * not grow with the account. Later rows override earlier ones. Opening an account reads only these rows, and compacts
+ * small ones if there are many.
  */
 import { Slices } from '../runtime/slices.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
@@ -10,11 +10,11 @@ import { addOutlines, type Outline, Outlines } from './outline.js';
 import { putJson, type RowReader } from './rows.js';
 import type { ViewNews } from './view.js';
 
-/** What loading leaves in rows of a batch each. */
+/** Number of small rows above which loading compacts them. */
 const SMALL_ROWS_MAX = 64;
-/** A row of so many outlines is not joined with others any more. */
+/** Maximum number of summaries per row. Full rows are not compacted again. */
 const OUTLINES_PER_ROW = 10_000;
-/** Placing this many outlines counts as one step of a slice. */
+/** Number of merged summaries that count as one step towards yielding to the event loop. */
 const OUTLINES_PER_STEP = 50;
 
 type OutlinesByKind = ViewNews['outlines'];
@@ -27,20 +27,20 @@ interface SmallRow {
 export interface StoredOutlines {
   outlines: Outlines;
   times: Map<string, number>;
-  /** The number of the last row. */
+  /** The sequence number of the last index row. */
   last: number;
-  /** Joins small rows; to be written whenever, before anything else of the account. */
+  /** Optional operations that compact small rows. They must precede any other write to the account. */
   joining: StoreOp[];
 }
 
-/** What a view has to tell, as rows; `last` is the number of the last row before. */
+/** Converts a view's index changes to store operations. `last` is the number of the latest existing row. */
 export function newsOps(
   account: string,
   { outlines, times }: ViewNews,
   last: number,
 ): { ops: StoreOp[]; last: number } {
   const ops: StoreOp[] = [];
-  for (const some of inPieces(outlines)) ops.push(putJson(LOG_NAMESPACE.outline, rowKey(account, ++last), some));
+  for (const batch of splitIntoRows(outlines)) ops.push(putJson(LOG_NAMESPACE.outline, rowKey(account, ++last), batch));
   for (const [name, applied] of times) {
     ops.push({ ns: LOG_NAMESPACE.changed, key: `${account}/${name}`, value: String(applied) });
   }
@@ -57,23 +57,23 @@ export async function readOutlines(
   let small: SmallRow[] = [];
   for await (const [key, bytes] of store.iterate(LOG_NAMESPACE.outline, below(account))) {
     const all = rows.outlines(key, bytes);
-    for (const [kind, some] of all) outlines.load(kind, some);
+    for (const [kind, batch] of all) outlines.load(kind, batch);
     last = Number(key.slice(account.length + 1));
-    if (all.reduce((size, [, some]) => size + some.length, 0) >= OUTLINES_PER_ROW) small = [];
+    if (all.reduce((size, [, batch]) => size + batch.length, 0) >= OUTLINES_PER_ROW) small = [];
     else small.push({ key, found: all });
   }
   const ns = LOG_NAMESPACE.changed;
   for await (const [key, bytes] of store.iterate(ns, below(account))) {
     const applied = Number(Buffer.from(bytes).toString('latin1'));
-    if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a time');
+    if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a timestamp');
     times.set(key.slice(account.length + 1), applied);
   }
   if (small.length <= SMALL_ROWS_MAX) return { outlines, times, last, joining: [] };
-  return { outlines, times, ...(await join(account, small, last)) };
+  return { outlines, times, ...(await compactRows(account, small, last)) };
 }
 
-/** A long history leaves thousands of small rows, and other users must not wait while they are joined. */
-async function join(
+/** Compacts small rows. There may be thousands, so it yields to the event loop regularly. */
+async function compactRows(
   account: string,
   small: readonly SmallRow[],
   last: number,
@@ -84,20 +84,20 @@ async function join(
   const joining: StoreOp[] = [];
   for (const { key, found } of small) {
     joining.push({ ns, key, delete: true });
-    for (const [kind, some] of found) {
-      addOutlines(joined, kind, some);
-      if (slices.isDue(some.length / OUTLINES_PER_STEP)) await slices.pause();
+    for (const [kind, batch] of found) {
+      addOutlines(joined, kind, batch);
+      if (slices.isDue(batch.length / OUTLINES_PER_STEP)) await slices.pause();
     }
   }
-  for (const some of inPieces(joined)) {
-    // As bytes, because the store would encode all the texts of the batch in one turn.
-    joining.push({ ns, key: rowKey(account, ++last), value: Buffer.from(JSON.stringify(some)) });
+  for (const batch of splitIntoRows(joined)) {
+    // Encode now, because the store would otherwise encode all strings of the batch without yielding.
+    joining.push({ ns, key: rowKey(account, ++last), value: Buffer.from(JSON.stringify(batch)) });
     await slices.pause();
   }
   return { last, joining };
 }
 
-/** Of an account whose records are folded or looked through anew. */
+/** Returns the operations that delete an account's record index, before a rebuild. */
 export async function deleteOutlines(store: Pick<Store, 'iterate'>, account: string): Promise<StoreOp[]> {
   const ops: StoreOp[] = [];
   for (const ns of [LOG_NAMESPACE.outline, LOG_NAMESPACE.changed]) {
@@ -106,7 +106,7 @@ export async function deleteOutlines(store: Pick<Store, 'iterate'>, account: str
   return ops;
 }
 
-function* inPieces(outlines: OutlinesByKind): Generator<{ [kind: string]: Outline[] }> {
+function* splitIntoRows(outlines: OutlinesByKind): Generator<{ [kind: string]: Outline[] }> {
   let piece: { [kind: string]: Outline[] } = {};
   let size = 0;
   for (const [kind, ofKind] of outlines) {

@@ -1,9 +1,8 @@
 /**
- * What a view must know of every record without reading it: which there are, what is in which history, what is derived from
- * what. An account that was used for years has half a million records, and a page shows a few hundred of them; so the
- * outlines are kept in memory, and a record is read when somebody asks for it.
- *
- * Rejected: reading all records when an account is opened (half a minute, and two gigabytes of memory, for a million entries).
+ * The record index holds a small summary ("outline") of every record: that it exists, its history and what it derives
+ * from. An old account has half a million records and a page shows a few hundred, so only summaries stay in memory, and
+ * records are read on demand.
+ * Loading all records was rejected: it takes half a minute and 2 GB for a million entries.
  */
 import type { MadeFiles } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
@@ -14,67 +13,67 @@ import { asFarAsKnown, listsOf } from './merge.js';
 
 export interface Outline {
   id: string;
-  /** Its creation has not arrived: it is kept, and not shown. */
+  /** Set while the record's creation entry has not arrived. The record is stored but not visible. */
   hidden?: true;
-  /** Of a dataset or a collection. */
+  /** The history that contains the dataset or collection. */
   history?: string;
-  /** A collection inside another is no item of the history. */
+  /** Set for a collection inside another one, which is not a history item. */
   nested?: true;
-  /** Its number in the history, and the highest that it ever had when that is another. */
+  /** The item's number in its history. `hidMax` is its earlier number, if that was higher. */
   hid?: number;
   hidMax?: number;
-  /** What its state is derived from, as `kind/id`: a dataset's job, a collection's elements. */
+  /** The records from which this one's state derives, as `kind/id`: a dataset's job or a collection's elements. */
   from?: readonly string[];
-  /** A job without an outcome. */
+  /** Set for a job that has no outcome yet. */
   open?: true;
-  /** A job that also has the result of another run. */
+  /** Set for a job that also has a conflicting result from another run. */
   hasRivals?: true;
   tags?: readonly string[];
-  /** Of a dataset that is not purged: the blobs that it needs, each by the end of its id, and their sizes. */
+  /** The blobs of an unpurged dataset, as pairs of id suffix and size. */
   files?: readonly (readonly [blob: string, size: number])[];
 }
 
-/** 60 bits: enough to tell the blobs of one account apart. */
-const BLOB_END = 12;
-/** A few milliseconds of work. */
-const INDEXED_AT_ONCE = 4096;
+/** Length of the blob id suffix in summaries. About 60 bits suffice to distinguish the blobs of one account. */
+const BLOB_SUFFIX_LENGTH = 12;
+/** Items indexed per batch, which takes a few milliseconds. */
+const INDEX_BATCH_SIZE = 4096;
 const TAGGED: ReadonlySet<string> = new Set(['history', 'dataset', 'collection']);
 
-/** Whether such records are what a history holds. */
+/** Whether records of this kind are history items: datasets or collections. */
 export function isItem(kind: string): kind is 'dataset' | 'collection' {
   return kind === 'dataset' || kind === 'collection';
 }
 
 export function outlineOf(record: StoredRecord, outcomeOf: (job: string) => MadeFiles | undefined): Outline {
   const { kind, id, created, last, best } = record;
-  const outline: Outline = { id };
-  if (created === undefined) outline.hidden = true;
-  if (kind === 'job' && best.outcome === undefined) outline.open = true;
-  if (best.outcome?.rivals !== undefined) outline.hasRivals = true;
+  const summary: Outline = { id };
+  if (created === undefined) summary.hidden = true;
+  if (kind === 'job' && best.outcome === undefined) summary.open = true;
+  if (best.outcome?.rivals !== undefined) summary.hasRivals = true;
   const tags = TAGGED.has(kind) ? last.tags?.[1] : undefined;
-  if (Array.isArray(tags) && tags.length > 0) outline.tags = tags.filter((tag) => typeof tag === 'string');
-  if (!isItem(kind)) return outline;
-  const history = textOf(record, 'history');
-  if (history !== undefined) outline.history = history;
-  if (textOf(record, 'parent') !== undefined) outline.nested = true;
+  if (Array.isArray(tags) && tags.length > 0) summary.tags = tags.filter((tag) => typeof tag === 'string');
+  if (!isItem(kind)) return summary;
+  const history = getStringField(record, 'history');
+  if (history !== undefined) summary.history = history;
+  if (getStringField(record, 'parent') !== undefined) summary.nested = true;
   const [proposed, settled] = [last.hid?.[1], last.settledHid?.[1]].map((hid) => (typeof hid === 'number' ? hid : 0));
   const hid = settled || proposed;
-  if (hid) outline.hid = hid;
-  if (proposed && settled && proposed > settled) outline.hidMax = proposed;
-  const from = sourcesOf(record);
-  if (from.length > 0) outline.from = from;
-  if (kind === 'dataset' && !outline.hidden) {
+  if (hid) summary.hid = hid;
+  if (proposed && settled && proposed > settled) summary.hidMax = proposed;
+  const from = getSources(record);
+  if (from.length > 0) summary.from = from;
+  if (kind === 'dataset' && !summary.hidden) {
     const needs = KINDS.dataset.needs?.(asFarAsKnown(record) as Partial<DatasetRecord>, outcomeOf) ?? [];
-    const files = needs.flatMap(({ blob, size }) => (size ? [[blob.slice(-BLOB_END), size] as const] : []));
-    if (files.length > 0) outline.files = files;
+    const files = needs.flatMap(({ blob, size }) => (size ? [[blob.slice(-BLOB_SUFFIX_LENGTH), size] as const] : []));
+    if (files.length > 0) summary.files = files;
   }
-  return outline;
+  return summary;
 }
 
-export function addOutlines(kinds: Map<string, Map<string, Outline>>, kind: string, some: readonly Outline[]): void {
+export function addOutlines(kinds: Map<string, Map<string, Outline>>, kind: string, batch: readonly Outline[]): void {
   const ofKind = kinds.get(kind) ?? new Map<string, Outline>();
   kinds.set(kind, ofKind);
-  for (const one of some) ofKind.set(one.id, one);
+  for (const one of batch) ofKind.set(one.id, one);
 }
 
 export interface Items {
@@ -83,12 +82,12 @@ export interface Items {
   readonly hidMax: number;
 }
 
-/** What an account's things take and are marked with, each with the number of things that do. */
-interface Uses {
+/** Reference counts of an account's blobs and tags, and its total size. */
+interface UsageCounts {
   bytes: number;
   blobs: Map<string, { count: number; size: number }>;
   tags: Map<string, number>;
-  /** Made when it is asked for; it goes when a tag comes or goes. */
+  /** Cached sorted tags, cleared when a tag is added or removed. */
   sortedTags?: string[] | undefined;
 }
 
@@ -98,23 +97,23 @@ interface HistoryIndex {
   hidMax: number;
 }
 
-/** The outlines of one account, and what the API reads by. Each index is made when it is first asked for. */
+/** The record summaries of one account, with lazily built secondary indexes for API queries. */
 export class Outlines {
   private readonly kinds = new Map<string, Map<string, Outline>>();
-  private readonly shown = new Map<string, Shown>();
-  private readonly histories = new ItemIndex<HistoryIndex>(this.items(), placeItem);
-  /** `kind/id` → what is derived from it. */
-  private readonly dependents = new ItemIndex<string | Set<string>>(this.items(), noteSources);
-  private uses: Uses | undefined;
+  private readonly visible = new Map<string, SortedIds>();
+  private readonly histories = new ItemIndex<HistoryIndex>(this.items(), indexItem);
+  /** Maps each `kind/id` to the records that derive from it. */
+  private readonly dependents = new ItemIndex<string | Set<string>>(this.items(), indexSources);
+  private uses: UsageCounts | undefined;
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
 
-  /** As they were written: a later one takes the place of an earlier one. Only before anything is asked. */
-  load(kind: string, some: readonly Outline[]): void {
-    addOutlines(this.kinds, kind, some);
+  /** Loads stored summaries, with later ones replacing earlier ones. Call only before the first query. */
+  load(kind: string, batch: readonly Outline[]): void {
+    addOutlines(this.kinds, kind, batch);
   }
 
-  /** Records, shown or not. */
+  /** The number of records, including hidden ones. */
   get size(): number {
     let size = 0;
     for (const ofKind of this.kinds.values()) size += ofKind.size;
@@ -125,39 +124,39 @@ export class Outlines {
     return this.kinds.get(kind)?.get(id);
   }
 
-  /** False when it is known like that. */
-  set(kind: string, outline: Outline): boolean {
+  /** Adds or updates a summary. Returns false if it is unchanged. */
+  set(kind: string, summary: Outline): boolean {
     let ofKind = this.kinds.get(kind);
     if (!ofKind) {
       ofKind = new Map();
       this.kinds.set(kind, ofKind);
     }
-    const before = ofKind.get(outline.id);
-    if (before && isSame(before, outline)) return false;
-    ofKind.set(outline.id, outline);
-    if (!outline.hidden && (before === undefined || before.hidden)) this.shown.get(kind)?.add(outline.id);
+    const before = ofKind.get(summary.id);
+    if (before && isSame(before, summary)) return false;
+    ofKind.set(summary.id, summary);
+    if (!summary.hidden && (before === undefined || before.hidden)) this.visible.get(kind)?.add(summary.id);
     if (this.uses) {
-      countUses(this.uses, outline, 1);
+      countUses(this.uses, summary, 1);
       if (before) countUses(this.uses, before, -1);
     }
     if (kind === 'job' && this.open) {
-      if (isOpen(outline)) this.open.add(outline.id);
-      else this.open.delete(outline.id);
+      if (isOpen(summary)) this.open.add(summary.id);
+      else this.open.delete(summary.id);
     }
-    if (outline.hasRivals) this.withRivals?.add(outline.id);
+    if (summary.hasRivals) this.withRivals?.add(summary.id);
     if (!isItem(kind)) return true;
-    this.histories.change(kind, before, outline);
-    this.dependents.change(kind, before, outline);
+    this.histories.change(kind, before, summary);
+    this.dependents.change(kind, before, summary);
     return true;
   }
 
-  /** Shown records of a kind, in order of creation. */
+  /** Returns the ids of the visible records of a kind, in creation order. */
   inOrder(kind: string): readonly string[] {
-    let shown = this.shown.get(kind);
+    let shown = this.visible.get(kind);
     if (!shown) {
-      shown = new Shown();
+      shown = new SortedIds();
       for (const { id, hidden } of this.kinds.get(kind)?.values() ?? []) if (!hidden) shown.add(id);
-      this.shown.set(kind, shown);
+      this.visible.set(kind, shown);
     }
     return shown.inOrder();
   }
@@ -166,38 +165,38 @@ export class Outlines {
     return this.histories.whole().get(history);
   }
 
-  /** Histories in which two shown items have one number. */
+  /** Yields the histories in which two visible items have the same number. */
   *withCollisions(): Iterable<string> {
     for (const [history, { datasets, collections }] of this.histories.whole()) {
       const taken = new Set<number | undefined>();
       let shown = 0;
       for (const [kind, ids] of [['dataset', datasets] as const, ['collection', collections] as const]) {
         for (const id of ids) {
-          const outline = this.get(kind, id);
-          if (outline === undefined || outline.hidden) continue;
+          const summary = this.get(kind, id);
+          if (summary === undefined || summary.hidden) continue;
           shown += 1;
-          taken.add(outline.hid);
+          taken.add(summary.hid);
         }
       }
       if (taken.size < shown) yield history;
     }
   }
 
-  /** Shown jobs without an outcome, in order of creation. */
+  /** Returns the ids of visible unfinished jobs, in creation order. */
   openJobs(): string[] {
     return [...this.openJobIds()].sort();
   }
 
-  /** The same in no order. */
+  /** Returns the ids of visible unfinished jobs, unordered. */
   openJobIds(): ReadonlySet<string> {
     if (!this.open) {
       this.open = new Set();
-      for (const outline of this.kinds.get('job')?.values() ?? []) if (isOpen(outline)) this.open.add(outline.id);
+      for (const summary of this.kinds.get('job')?.values() ?? []) if (isOpen(summary)) this.open.add(summary.id);
     }
     return this.open;
   }
 
-  /** May also name a job whose only rival has become its outcome since. */
+  /** Returns the ids of jobs with conflicting results. May include jobs whose conflict has since disappeared. */
   jobsWithRivals(): ReadonlySet<string> {
     if (!this.withRivals) {
       this.withRivals = new Set();
@@ -206,7 +205,7 @@ export class Outlines {
     return this.withRivals;
   }
 
-  /** Bytes of all blobs, each once however many datasets show it, and all tags, sorted. */
+  /** Returns the total size of all distinct blobs, and a sorted list of all tags. */
   usage(): { bytes: number; tags: string[] } {
     const uses = this.allUses();
     uses.sortedTags ??= [...uses.tags.keys()].sort();
@@ -217,28 +216,28 @@ export class Outlines {
     return this.allUses().bytes;
   }
 
-  private allUses(): Uses {
+  private allUses(): UsageCounts {
     if (!this.uses) {
       this.uses = { bytes: 0, blobs: new Map(), tags: new Map() };
-      for (const outlines of this.kinds.values()) for (const one of outlines.values()) countUses(this.uses, one, 1);
+      for (const summaries of this.kinds.values()) for (const one of summaries.values()) countUses(this.uses, one, 1);
     }
     return this.uses;
   }
 
-  /** Names (`kind/id`) of what is derived from that. */
+  /** Returns the `kind/id` of each record that derives from the given one. */
   derivedFrom(name: string): Iterable<string> {
     const found = this.dependents.whole().get(name);
     return typeof found === 'string' ? [found] : (found ?? []);
   }
 
-  /** Makes a piece of the indexes that a page and a change need. True while more is to be made. */
+  /** Builds one batch of the history and dependency indexes. Returns true while work remains. */
   indexSome(): boolean {
-    return this.histories.build(INDEXED_AT_ONCE) || this.dependents.build(INDEXED_AT_ONCE);
+    return this.histories.build(INDEX_BATCH_SIZE) || this.dependents.build(INDEX_BATCH_SIZE);
   }
 
   private *items(): Iterator<[ItemKind, Outline]> {
-    for (const [kind, outlines] of this.kinds) {
-      if (isItem(kind)) for (const one of outlines.values()) yield [kind, one];
+    for (const [kind, summaries] of this.kinds) {
+      if (isItem(kind)) for (const one of summaries.values()) yield [kind, one];
     }
   }
 }
@@ -247,15 +246,15 @@ function isOpen({ open, hidden }: Outline): boolean {
   return open === true && !hidden;
 }
 
-/** Ids of one kind by their order, which is that of creation. */
-class Shown {
+/** A lazily sorted list of record ids. Id order is creation order. */
+class SortedIds {
   private ids: string[] = [];
   private sorted = true;
 
   add(id: string): void {
     const last = this.ids.at(-1);
     if (last !== undefined && id < last) {
-      // A new list: one that is being walked keeps its order.
+      // Copy the list, so that an iteration in progress still sees a sorted one.
       if (this.sorted) this.ids = this.ids.slice();
       this.sorted = false;
     }
@@ -271,7 +270,7 @@ class Shown {
   }
 }
 
-function placeItem(
+function indexItem(
   histories: Map<string, HistoryIndex>,
   kind: 'dataset' | 'collection',
   before: Outline | undefined,
@@ -290,17 +289,20 @@ function placeItem(
   if (hidMax > index.hidMax) index.hidMax = hidMax;
 }
 
-/** Most have one: a set for each would take more memory than all outlines. */
+/**
+ * The dependents of each record. A single one is stored as a string, since a `Set` per record would use too much
+ * memory.
+ */
 type Dependents = Map<string, string | Set<string>>;
 
-function noteSources(dependents: Dependents, kind: string, before: Outline | undefined, outline: Outline): void {
-  const name = `${kind}/${outline.id}`;
+function indexSources(dependents: Dependents, kind: string, before: Outline | undefined, summary: Outline): void {
+  const name = `${kind}/${summary.id}`;
   for (const source of before?.from ?? []) {
     const known = dependents.get(source);
     if (known === name) dependents.delete(source);
     else if (typeof known === 'object') known.delete(name);
   }
-  for (const source of outline.from ?? []) {
+  for (const source of summary.from ?? []) {
     const known = dependents.get(source);
     if (known === undefined) dependents.set(source, name);
     else if (typeof known === 'object') known.add(name);
@@ -308,7 +310,7 @@ function noteSources(dependents: Dependents, kind: string, before: Outline | und
   }
 }
 
-function countUses(uses: Uses, { hidden, tags = [], files = [] }: Outline, by: 1 | -1): void {
+function countUses(uses: UsageCounts, { hidden, tags = [], files = [] }: Outline, by: 1 | -1): void {
   if (hidden) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
@@ -349,9 +351,9 @@ function areSame(a: readonly unknown[] = [], b: readonly unknown[] = []): boolea
   return a.length === b.length && a.every((one, index) => one === b[index]);
 }
 
-/** What a dataset's or a collection's state is derived from. */
-function sourcesOf(record: StoredRecord): string[] {
-  const job = textOf(record, 'job');
+/** Returns the `kind/id` of the records from which a dataset's or collection's state derives. */
+function getSources(record: StoredRecord): string[] {
+  const job = getStringField(record, 'job');
   const sources = job === undefined ? [] : [`job/${job}`];
   const elements = record.last.elements?.[1];
   for (const element of [...(Array.isArray(elements) ? elements : []), ...(listsOf(record).elements?.items ?? [])]) {
@@ -361,7 +363,7 @@ function sourcesOf(record: StoredRecord): string[] {
   return sources;
 }
 
-function textOf(record: StoredRecord, field: string): string | undefined {
+function getStringField(record: StoredRecord, field: string): string | undefined {
   const value = record.last[field]?.[1];
   return typeof value === 'string' ? value : undefined;
 }

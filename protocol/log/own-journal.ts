@@ -1,6 +1,6 @@
 /**
- * The journal of this process: what it writes, over all accounts, in the order in which it does, under a random writer id. An
- * id is used by one process, and by none any more after a write failed.
+ * This process's journal: its entries across all accounts, in write order, under a random writer id. An id belongs to
+ * one process and is retired after a failed write.
  */
 
 import type { SegmentKey, WriterId } from '../account/entry.js';
@@ -11,7 +11,7 @@ import { LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { putJson } from './rows.js';
 
 const WRITER_BYTES = 8;
-const TRIES_MAX = 20;
+const ATTEMPTS_MAX = 20;
 
 export interface OwnJournalDeps {
   store: Pick<Store, 'get'>;
@@ -34,7 +34,7 @@ export class OwnJournal {
     return this.current;
   }
 
-  /** What to write with entries that are applied at this time. */
+  /** Assigns journal positions to entries, and returns the store operations to commit with them. */
   add(entries: readonly (SegmentKey & { seq: number })[], applied: number): StoreOp[] {
     const { writer } = this;
     let position = this.marks.last;
@@ -45,22 +45,22 @@ export class OwnJournal {
     return [...ops, journalEnd(writer, position)];
   }
 
-  /** See AccountLog.writtenBy. */
+  /** Returns the journal position that covers all writes applied up to the given time. */
   writtenBy(applied: number): { writer: WriterId; position: number } {
     return { writer: this.current, position: this.marks.through(applied) };
   }
 
-  /** See JournalMarks.rewind. */
+  /** Clamps the recorded apply times to `now` after the clock was set back. */
   rewind(now: number): void {
     this.marks.rewind(now);
   }
 
-  /** An id that nobody here has used. */
+  /** Generates a random writer id that is not yet in the store. */
   drawWriter(): Promise<WriterId> {
     return drawWriter(this.deps);
   }
 
-  /** From now on, with an empty journal. */
+  /** Switches to a new writer id with an empty journal. */
   goOnAs(writer: WriterId): void {
     this.current = writer;
     this.marks = new JournalMarks();
@@ -72,9 +72,9 @@ export function journalEnd(writer: WriterId, last: number): StoreOp {
 }
 
 async function drawWriter({ store, random }: OwnJournalDeps): Promise<WriterId> {
-  for (let tries = 0; tries < TRIES_MAX; tries++) {
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const writer = randomHex(random, WRITER_BYTES);
     if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) return writer;
   }
-  throw new Error('the source of randomness repeats itself');
+  throw new Error('failed to generate an unused writer id');
 }

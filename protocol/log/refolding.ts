@@ -1,6 +1,6 @@
 /**
- * Accounts that another version folded lack the rows that this one keeps beside their records. Who reads such rows over all
- * accounts waits here until each was read once, which folds it anew.
+ * Accounts stored by another reducer version lack this version's index rows. Queries across all accounts use this
+ * module to wait until each such account has been loaded, which rebuilds it.
  */
 import type { Store } from '../runtime/store/store.js';
 import { logErrors } from './errors.js';
@@ -16,9 +16,9 @@ export class Refolding {
     private readonly deps: {
       store: Pick<Store, 'iterate'>;
       rows: RowReader;
-      /** Reads an account, and folds it anew when another version did. */
+      /** Loads an account, which rebuilds it if it is from another reducer version. */
       load: (account: string) => Promise<unknown>;
-      /** An erased account is never folded again, so nobody waits for it. */
+      /** Whether an account is erased. Erased accounts are never rebuilt, so they are skipped. */
       isErased?: ((account: string) => boolean) | undefined;
     },
   ) {}
@@ -31,13 +31,16 @@ export class Refolding {
     return this.done;
   }
 
-  /** Somebody has gone over all accounts and found none of another version. This version never makes one. */
+  /** Records that a full scan found no outdated accounts. None can appear while this version runs. */
   noneIsOld(): void {
     this.done ??= Promise.resolve();
     this.isSaved = true;
   }
 
-  /** The rows are on the disk: one that is full lacks what it could not take. Error: `log/not-folded`. */
+  /**
+   * Waits until all rebuilt index rows are on disk.
+   * @throws `log/not-folded` if some could not be saved, for example on a full disk
+   */
   async whenSaved(): Promise<void> {
     if (this.isSaved) return;
     await this.loadOld();

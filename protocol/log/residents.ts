@@ -1,46 +1,44 @@
 /**
- * Which accounts stay in memory when not all of them fit. Memory is counted in records. An account that is being worked on
- * never goes. The others stand in three lines:
- *
- * - `passing`: read only for a pass over many accounts. These go first, the latest first, so that a pass pushes nobody out,
- *   and the next pass still finds as many as there was room for.
- * - `small`: the least recently used goes first. Reading one again takes milliseconds.
- * - `large`: reading one again may take seconds, so one that was used lately gives up only the records that it has read, and
- *   keeps its outlines. Together the large ones take at most half of the room away from the small ones.
- *
- * Rejected: one line for all. An account that does not fit would push everybody out, and then itself, at each request.
+ * The eviction policy of the account cache, with memory measured in records. Accounts in use are never evicted. The
+ * others are in one of three queues:
+ * - `passing`: loaded only for a scan. Evicted first, newest first, so that a scan displaces no active account and the
+ *   next scan still gets cache hits.
+ * - `small`: least recently used first. Reloading takes milliseconds.
+ * - `large`: reloading may take seconds, so a recently used one drops its records but retains its index. Large accounts
+ *   take at most half the capacity from small ones.
+ * A single LRU queue was rejected: an oversized account would evict all others, and then itself, on every request.
  */
 import type { Clock } from '../runtime/clock.js';
 import type { AccountState } from './account-state.js';
 
-/** What is kept for an account beside its records and outlines takes the memory of about so many records. */
+/** The fixed memory overhead of a cached account, in records. */
 const ACCOUNT_WEIGHT = 8;
-/** Each start of a node that writes to the account adds a segment. So many take the memory of a record. */
+/** Number of segments that use as much memory as one record. Each start of a writing node adds a segment. */
 const SEGMENTS_PER_RECORD = 2;
-/** An account with so many records is large, whatever the bound. */
+/** Number of records at which an account counts as large, regardless of the cache size. */
 const LARGE_RECORDS = 10_000;
-/** A large account that nobody has asked for in this time is not open in a browser. */
+/** Idle time after which a large account is assumed not to be open in a browser. */
 const IN_USE_MS = 60_000;
 
 interface Resident {
   readonly state: AccountState;
-  line: Line;
+  line: LruQueue;
   weight: number;
   usedAt: number;
 }
 
-/** In order of use, the latest last. */
-class Line {
+/** A queue of cached accounts, least recently used first. */
+class LruQueue {
   readonly residents = new Set<Resident>();
   weight = 0;
 }
 
 export class Residents {
   private readonly all = new Map<string, Resident>();
-  private readonly passing = new Line();
-  private readonly small = new Line();
-  private readonly large = new Line();
-  /** Records are read after a view was handed out, so these accounts weigh more than was counted. */
+  private readonly passing = new LruQueue();
+  private readonly small = new LruQueue();
+  private readonly large = new LruQueue();
+  /** Accounts that have loaded more records since their weight was last computed. */
   private readonly grown = new Set<string>();
 
   constructor(
@@ -52,7 +50,7 @@ export class Residents {
     return this.all.get(account)?.state;
   }
 
-  /** It is passing until it is `used`. */
+  /** Adds an account to the scan queue, where it stays until `used` is called. */
   add(state: AccountState): void {
     const resident = { state, line: this.passing, weight: 0, usedAt: 0 };
     this.all.set(state.account, resident);
@@ -64,7 +62,7 @@ export class Residents {
     const resident = this.all.get(state.account);
     if (resident === undefined) return;
     const isLarge = state.view.size >= Math.min(LARGE_RECORDS, this.options.viewRecordsMax / 2);
-    leave(resident);
+    dequeue(resident);
     resident.line = isLarge ? this.large : this.small;
     resident.line.residents.add(resident);
     resident.line.weight += resident.weight;
@@ -75,7 +73,7 @@ export class Residents {
     this.grown.add(account);
   }
 
-  /** Called when work on an account has ended: makes room if there is too little. */
+  /** Called when an operation on an account finishes. Evicts accounts if the cache is over its limit. */
   released(state: AccountState): void {
     const released = this.all.get(state.account);
     if (released?.state !== state) return;
@@ -85,13 +83,13 @@ export class Residents {
     if (released.line === this.passing && state.users === 0) this.evict(released);
     this.evictFrom(this.passing, () => this.excess() > 0);
     const { viewRecordsMax } = this.options;
-    this.lightenLarge(() => this.excess() > 0 && this.large.weight > viewRecordsMax / 2);
+    this.shrinkLarge(() => this.excess() > 0 && this.large.weight > viewRecordsMax / 2);
     this.evictFrom(this.small, () => this.excess() > 0 && this.small.weight > viewRecordsMax / 2);
   }
 
   remove(account: string): void {
     const resident = this.all.get(account);
-    if (resident !== undefined) leave(resident);
+    if (resident !== undefined) dequeue(resident);
     this.all.delete(account);
   }
 
@@ -100,7 +98,7 @@ export class Residents {
   }
 
   clear(): void {
-    for (const resident of this.all.values()) leave(resident);
+    for (const resident of this.all.values()) dequeue(resident);
     this.all.clear();
     this.grown.clear();
   }
@@ -124,14 +122,14 @@ export class Residents {
     this.grown.clear();
   }
 
-  private evictFrom(line: Line, isTooFull: () => boolean): void {
-    for (const resident of line.residents) {
+  private evictFrom(queue: LruQueue, isTooFull: () => boolean): void {
+    for (const resident of queue.residents) {
       if (!isTooFull()) return;
       if (resident.state.users === 0) this.evict(resident);
     }
   }
 
-  private lightenLarge(isTooFull: () => boolean): void {
+  private shrinkLarge(isTooFull: () => boolean): void {
     const now = this.deps.clock.now();
     for (const resident of this.large.residents) {
       if (!isTooFull()) return;
@@ -145,13 +143,13 @@ export class Residents {
   }
 
   private evict(resident: Resident): void {
-    leave(resident);
+    dequeue(resident);
     this.all.delete(resident.state.account);
     this.deps.onEvicted(resident.state);
   }
 }
 
-function leave(resident: Resident): void {
+function dequeue(resident: Resident): void {
   resident.line.residents.delete(resident);
   resident.line.weight -= resident.weight;
 }

@@ -1,6 +1,6 @@
 /**
- * The rows that the account log keeps in the store, and how they are read back. A row that cannot be read is reported
- * with folder and key and is never written over: what looks like damage may be all that is left of somebody's work.
+ * Schemas and readers for the account log's store rows. An unreadable row is reported with its folder and key, and is
+ * never overwritten, since it may be the only remaining copy of a user's work.
  */
 import { z } from 'zod';
 import type { StoredRecord } from '../account/patch.js';
@@ -18,7 +18,7 @@ const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
 
 export const segmentRow = z.object({
   lease: z.string(),
-  /** PeerId of the node that the lease is for: its signature is on the heads. */
+  /** PeerId of the lease holder, which signs the segment's heads. */
   node: z.string(),
   base: vectorSchema,
 });
@@ -31,9 +31,11 @@ export const positionRow = z.object({
   hash: z.string().regex(/^[0-9a-f]{64}$/),
   /** The time of the last entry. */
   time: hex16,
-  /** The bytes of all entries so far. */
+  /** The total size of the segment's entries, in bytes. */
   bytes: count,
-  /** The newest stored head, and the one before it that is kept; only in segments of other nodes. See account-state.ts. */
+  /**
+   * The newest signed head of another node's segment. `checkpoint` is the previous retained one. See account-state.ts.
+   */
   head: headMark.optional(),
   checkpoint: headMark.optional(),
 });
@@ -43,11 +45,11 @@ export const accountRow = z.object({
   reducer: z.number().int(),
   clock: hex16,
   applied: count,
-  /** See ShownTimes. */
+  /** The time displayed instead of future timestamps. See `ShownTimes`. */
   substitute: count.optional(),
-  /** Outlines are kept beside the records. Programs that know of none leave it out when they write this row. */
+  /** Set if the record index is up to date. Versions without that index omit the field when they write this row. */
   outlines: z.literal(1).optional(),
-  /** They leave this out too. Totals that make no sense count as none, because they can be counted again. */
+  /** The account's totals. Older versions omit them. Invalid totals are ignored, since they can be recomputed. */
   tally: tallySchema.optional().catch(undefined),
 });
 export type AccountRow = z.output<typeof accountRow>;
@@ -65,7 +67,7 @@ export function putRecord(account: string, record: StoredRecord): StoreOp {
   return putJson(LOG_NAMESPACE.record, recordKey(account, record.kind, record.id), record);
 }
 
-/** Reads rows of one store. */
+/** Parses and validates the account log's store rows. */
 export class RowReader {
   constructor(private readonly options: { folder: string }) {}
 
@@ -75,11 +77,11 @@ export class RowReader {
 
   json<S extends z.ZodType>(schema: S, ns: string, key: string, bytes: Uint8Array): z.output<S> {
     const parsed = schema.safeParse(this.parse(ns, key, bytes));
-    if (!parsed.success) throw this.corrupt(ns, key, 'it does not have the shape of its kind', parsed.error);
+    if (!parsed.success) throw this.corrupt(ns, key, 'it does not match its schema', parsed.error);
     return parsed.data;
   }
 
-  /** Checked by hand: a view has tens of thousands of them. */
+  /** Parses a record row. Validates without zod for speed, since a view has tens of thousands of records. */
   record(key: string, bytes: Uint8Array): StoredRecord {
     const ns = LOG_NAMESPACE.record;
     const value = this.parse(ns, key, bytes) as Partial<StoredRecord> | null;
@@ -92,19 +94,19 @@ export class RowReader {
       isObject(value.best) &&
       Number.isSafeInteger(value.applied) &&
       (value.created === undefined || typeof value.created === 'string');
-    if (!isRecord) throw this.corrupt(ns, key, 'it does not have the shape of a record');
+    if (!isRecord) throw this.corrupt(ns, key, 'it is not a valid record');
     return value as StoredRecord;
   }
 
-  /** Also by hand. */
+  /** Parses a record index row, validating without zod for speed. */
   outlines(key: string, bytes: Uint8Array): [kind: string, Outline[]][] {
     const ns = LOG_NAMESPACE.outline;
     const value = this.parse(ns, key, bytes);
     const all: [string, Outline[]][] = [];
     for (const [kind, outlines] of isObject(value) ? Object.entries(value) : [['', undefined]]) {
-      if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is no list of outlines');
+      if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is not a valid record index row');
       for (const outline of outlines) {
-        if (typeof outline?.id !== 'string') throw this.corrupt(ns, key, 'it is no list of outlines');
+        if (typeof outline?.id !== 'string') throw this.corrupt(ns, key, 'it is not a valid record index row');
       }
       all.push([kind as string, outlines]);
     }

@@ -1,7 +1,6 @@
 /**
- * Whether a run of entries from a peer may be taken. Two questions, each answered before anything is stored: may its
- * writer write this segment and did it sign for these entries (`checkRun`), and do they continue what is here
- * (`settleRun`).
+ * Validates a batch ("run") of entries from a peer before anything is stored. `checkRun` verifies the writer's lease
+ * and signature, and `settleRun` verifies that the entries continue the local copy.
  */
 
 import { segmentKeyText } from '../account/entry.js';
@@ -22,7 +21,7 @@ import {
 } from './segment.js';
 import type { SegmentTrust } from './trust.js';
 
-/** A run whose lease and head hold. */
+/** A batch of entries whose lease and signed head have been verified. */
 export interface OfferedRun extends Omit<SegmentRun, 'head'> {
   text: string;
   node: string;
@@ -31,7 +30,10 @@ export interface OfferedRun extends Omit<SegmentRun, 'head'> {
   headToken: string;
 }
 
-/** Errors: `log/untrusted`. */
+/**
+ * Verifies the shape, size, lease and signed head of a batch of entries.
+ * @throws `log/untrusted`
+ */
 export function checkRun(trust: Pick<SegmentTrust, 'checkLease' | 'openHead'>, input: SegmentRun): OfferedRun {
   const parsed = segmentRunSchema.safeParse(input);
   if (!parsed.success) {
@@ -41,13 +43,13 @@ export function checkRun(trust: Pick<SegmentTrust, 'checkLease' | 'openHead'>, i
   const run = parsed.data;
   const text = segmentKeyText(run.key);
   const bytes = run.entries.reduce((sum, entry) => sum + entry.byteLength, 0);
-  if (bytes > RUN_BYTES_MAX) throw untrusted(text, `it has ${bytes} bytes, at most ${RUN_BYTES_MAX} are taken`);
-  const { node, isGuest } = blame(text, 'its lease', () => trust.checkLease(run.lease, run.key));
-  const { payload: head, signer } = blame(text, 'its head', () => trust.openHead(run.head));
-  if (signer !== node) throw untrusted(text, 'its head is not signed by the node that the lease is for');
-  if (segmentKeyText(head) !== text) throw untrusted(text, 'its head is of another segment');
+  if (bytes > RUN_BYTES_MAX) throw untrusted(text, `the batch has ${bytes} bytes, and the limit is ${RUN_BYTES_MAX}`);
+  const { node, isGuest } = verifyOrReject(text, 'the lease', () => trust.checkLease(run.lease, run.key));
+  const { payload: head, signer } = verifyOrReject(text, 'the signed head', () => trust.openHead(run.head));
+  if (signer !== node) throw untrusted(text, 'the head is not signed by the lease holder');
+  if (segmentKeyText(head) !== text) throw untrusted(text, 'the head belongs to another segment');
   const last = run.from + run.entries.length - 1;
-  if (head.seq !== last) throw untrusted(text, `its head covers entry ${head.seq}, the run ends at ${last}`);
+  if (head.seq !== last) throw untrusted(text, `the head covers entry ${head.seq}, but the batch ends at ${last}`);
   return { ...run, text, node, isGuest, head, headToken: run.head };
 }
 
@@ -56,13 +58,13 @@ export type RunVerdict =
   | { refused?: undefined; fresh: ChainedEntry[] };
 
 export interface RunContext {
-  /** The segment is one that this process writes: nobody else can have more of it. */
+  /** Whether this process writes the segment, in which case no peer can have more of it. */
   isOwn: boolean;
-  /** What is stored at a seq that is here. */
+  /** Returns the chain hash and timestamp of a locally stored entry. */
   entry: (seq: number) => Promise<{ hash: Uint8Array; time: string }>;
 }
 
-/** `segment` is what is here of it, all of it on disk. `fresh` are the entries that continue it, maybe none. */
+/** Checks a batch against the local, fully committed `segment`. Returns a rejection, or the new entries in `fresh`. */
 export async function settleRun(
   run: OfferedRun,
   segment: SegmentState | undefined,
@@ -71,8 +73,8 @@ export async function settleRun(
   const { key, text, head } = run;
   const have = segment?.chain.seq ?? 0;
   const header = headerHash({ key, lease: run.lease, base: run.base });
-  if (segment && Buffer.compare(header, headerHash(segment)) !== 0) return broken(text, 1);
-  if (context.isOwn && head.seq > have) return broken(text, head.seq);
+  if (segment && Buffer.compare(header, headerHash(segment)) !== 0) return rejectAsFork(text, 1);
+  if (context.isOwn && head.seq > have) return rejectAsFork(text, head.seq);
   if (run.from > have + 1) {
     const data = { segment: text, from: run.from, has: have, hash: segment && toHex(segment.chain.hash) };
     return { refused: logErrors('gap', data), alarm: false };
@@ -82,23 +84,24 @@ export async function settleRun(
     if (segment && seq === have) return segment.chain;
     return { seq, ...(await context.entry(seq)) };
   };
-  // The writer signed for it, so another hash than ours is no damage on the way.
-  if (head.seq <= have && toHex((await at(head.seq)).hash) !== head.hash) return broken(text, head.seq);
+  // The writer signed this hash, so a mismatch is a fork and not corruption in transit.
+  if (head.seq <= have && toHex((await at(head.seq)).hash) !== head.hash) return rejectAsFork(text, head.seq);
   const followed = followChain(key, await at(run.from - 1), run.entries);
   if ('reason' in followed) return { refused: untrusted(text, followed.reason), alarm: false };
   const { entries } = followed;
   const end = entries.at(-1);
   if (end && toHex(end.hash) !== head.hash) {
-    return { refused: untrusted(text, 'its entries do not lead to the hash that its head signs'), alarm: false };
+    return { refused: untrusted(text, 'the entries do not match the hash in the signed head'), alarm: false };
   }
-  const barred = run.isGuest ? entries.find(({ entry }) => isHomeOnly(entry)) : undefined;
-  if (barred) return { refused: untrusted(text, `only the home may write its ${barred.entry.type}`), alarm: false };
+  const forbidden = run.isGuest ? entries.find(({ entry }) => isHomeOnly(entry)) : undefined;
+  if (forbidden)
+    return { refused: untrusted(text, `only the home node may write ${forbidden.entry.type} entries`), alarm: false };
   const overlap = have >= run.from ? entries[have - run.from] : undefined;
-  if (segment && overlap && Buffer.compare(overlap.hash, segment.chain.hash) !== 0) return broken(text, have);
+  if (segment && overlap && Buffer.compare(overlap.hash, segment.chain.hash) !== 0) return rejectAsFork(text, have);
   return { fresh: entries.filter(({ entry }) => entry.seq > have) };
 }
 
-function broken(segment: string, seq: number): RunVerdict {
+function rejectAsFork(segment: string, seq: number): RunVerdict {
   return { refused: logErrors('chain-broken', { segment, seq }), alarm: true };
 }
 
@@ -106,10 +109,10 @@ function untrusted(segment: string, reason: string, cause?: unknown): DomainErro
   return logErrors('untrusted', { segment, reason }, { cause });
 }
 
-function blame<T>(segment: string, what: string, check: () => T): T {
+function verifyOrReject<T>(segment: string, what: string, check: () => T): T {
   try {
     return check();
   } catch (error) {
-    throw untrusted(segment, `${what} does not hold: ${describeError(error)}`, error);
+    throw untrusted(segment, `${what} is invalid: ${describeError(error)}`, error);
   }
 }

@@ -1,4 +1,4 @@
-/** The log's view of trust, on the project's tokens: leases and signed heads. */
+/** Implements the log's lease checks and head signatures with signed tokens. */
 
 import type { SegmentKey } from '../account/entry.js';
 import { checkSegmentLease } from '../trust/guest-lease.js';
@@ -15,7 +15,7 @@ export interface SegmentTrustDeps {
   signer: Signer;
   /** PeerId of the network's coordinator; undefined while this process belongs to no network. */
   coordinator: () => string | undefined;
-  /** Which node made the account, as far as is known here; entries of epoch 0 of any other are refused. */
+  /** Returns the node that created the account, if known. Epoch 0 entries from any other node are rejected. */
   origin?: (account: string) => string | undefined;
 }
 
@@ -33,8 +33,8 @@ export function createSegmentTrust({ signer, coordinator, origin }: SegmentTrust
         checkInstitutionLease(lease, { coordinator: coordinator() });
         return { node: lease.node };
       }
-      const maker = lease.epoch === 0 ? origin?.(lease.account) : undefined;
-      if (maker !== undefined && maker !== lease.node) throw logErrors('other-origin', { account: lease.account });
+      const creator = lease.epoch === 0 ? origin?.(lease.account) : undefined;
+      if (creator !== undefined && creator !== lease.node) throw logErrors('other-origin', { account: lease.account });
       return standIn === undefined ? { node: lease.node } : { node: standIn, isGuest: true };
     },
   };

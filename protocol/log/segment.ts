@@ -1,7 +1,7 @@
 /**
- * The bytes of a segment and its hash chain: `hash 0 = H(header)`, `hash n = H(hash n-1 ‖ bytes of entry n)`, BLAKE3.
- * The header holds the key, the lease and the base, so an entry needs to repeat none of them: moved to another segment
- * it breaks the chain. The bytes that are hashed are the bytes that are stored and sent; nothing is ever re-encoded.
+ * Segment encoding and its BLAKE3 hash chain: `hash 0 = H(header)`, `hash n = H(hash n-1 ‖ bytes of entry n)`. The
+ * header holds the key, lease and base, so entries do not repeat them, and an entry moved to another segment breaks the
+ * chain. The hashed bytes are stored and sent as they are, never re-encoded.
  */
 import { z } from 'zod';
 import { type Entry, type HybridTime, type JsonObject, type SegmentKey, segmentKeyText } from '../account/entry.js';
@@ -13,13 +13,13 @@ import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/message
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
 
-/** Payload plus what surrounds it. */
+/** Maximum size of an encoded entry: the payload plus its envelope. */
 export const ENTRY_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX + 1024;
 export const TYPE_LENGTH_MAX = 128;
 export const PAYLOAD_DEPTH_MAX = 100;
-/** What one run may hold: it has to fit into one message, also in base64, beside lease, base and head. */
+/** Maximum entry bytes per batch, so that it fits in one message as base64, together with its lease, base and head. */
 export const RUN_BYTES_MAX = (LIMITS.log.messageBytesMax / 8) * 5;
-/** Entries of one run: a bound for many empty ones. */
+/** Maximum number of entries per batch, which limits batches of tiny entries. */
 export const RUN_ENTRIES_MAX = 100_000;
 export const BASE_SEGMENTS_MAX = 1000;
 export const TOKEN_LENGTH_MAX = 16 * 1024;
@@ -30,7 +30,7 @@ export interface SegmentHeader {
   base: Vector;
 }
 
-/** What a head says; the payload of a token of kind `head`. */
+/** The payload of a signed `head` token: a segment's key, length and chain hash. */
 export interface SegmentHead extends SegmentKey, SegmentPosition {}
 
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
@@ -76,7 +76,7 @@ export function toHex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex');
 }
 
-/** The payload as it will be read back, and its size: what a caller passed is never kept. */
+/** Serialises a payload as JSON, so that no reference to the caller's object is retained. */
 export function payloadBytes(payload: JsonObject): Uint8Array {
   return Buffer.from(JSON.stringify(payload));
 }
@@ -86,18 +86,18 @@ export function payloadOf(bytes: Uint8Array): unknown {
   return JSON.parse(buffer.toString());
 }
 
-type Place = Omit<Entry, keyof SegmentKey | 'payload'>;
+type EntryEnvelope = Omit<Entry, keyof SegmentKey | 'payload'>;
 
-/** Field by field, because Node 20 takes ten times as long to spread two objects into one. */
+/** Assembles an entry field by field, because spreading two objects is ten times slower in Node 20. */
 export function entryOf(
   { account, epoch, writer }: SegmentKey,
-  { seq, time, type, version }: Place,
+  { seq, time, type, version }: EntryEnvelope,
   payload: JsonObject,
 ): Entry {
   return { account, epoch, writer, seq, time, type, version, payload };
 }
 
-export function encodeEntry(entry: Place, payload: Uint8Array): Uint8Array {
+export function encodeEntry(entry: EntryEnvelope, payload: Uint8Array): Uint8Array {
   return LogEntry.encode({
     seq: entry.seq,
     time: entry.time,
@@ -107,25 +107,32 @@ export function encodeEntry(entry: Place, payload: Uint8Array): Uint8Array {
   });
 }
 
-/** Throws an Error that says what is wrong with the bytes. */
+/**
+ * Decodes and validates an entry.
+ * @throws An `Error` that describes the problem
+ */
 export function decodeEntry(key: SegmentKey, bytes: Uint8Array): Entry {
-  if (bytes.byteLength > ENTRY_BYTES_MAX) throw new Error(`it has ${bytes.byteLength} bytes`);
+  if (bytes.byteLength > ENTRY_BYTES_MAX) throw new Error(`it is too large (${bytes.byteLength} bytes)`);
   const { seq, time, type, version, payload } = LogEntry.decode(bytes);
-  if (!Number.isSafeInteger(seq) || seq < 1) throw new Error('its seq is not a positive number');
-  if (parseHybridTime(time) === undefined) throw new Error('its time is not a hybrid time');
+  if (!Number.isSafeInteger(seq) || seq < 1) throw new Error('its sequence number is not a positive integer');
+  if (parseHybridTime(time) === undefined) throw new Error('its timestamp is invalid');
   if (type.length === 0 || type.length > TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
   const value = payloadOf(payload);
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new Error('its payload is no object');
-  if (!isShallow(value)) throw new Error(`its payload is nested deeper than ${PAYLOAD_DEPTH_MAX}`);
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw new Error('its payload is not an object');
+  if (!isShallow(value)) throw new Error(`its payload is nested more than ${PAYLOAD_DEPTH_MAX} levels deep`);
   return entryOf(key, { seq, time, type, version }, value as JsonObject);
 }
 
-/** Folding walks values recursively: a payload of nothing but brackets must not end the stack. */
+/**
+ * Whether a value is within the nesting limit. Entries are processed recursively, so deep nesting could overflow the
+ * stack.
+ */
 export function isShallow(value: unknown, depthMax = PAYLOAD_DEPTH_MAX): boolean {
   return isWithin(value, { depthMax });
 }
 
-/** Where a chain is: what the next entry must continue. */
+/** The current end of a hash chain, which the next entry must continue. */
 export interface ChainState {
   seq: number;
   hash: Uint8Array;
@@ -140,8 +147,8 @@ export interface ChainedEntry {
 }
 
 /**
- * Follows `bytes` from `state` on. Returns the entries with their hashes, or why they cannot continue it: undecodable,
- * misnumbered, or not above the time before (a stamp must be unique in an account).
+ * Decodes entries and extends the hash chain from `state`. Returns a reason instead if an entry is undecodable,
+ * misnumbered or not later than its predecessor (stamps must be unique).
  */
 export function followChain(
   key: SegmentKey,
@@ -168,8 +175,8 @@ export function followChain(
 }
 
 /**
- * What a new segment is opened on: of everything here, only what no other listed segment's base covers already, as a
- * commit names its parents. Listing everything would make each restart of a node repeat all the restarts before it.
+ * Computes a new segment's base: the segment positions that no other segment's base already covers, like the parents of
+ * a Git commit. Listing all segments would make the base grow with every restart.
  */
 export function reduceBase(segments: Iterable<{ key: SegmentKey; base: Vector; position: SegmentPosition }>): Vector {
   const all = [...segments];
@@ -184,7 +191,7 @@ export function reduceBase(segments: Iterable<{ key: SegmentKey; base: Vector; p
     const text = segmentKeyText(key);
     if (position.seq > (covered.get(text) ?? 0)) frontier.push([text, { seq: position.seq, hash: position.hash }]);
   }
-  // By key, so by epoch: should there ever be too many, the newest count.
+  // Key order is epoch order, so the newest segments are retained if there are too many.
   frontier.sort(([a], [b]) => (a < b ? -1 : 1));
   return Object.fromEntries(frontier.slice(-BASE_SEGMENTS_MAX));
 }
@@ -195,19 +202,22 @@ export interface SegmentPosition {
   hash: string;
 }
 
-/** `segmentKeyText` → how far this process has it, contiguous and fsynced. */
+/** A version vector: maps each segment key to the position up to which its entries are contiguous and fsynced. */
 export type Vector = Record<string, SegmentPosition>;
 
-/** A run of entries of one segment, as it travels. Bytes of entries are exactly what was hashed. */
+/** A batch of consecutive entries of one segment, as sent between peers. The entries are exactly the hashed bytes. */
 export interface SegmentRun {
   key: SegmentKey;
-  /** The lease it was opened under, signed by the coordinator (epoch 0: by the node itself). */
+  /** The segment's lease, signed by the coordinator or, for epoch 0, by the node itself. */
   lease: string;
-  /** What the segment was opened on top of. */
+  /** The positions of the earlier segments that the writer had when it opened this one. */
   base: Vector;
-  /** Seq of the first entry in `entries`, ≥ 1. */
+  /** The sequence number of the first entry in `entries`, at least 1. */
   from: number;
   entries: Uint8Array[];
-  /** Signed by the writing node over key, seq and hash of the last entry here (with no entries: of the one before `from`). */
+  /**
+   * The writer's signature over the key, seq and hash of the batch's last entry, or of the entry before `from` if it is
+   * empty.
+   */
   head: string;
 }

@@ -1,7 +1,6 @@
 /**
- * Whose a thing is, by its id, and what stands in the lists of others: rows that are written in the same batch as the
- * record they follow from. So a question about one id, or for what is published, reads no account that has nothing to do
- * with it.
+ * Indexes of shareable records: the owner of each id, and the records shared with each account or published. The rows
+ * are written in the same batch as the record, so lookups need not load unrelated accounts.
  */
 
 import type { Folded, KindDefinition } from '../account/kind.js';
@@ -18,7 +17,7 @@ export interface Listed {
   account: string;
 }
 
-/** What the change of a record means for the two lists. */
+/** Returns the updates to the owner and sharing indexes for a changed record. */
 export function shareableOps(
   account: string,
   before: StoredRecord | undefined,
@@ -38,50 +37,50 @@ export function shareableOps(
   return ops;
 }
 
-/** Answers from these rows. */
+/** Queries the owner and sharing indexes. */
 export class ShareableIndex {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: Refolding }) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
-    // A thing never changes its owner, so only a row that is missing leaves a doubt.
+    // Owners never change, so only a missing row requires waiting for outdated accounts to be rebuilt.
     const known = await this.deps.store.get(LOG_NAMESPACE.owner, id);
-    if (known !== undefined) return textOf(known);
+    if (known !== undefined) return decodeText(known);
     await this.deps.refolding.whenDone();
-    return textOf(await this.deps.store.get(LOG_NAMESPACE.owner, id));
+    return decodeText(await this.deps.store.get(LOG_NAMESPACE.owner, id));
   }
 
-  async *listedFor(whom: string, kind: RecordKind): AsyncIterable<Listed> {
+  async *listedFor(audience: string, kind: RecordKind): AsyncIterable<Listed> {
     await this.deps.refolding.whenDone();
-    const range = below(`${whom}/${kind}`);
+    const range = below(`${audience}/${kind}`);
     for await (const [key, account] of this.deps.store.iterate(LOG_NAMESPACE.listed, range)) {
-      yield { kind, id: key.slice(range.gte.length), account: textOf(account) ?? '' };
+      yield { kind, id: key.slice(range.gte.length), account: decodeText(account) ?? '' };
     }
   }
 }
 
-/** Things that one answer about who shows something looks at, whoever owns them. */
-const LOOKED_AT_MAX = 10_000;
+/** Maximum number of index rows that one owner query scans. */
+const SCANNED_ROWS_MAX = 10_000;
 
-/** Up to `max` accounts that show something of these kinds to `whom`. */
+/** Returns up to `max` accounts that share records of these kinds with the given audience. */
 export async function ownersListedFor(
   log: Pick<ShareableIndex, 'listedFor'>,
-  whom: string,
+  audience: string,
   kinds: readonly RecordKind[],
   max: number,
 ): Promise<string[]> {
   const owners = new Set<string>();
-  let looked = 0;
+  let scanned = 0;
   for (const kind of kinds) {
-    for await (const { account } of log.listedFor(whom, kind)) {
+    for await (const { account } of log.listedFor(audience, kind)) {
       owners.add(account);
-      looked += 1;
-      if (owners.size >= max || looked >= LOOKED_AT_MAX) return [...owners];
+      scanned += 1;
+      if (owners.size >= max || scanned >= SCANNED_ROWS_MAX) return [...owners];
     }
   }
   return [...owners];
 }
 
-function textOf(bytes: Uint8Array | undefined): string | undefined {
+function decodeText(bytes: Uint8Array | undefined): string | undefined {
   return bytes && Buffer.from(bytes).toString('latin1');
 }
 

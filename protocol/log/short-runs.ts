@@ -1,24 +1,26 @@
 /**
- * A run is checked and folded in one turn, because only its end is signed: a holder that stored a part of it could not pass that
- * part on. So whoever sends entries cuts them into short runs, each with a head of its own, and sends those together.
+ * A batch of entries must be verified and applied without yielding, because only its end is signed and a holder could
+ * not forward part of it. Senders therefore split entries into short batches, each with its own signed head.
  */
 import { LIMITS } from '../wire/limits.js';
 import type { AccountLog } from './account-log.js';
 import type { SegmentRun } from './segment.js';
 
-/** Checking and folding so much takes some 20 ms. */
+/** Maximum number of entries in a short batch. Verifying and applying them takes about 20 ms. */
 const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
 export const RUNS_MAX = 512;
-/** Each run repeats lease and base. A message has this much room beside what its entries may take. */
+/** The space in a message for the lease and base, which each batch repeats. */
 const REPEATED_BYTES_MAX = LIMITS.log.messageBytesMax / 8;
 
-/** What goes with the entries of a run. */
+/** Estimates a batch's encoded size excluding its entries. */
 export function bytesAround({ lease, base, head }: SegmentRun): number {
   return lease.length + head.length + JSON.stringify(base).length + 200;
 }
 
-/** The same entries in the same order. What another node wrote is cut only where a signed head is kept. */
+/**
+ * Splits batches into shorter ones, preserving order. Another node's segment can be split only at a stored signed head.
+ */
 export async function shortRuns(log: Pick<AccountLog, 'read'>, runs: readonly SegmentRun[]): Promise<SegmentRun[]> {
   const short: SegmentRun[] = [];
   let cutsLeft = RUNS_MAX - runs.length;

@@ -1,24 +1,24 @@
 /**
- * Hides the apply times that a fast clock left in one account. They are shown as the moment when that was noticed, and are
- * not rewritten on disk: the present clock may be the wrong one, and then the stored times count again once it is corrected.
+ * Masks the future apply times that a fast clock left in an account, displaying the time of detection instead. They are
+ * not rewritten on disk, because the current clock may be the wrong one.
  */
 import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 
 export class ShownTimes {
-  /** No true apply time of the account is above this. */
+  /** The upper bound of the account's plausible apply times. */
   private ceiling = Number.POSITIVE_INFINITY;
   private highestHidden: number | undefined;
-  /** The time that is shown in place of hidden times. The account's row keeps it, so that it stays the same after a restart. */
+  /** The time displayed instead of future timestamps. It is saved in the account's row, so it survives a restart. */
   substitute: number | undefined;
 
-  /** `now` is above every true apply time. `latest` is the time of the account's last change. */
+  /** Sets the upper bound of plausible times to `now`. `latest` is the time of the account's last change. */
   reset(now: number, latest = this.ceiling): void {
     if (latest > now) this.substitute = now;
     this.ceiling = now;
     this.highestHidden = undefined;
   }
 
-  /** Whether the process's apply times have gone back, or have reached everything that is hidden. */
+  /** Whether the masking must be reset, because the clock went back or has passed all masked timestamps. */
   isOutdated(now: number): boolean {
     return this.ceiling > now || (this.highestHidden !== undefined && this.highestHidden <= now);
   }
@@ -27,7 +27,10 @@ export class ShownTimes {
     this.ceiling = Math.max(this.ceiling, time);
   }
 
-  /** A slow clock dates a change before the ones that it followed. The entry's own time never goes back, so it is shown then. */
+  /**
+   * Returns the time to display for a change: `applied`, or the monotonic `writtenAt` if a slow clock made `applied`
+   * too early.
+   */
   notBefore(applied: number, writtenAt: number): number {
     const isReached = Number.isFinite(this.ceiling) && writtenAt <= this.ceiling;
     return isReached && writtenAt > applied + WRONG_CLOCK_MS ? writtenAt : applied;

@@ -1,12 +1,8 @@
 /**
- * The account log on the store of a process.
- *
- * A change is computed in one synchronous step on the view in memory, staged as one batch and then awaited; many appends
- * of an account may be on their way at once, and the store's group commit shares their fsync. What a failed write means for
- * them is in working-memory.ts.
- *
- * Rejected: a lock per account around read, write and commit, which would make each append wait for the fsync of the one
- * before it.
+ * Implements the account log on the key-value store. Each change is applied to the in-memory view synchronously and
+ * committed as one batch. Several appends to an account can be in flight and share an fsync. working-memory.ts handles
+ * failed writes.
+ * A per-account lock was rejected, because each append would wait for the previous fsync.
  */
 
 import { ENTRY_VERSION } from '../account/entries.js';
@@ -66,22 +62,22 @@ export interface AccountLogDeps {
   trust: SegmentTrust;
   /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
   isErased?: ((account: string) => boolean) | undefined;
-  /** What else goes into the batch that stores new entries of a segment which `node` wrote. */
+  /** Returns extra operations to commit together with received entries that `node` wrote. */
   withReceived?: (key: SegmentKey, node: string, entries: readonly Entry[]) => StoreOp[];
 }
 
 export interface AccountLogOptions {
-  /** The store's folder, for messages. */
+  /** The store's folder, used in error messages. */
   folder: string;
-  /** Records that views in memory may hold together, over all accounts; those in use are kept in any case. */
+  /** Maximum number of cached records across all accounts. Accounts in use are never evicted. */
   viewRecordsMax?: number;
 }
 
 type Build = Parameters<AccountLog['append']>[1];
 
-function built(build: Build, view: AccountView): { drafts: Draft[]; also: StoreOp[] } {
-  const made = build(view);
-  return Array.isArray(made) ? { drafts: made, also: [] } : made;
+function runBuild(build: Build, view: AccountView): { drafts: Draft[]; also: StoreOp[] } {
+  const result = build(view);
+  return Array.isArray(result) ? { drafts: result, also: [] } : result;
 }
 
 export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOptions): Promise<AccountLog> {
@@ -99,8 +95,8 @@ class StoreAccountLog implements AccountLog {
   private readonly sealed = new Map<string, number>();
   /** Accounts whose stored log was deleted. Entries that this process wrote for them may come back from a peer. */
   private readonly unloaded = new Set<string>();
-  /** One at a time per segment. */
-  private readonly turns = new Turns();
+  /** Serialises the receiving of entries per segment. */
+  private readonly segmentLocks = new Turns();
   private readonly listeners = new Listeners<Applied>();
 
   constructor(
@@ -147,9 +143,9 @@ class StoreAccountLog implements AccountLog {
   private appendNow(account: string, build: Build): Promise<{ entries: Entry[]; view: AccountView }> {
     return this.memory.work(account, async (state) => {
       const lease = this.leaseFor(account);
-      const { drafts, also } = built(build, state.view);
+      const { drafts, also } = runBuild(build, state.view);
       for (const op of also) {
-        if (LOG_NAMESPACES.has(op.ns)) throw new Error(`${op.ns} belongs to the account log`);
+        if (LOG_NAMESPACES.has(op.ns)) throw new Error(`namespace ${op.ns} is reserved for the account log`);
       }
       if (lease.standIn !== undefined && drafts.some(isHomeOnly)) throw logErrors('home-only');
       const payloads = drafts.map(checkDraft);
@@ -166,19 +162,22 @@ class StoreAccountLog implements AccountLog {
     });
   }
 
-  /** Nothing can be written now; whoever finds that there is nothing to write is not kept from what she asked for. */
+  /**
+   * Handles an append while the store is not writable. It succeeds if there is nothing to write, and otherwise throws
+   * `error`.
+   */
   private appendNothing(
     account: string,
     build: Build,
     error: unknown,
   ): Promise<{ entries: Entry[]; view: AccountView }> {
-    const look = async (state: AccountState) => {
+    const checkEmpty = async (state: AccountState) => {
       this.leaseFor(account);
-      const { drafts, also } = built(build, state.view);
+      const { drafts, also } = runBuild(build, state.view);
       if (drafts.length + also.length > 0) throw error;
       return { entries: [], view: state.view };
     };
-    return this.memory.work(account, look, 'read');
+    return this.memory.work(account, checkEmpty, 'read');
   }
 
   accounts(after?: string): AsyncIterable<string> {
@@ -224,10 +223,10 @@ class StoreAccountLog implements AccountLog {
 
   async receive(run: SegmentRun): Promise<SegmentPosition> {
     const offered = checkRun(this.deps.trust, run);
-    // A refusal would stop the sender's journal, and with it the entries of all its other accounts.
+    // Acknowledge and drop the entries. A rejection would block the sender's journal for all other accounts.
     if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
-    const take = () => this.memory.work(offered.key.account, (state) => this.take(state, offered));
-    return this.turns.take(offered.text, take);
+    const take = () => this.memory.work(offered.key.account, (state) => this.storeBatch(state, offered));
+    return this.segmentLocks.take(offered.text, take);
   }
 
   async seal(account: string): Promise<SegmentPosition | undefined> {
@@ -239,7 +238,7 @@ class StoreAccountLog implements AccountLog {
         this.deps.leases.current(account)?.epoch ?? -1,
         segment?.key.epoch ?? -1,
       );
-      // Not on disk: after a restart another writer opens another segment, and merging takes care of it.
+      // The seal is not persisted: after a restart, a new writer opens a new segment, which merges normally.
       if (epoch >= 0) this.sealed.set(account, epoch);
       if (segment === undefined) return undefined;
       await segment.committed;
@@ -264,7 +263,7 @@ class StoreAccountLog implements AccountLog {
     await this.memory.work(account, async (state) => {
       if (state.segments.size === 0) return;
       state.clock.keepPace();
-      // The times of the former home may have led those of its entries.
+      // The former home node's apply times may have been ahead of its entries' timestamps.
       this.times.next(state.clock.lastMs + LEAD_MAX_MS + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
@@ -291,11 +290,11 @@ class StoreAccountLog implements AccountLog {
     const chained: ChainedEntry[] = [];
     let { seq, hash } = segment.chain;
     for (const draft of payloads) {
-      const place = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: ENTRY_VERSION };
-      const bytes = encodeEntry(place, draft.bytes);
+      const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: ENTRY_VERSION };
+      const bytes = encodeEntry(envelope, draft.bytes);
       hash = chainHash(hash, bytes);
-      // Read back from the bytes: this node folds exactly what every other will.
-      chained.push({ entry: entryOf(key, place, payloadOf(draft.bytes) as JsonObject), bytes, hash });
+      // Decode the payload from its bytes, so that this node applies exactly what other nodes will.
+      chained.push({ entry: entryOf(key, envelope, payloadOf(draft.bytes) as JsonObject), bytes, hash });
     }
     const entries = chained.map(({ entry }) => entry);
     const applied = this.memory.nextApplied(state);
@@ -313,25 +312,25 @@ class StoreAccountLog implements AccountLog {
     return newSegment(key, { lease: lease.token, node: this.deps.trust.self, base: reduceBase(known) });
   }
 
-  /** One run, after its lease and its head were found good. Nothing else takes from this segment meanwhile. */
-  private async take(state: AccountState, run: OfferedRun): Promise<SegmentPosition> {
+  /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */
+  private async storeBatch(state: AccountState, run: OfferedRun): Promise<SegmentPosition> {
     let segment = state.segments.get(run.text);
-    // What is on its way counts as ours only when it has arrived.
+    // Wait for pending commits, since the comparison reads entries from disk.
     await segment?.committed;
     const { account } = run.key;
-    const verdict = await settleRun(run, segment, {
+    const decision = await settleRun(run, segment, {
       isOwn: run.key.writer === this.writer && !this.unloaded.has(account),
       entry: (seq) => this.reader.needed(run.key, seq),
     });
-    if (verdict.refused) {
-      if (verdict.alarm) {
-        this.deps.log.error({ segment: run.text, seq: run.head.seq }, 'two versions of one segment exist');
+    if (decision.refused) {
+      if (decision.alarm) {
+        this.deps.log.error({ segment: run.text, seq: run.head.seq }, 'detected a forked log segment');
       }
-      throw verdict.refused;
+      throw decision.refused;
     }
     this.memory.assertCurrent(state);
     segment = state.segments.get(run.text) ?? newSegment(run.key, { lease: run.lease, node: run.node, base: run.base });
-    const fresh = this.deps.isErased?.(account) ? [] : verdict.fresh;
+    const fresh = this.deps.isErased?.(account) ? [] : decision.fresh;
     if (fresh.length > 0) {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));
@@ -348,7 +347,7 @@ class StoreAccountLog implements AccountLog {
   }
 
   private emit(applied: Applied): void {
-    // The change is saved; whoever listens must not make it look as if it were not.
+    // The change is already saved, so a listener's error must not fail the append.
     this.listeners.tell(applied, (error) =>
       this.deps.log.error({ account: applied.account, err: error }, 'a listener of the account log failed'),
     );

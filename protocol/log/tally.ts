@@ -1,9 +1,7 @@
 /**
- * Running totals of one account. They stand in the account's own row, which every batch of its entries writes anyway: so they
- * cost no write of their own, and cannot be older than the entries. A row without them says nothing, and whoever looks for
- * something must read that account.
- *
- * Rejected: a row for each open job. It takes two more operations for each job, and nobody notices when one is missing.
+ * Running totals of one account. They are stored in the account's row, which every batch writes anyway, so they need no
+ * extra write and are never stale. If they are absent, callers must load the account.
+ * One row per open job was rejected: it costs two more operations per job, and a missing row would go unnoticed.
  */
 import { z } from 'zod';
 import { isUnderWay } from '../account/kinds/invocation.js';
@@ -15,27 +13,27 @@ const count = z.number().int().nonnegative();
 
 export const tallySchema = z.object({
   jobs: count,
-  /** Jobs without an outcome. */
+  /** The number of unfinished jobs. */
   openJobs: count,
   invocations: count,
-  /** Invocations for which a home has something left to do. */
+  /** The number of invocations that still need scheduling, cleanup or a notification. */
   openInvocations: count,
-  /** Histories that are not purged. */
+  /** The number of unpurged histories. */
   histories: count,
   datasets: count,
-  /** What its files take. It is left out while that is not known. */
+  /** The total size of the account's files, if known. */
   bytes: count.optional(),
 });
 export type Tally = z.output<typeof tallySchema>;
 
-/** Adding up the files of a larger account would hold up a node that only keeps a copy of it. */
+/** Maximum account size, in records, for which a node that only holds a copy computes the total file size. */
 const ADDED_UP_RECORDS_MAX = 10_000;
 
 export function emptyTally(): Tally {
   return { jobs: 0, openJobs: 0, invocations: 0, openInvocations: 0, histories: 0, datasets: 0 };
 }
 
-/** Adds a record to the totals, or takes it out of them. One whose creation has not arrived does not count. */
+/** Adds a record to the totals or subtracts it. Records whose creation entry has not arrived are ignored. */
 export function countRecord(tally: Tally, record: StoredRecord | undefined, by: 1 | -1): void {
   if (record?.created === undefined) return;
   if (record.kind === 'dataset') tally.datasets += by;
@@ -50,7 +48,7 @@ export function countRecord(tally: Tally, record: StoredRecord | undefined, by: 
   }
 }
 
-/** Brings the totals up to a batch that `view` has taken in. `isOwn` says that this process wrote its entries. */
+/** Updates the totals for a batch that was applied to `view`. `isOwn` is true if this process wrote the entries. */
 export function countChanges(
   { tally, view }: { tally: Tally; view: { readonly size: number; usedBytes(): number } },
   changes: Iterable<{ before: StoredRecord | undefined; record: StoredRecord }>,

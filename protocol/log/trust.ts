@@ -1,13 +1,13 @@
-/** What the log needs of trust: who may write a segment, and who says how far it goes. See segment-trust.ts. */
+/** The interface through which the log verifies leases and signs or verifies segment heads. See segment-trust.ts. */
 import type { SegmentKey } from '../account/entry.js';
 import type { SegmentHead } from './segment.js';
 
 export interface SegmentTrust {
-  /** PeerId of this node: it signs the heads of what it wrote. */
+  /** PeerId of this node, which signs the heads of its own segments. */
   readonly self: string;
   signHead(head: SegmentHead): string;
-  /** Checks signature and shape. Throws what the token lacks. */
+  /** Verifies a head token's signature and shape, and returns its content. Throws if it is invalid. */
   openHead(token: string): { payload: SegmentHead; signer: string };
-  /** Checks that the lease allows a node to write this segment; says which node. Throws why not. */
+  /** Verifies that the lease permits writing this segment, and returns the writing node. Throws otherwise. */
   checkLease(token: string, key: SegmentKey): { node: string; isGuest?: boolean };
 }

@@ -1,10 +1,9 @@
 /**
- * One account's folded state. It knows the outline of every record (outline.ts) and reads a record when it is asked for; what is
- * being changed stays in memory until it is on the disk.
- *
- * `applied` of a shown record is when anything it is derived from last changed here: its own fields, the outcome of its
- * job, for a collection its elements, for a history everything in it. For collections and histories these times are kept beside
- * the records. Rejected: in the records themselves, which would rewrite a collection of a thousand elements a thousand times.
+ * The materialised state of one account. It holds a summary of every record (record-index.ts) and reads records on
+ * demand. Changed records stay in memory until they are saved.
+ * A visible record's `applied` time also covers what it derives from: its job's outcome, a collection's elements or a
+ * history's items. For collections and histories that time is stored separately, since a collection of 1,000 elements
+ * would otherwise be rewritten 1,000 times.
  */
 import type { ViewChanges } from '../account/changes.js';
 import type { JsonObject, Stamp } from '../account/entry.js';
@@ -26,14 +25,17 @@ import { mergePatch, toPlain } from './merge.js';
 import { isItem, type Outline, Outlines, outlineOf } from './outline.js';
 import { ShownTimes } from './shown-times.js';
 
-/** Beyond so many records in memory, those that are on the disk are forgotten, and read again when they are asked for. */
+/** Default number of cached records above which saved ones are evicted. */
 const RECORDS_MAX = 250_000;
-/** So many outlines take the memory of a record. */
+/** Number of record summaries that use as much memory as one record. */
 const OUTLINES_PER_RECORD = 16;
-/** Fewer do, together with what those who follow the view keep of each. */
+/** Number of summaries that use as much memory as one record, including the state of change subscribers. */
 const FOLLOWED_PER_RECORD = 5;
 
-/** The last of these is the current one, so they are listed in the order of the log. Ids depend on the clocks of nodes. */
+/**
+ * Revision kinds, whose last record is the current one. They are listed in log order, because ids depend on node
+ * clocks.
+ */
 const REVISIONS: ReadonlySet<RecordKind> = new Set(['workflowVersion', 'pageRevision', 'visualizationRevision']);
 
 interface Slot {
@@ -43,18 +45,18 @@ interface Slot {
   batch: number;
 }
 
-/** What a holder of the view has to write beside the changed records. */
+/** Index changes that must be written together with the changed records. */
 export interface ViewNews {
   outlines: Map<string, Map<string, Outline>>;
-  /** `kind/id` of histories and collections → when anything in them last changed. */
+  /** The last change time of each affected history and collection, keyed by `kind/id`. */
   times: Map<string, number>;
 }
 
-/** What is on the disk of an account. */
+/** The persisted data from which an account's view is opened. */
 export interface StoredView {
   outlines: Outlines;
   times: Map<string, number>;
-  /** Reads a record that has an outline. Throws when it is not there. */
+  /** Reads an indexed record. Throws if it is missing. */
   read: (kind: string, id: string) => StoredRecord;
 }
 
@@ -64,14 +66,17 @@ export class FoldedView implements AccountView {
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
   private outlines = new Outlines();
-  private followers: Followers | undefined;
+  private changeTracker: Followers | undefined;
   private times = new Map<string, number>();
   private news: ViewNews = { outlines: new Map(), times: new Map() };
   private read: StoredView['read'] | undefined;
-  /** The number of the batch that changes go into. The store saves batches in order. */
+  /** The number of the batch that receives new changes. The store saves batches in order. */
   private batch = 1;
   private savedBatch = 0;
-  /** Unsaved records that the last `trim` had to keep. It does not look at them again before a batch is saved. */
+  /**
+   * The number of unsaved records that the last `trim` could not evict. They are not counted again until a batch is
+   * saved.
+   */
   private pinned = 0;
   private successor: FoldedView | undefined;
 
@@ -93,42 +98,42 @@ export class FoldedView implements AccountView {
     return view;
   }
 
-  /** From now on saved records may be forgotten, and read from the disk. */
+  /** Attaches a record reader, after which saved records can be evicted and reloaded. */
   isStored(read: StoredView['read']): void {
     this.read = read;
   }
 
   /**
-   * The account was loaded again after a failed write. A request that still holds this view must see what it writes next,
-   * so every read of `AccountView` goes to the new view from now on.
+   * Forwards all reads to the view that replaced this one after a failed write, so that requests that hold this view
+   * see their later writes.
    */
   supersede(successor: FoldedView): void {
     this.successor = successor;
   }
 
-  /** After a correction of the clock, drops everything that was derived from the times shown so far. */
+  /** Clears the data derived from displayed timestamps if the clock has been corrected. */
   followClock(times: Pick<ChangeTimes, 'ceiling' | 'next'>): void {
     if (!this.shownTimes.isOutdated(times.ceiling)) return;
     this.shownTimes.reset(times.next());
-    this.followers = undefined;
+    this.changeTracker = undefined;
     for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
   }
 
-  /** Records, shown or not. */
+  /** The number of records, including hidden ones. */
   get size(): number {
     return this.outlines.size;
   }
 
-  /** The memory that it takes, in records. */
+  /** The view's estimated memory use, in records. */
   get weight(): number {
-    const perRecord = this.followers?.isFollowed ? FOLLOWED_PER_RECORD : OUTLINES_PER_RECORD;
+    const perRecord = this.changeTracker?.isFollowed ? FOLLOWED_PER_RECORD : OUTLINES_PER_RECORD;
     return this.loaded + Math.ceil(this.size / perRecord);
   }
 
   get changes(): ViewChanges {
     if (this.successor) return this.successor.changes;
-    this.followers ??= new Followers(this.outlines);
-    return this.followers;
+    this.changeTracker ??= new Followers(this.outlines);
+    return this.changeTracker;
   }
 
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
@@ -152,7 +157,7 @@ export class FoldedView implements AccountView {
       Array.from(ids, (id) => this.get(kind, id)).filter((item) => item !== undefined);
     let datasets: DatasetRecord[] | undefined;
     return {
-      // Who wants the few collections does not wait for the many datasets.
+      // Load datasets lazily, so that callers that need only collections stay fast.
       get datasets() {
         datasets ??= pick('dataset', items?.datasets ?? []);
         return datasets;
@@ -164,7 +169,7 @@ export class FoldedView implements AccountView {
   changedAt(history: string): number {
     if (this.successor) return this.successor.changedAt(history);
     const outline = this.outlines.get('history', history);
-    return outline === undefined || outline.hidden ? 0 : this.timeOf(`history/${history}`);
+    return outline === undefined || outline.hidden ? 0 : this.getChangeTime(`history/${history}`);
   }
 
   itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
@@ -202,12 +207,12 @@ export class FoldedView implements AccountView {
     return this.outlines.withCollisions();
   }
 
-  /** Every record with its stamps, in no order. Only of a view that is all in memory. */
+  /** Yields every stored record, unordered. Complete only for a view that is entirely in memory. */
   *stored(): Iterable<StoredRecord> {
     for (const slots of this.slots.values()) for (const slot of slots.values()) yield slot.record;
   }
 
-  /** Ids of the datasets that name this job, created or not. */
+  /** Returns the ids of the datasets that refer to this job, even if their creation entry has not arrived. */
   madeBy(job: string): string[] {
     if (this.successor) return this.successor.madeBy(job);
     const dependents = [...this.outlines.derivedFrom(`job/${job}`)];
@@ -223,20 +228,20 @@ export class FoldedView implements AccountView {
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergePatch(before, patch, stamp);
     if (merged === before) return undefined;
-    // It is a new object. Its values are frozen when they are shown.
+    // `merged` is a new object, so it can be mutated. Its values are frozen when they are read.
     merged.applied = applied;
     this.put(merged);
     this.touch(merged.kind, merged.id, applied, new Set());
-    if (before !== undefined && before.last.history !== merged.last.history) this.left(before, applied);
+    if (before !== undefined && before.last.history !== merged.last.history) this.touchFormerHistory(before, applied);
     return merged;
   }
 
-  /** As if everything that is shown of a kind had changed now. */
+  /** Marks all visible histories as changed at the given time. */
   bumpHistories(applied: number): void {
     for (const id of this.outlines.inOrder('history')) this.touch('history', id, applied, new Set());
   }
 
-  /** What changed since the last call, to be written with the records; `saved` is to be called when it is on the disk. */
+  /** Returns and clears the pending index changes. Call `saved` once they are on disk. */
   takeNews(): ViewNews {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
@@ -255,7 +260,7 @@ export class FoldedView implements AccountView {
     return stamped.sort((a, b) => Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)).map(({ id }) => id);
   }
 
-  private timeOf(name: string): number {
+  private getChangeTime(name: string): number {
     return this.shownTimes.of(this.times.get(name) ?? 0);
   }
 
@@ -263,10 +268,10 @@ export class FoldedView implements AccountView {
     const known = this.slots.get(kind)?.get(id);
     if (known || !this.read || !this.outlines.get(kind, id)) return known;
     this.trim();
-    return this.hold(this.read(kind, id), 0);
+    return this.cacheRecord(this.read(kind, id), 0);
   }
 
-  private hold(record: StoredRecord, batch: number): Slot {
+  private cacheRecord(record: StoredRecord, batch: number): Slot {
     let ofKind = this.slots.get(record.kind);
     if (!ofKind) {
       ofKind = new Map();
@@ -282,27 +287,27 @@ export class FoldedView implements AccountView {
     if (this.loaded - this.pinned > this.recordsMax) this.forgetSaved();
   }
 
-  /** Gives up the records that can be read again from the disk. */
+  /** Evicts the records that can be reloaded from disk. */
   forgetSaved(): void {
     if (this.read === undefined) return;
     const before = [...this.slots.values()];
     this.slots.clear();
     this.loaded = 0;
     for (const slots of before) {
-      for (const { record, batch } of slots.values()) if (batch > this.savedBatch) this.hold(record, batch);
+      for (const { record, batch } of slots.values()) if (batch > this.savedBatch) this.cacheRecord(record, batch);
     }
     this.pinned = this.loaded;
   }
 
   private put(record: StoredRecord): void {
-    this.hold(record, this.batch);
-    this.draw(record);
+    this.cacheRecord(record, this.batch);
+    this.reindex(record);
     if (record.kind !== 'job' || record.best.outcome === undefined) return;
-    // What they hold is what it made.
-    for (const id of this.madeBy(record.id)) this.draw(this.storedOf('dataset', id) as StoredRecord);
+    // Reindex the job's output datasets, whose content comes from its outcome.
+    for (const id of this.madeBy(record.id)) this.reindex(this.storedOf('dataset', id) as StoredRecord);
   }
 
-  private draw(record: StoredRecord): void {
+  private reindex(record: StoredRecord): void {
     const { kind, id } = record;
     const outline = outlineOf(record, (job) => this.storedOf('job', job)?.best.outcome?.value as MadeFiles | undefined);
     if (!this.outlines.set(kind, outline)) return;
@@ -311,18 +316,18 @@ export class FoldedView implements AccountView {
     outlines.set(kind, ofKind.set(id, outline));
   }
 
-  /** `seen` ends a collection that holds itself. */
+  /** Marks a record and its dependents as changed. `seen` guards against cycles of collections. */
   private touch(kind: string, id: string, applied: number, seen: Set<string>): void {
     const name = `${kind}/${id}`;
     if (seen.has(name)) return;
     seen.add(name);
     this.shownTimes.applied(applied);
-    // Others name a history without being in it: a job's outputs are, and not the job.
+    // Use the summary's history, which only items have. A job refers to a history but is not an item in it.
     const history = this.outlines.get(kind, id)?.history;
-    this.followers?.note(kind, id, history);
-    if (kind === 'history' || kind === 'collection') this.raise(kind, id, applied);
+    this.changeTracker?.note(kind, id, history);
+    if (kind === 'history' || kind === 'collection') this.advanceChangeTime(kind, id, applied);
     else this.forgetPlain(kind, id);
-    if (history !== undefined) this.raise('history', history, applied);
+    if (history !== undefined) this.advanceChangeTime('history', history, applied);
     if (kind === 'history') return;
     for (const dependent of this.outlines.derivedFrom(name)) {
       const [dependentKind, dependentId] = dependent.split('/') as [string, string];
@@ -330,18 +335,18 @@ export class FoldedView implements AccountView {
     }
   }
 
-  /** Two writers made an item with one id, and the later one may have put it into another history. */
-  private left({ kind, id, last }: StoredRecord, applied: number): void {
+  /** Marks an item's former history as changed. An item can move if two writers created it with the same id. */
+  private touchFormerHistory({ kind, id, last }: StoredRecord, applied: number): void {
     const history = last.history?.[1];
     if (!isItem(kind) || typeof history !== 'string') return;
-    this.followers?.note(kind, id, history);
-    this.raise('history', history, applied);
+    this.changeTracker?.note(kind, id, history);
+    this.advanceChangeTime('history', history, applied);
   }
 
-  private raise(kind: 'history' | 'collection', id: string, applied: number): void {
+  private advanceChangeTime(kind: 'history' | 'collection', id: string, applied: number): void {
     const name = `${kind}/${id}`;
     this.forgetPlain(kind, id);
-    if (applied <= this.timeOf(name)) return;
+    if (applied <= this.getChangeTime(name)) return;
     this.times.set(name, applied);
     this.news.times.set(name, applied);
   }
@@ -353,18 +358,18 @@ export class FoldedView implements AccountView {
 
   private plain(kind: RecordKind, outline: Outline): Records[RecordKind] {
     const slot = this.slot(kind, outline.id);
-    if (slot === undefined) throw new Error(`${kind} ${outline.id} has an outline and no record`);
+    if (slot === undefined) throw new Error(`${kind} ${outline.id} is indexed but has no record`);
     if (slot.plain === undefined) {
       const plain = toPlain(slot.record) as JsonObject;
-      plain.applied = this.shownTimes.notBefore(this.appliedOf(slot.record, outline), Number(plain.writtenAt));
-      // Entries are checked against their schemas before they are folded, so a created record has its kind's shape.
+      plain.applied = this.shownTimes.notBefore(this.getAppliedTime(slot.record, outline), Number(plain.writtenAt));
+      // Entries are validated before they are applied, so a created record has its kind's shape.
       slot.plain = deepFreeze(plain) as unknown as Records[RecordKind];
     }
     return slot.plain;
   }
 
-  private appliedOf({ kind, id, applied }: StoredRecord, { from = [] }: Outline): number {
-    if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.timeOf(`${kind}/${id}`));
+  private getAppliedTime({ kind, id, applied }: StoredRecord, { from = [] }: Outline): number {
+    if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.getChangeTime(`${kind}/${id}`));
     const sources = from.map((name) => {
       const [sourceKind, sourceId] = name.split('/') as [string, string];
       return this.storedOf(sourceKind, sourceId)?.applied ?? 0;
@@ -396,13 +401,13 @@ export class FoldedView implements AccountView {
   }
 }
 
-/** Canonical JSON of everything shown, without `applied`: equal on every node that has the same entries. */
+/** Returns canonical JSON of all visible records, without `applied`. It is equal on all nodes with the same entries. */
 export function canonicalView(view: AccountView): string {
-  const shown: JsonObject = {};
+  const visible: JsonObject = {};
   for (const kind of Object.keys(KINDS) as RecordKind[]) {
     const records: JsonObject = {};
     for (const { applied: _, ...record } of view.list(kind)) records[record.id] = record as unknown as JsonObject;
-    shown[kind] = records;
+    visible[kind] = records;
   }
-  return canonicalJson(shown);
+  return canonicalJson(visible);
 }

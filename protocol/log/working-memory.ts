@@ -1,9 +1,9 @@
 /**
- * Accounts in memory, and the work on them. Memory runs ahead of the disk by what is being committed. When a batch fails,
- * everything in memory is forgotten, and a new writer id is drawn before anything is read again: whether the failed batch
- * reached the disk is known only after the store was reopened, and a segment whose end is in doubt must never be continued,
- * because somebody may hold the other version of it. Until a write succeeds again what is on the disk is read and shown, so a
- * full disk keeps nobody from her data; then all of it is forgotten once more.
+ * Runs operations on in-memory accounts and recovers from failed writes. Memory is ahead of the disk by the pending
+ * commits, so a failed batch discards the whole cache. Whether that batch reached the disk is unknown until the store
+ * reopens, and continuing its segment could fork it, so writing resumes under a new writer id.
+ * Until a write succeeds, accounts are served read-only from disk, so a full disk does not lock users out. The cache is
+ * then discarded once more.
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
@@ -15,13 +15,13 @@ import { logErrors } from './errors.js';
 import { journalEnd, type OwnJournal } from './own-journal.js';
 import type { RowReader } from './rows.js';
 
-/** Each try needs another failed write in between. */
-const TRIES_MAX = 20;
+/** Maximum attempts per operation. A retry happens only after another failed write. */
+const ATTEMPTS_MAX = 20;
 
 const ACCOUNT_ID = /^[0-9a-f]{16}$/;
 
-/** The state was forgotten while it was awaited: begin anew. */
-class Forgotten extends Error {}
+/** Thrown to restart an operation whose account state was discarded during an await. */
+class StaleStateError extends Error {}
 
 export interface WorkingMemoryDeps {
   store: Store;
@@ -37,7 +37,7 @@ export class WorkingMemory {
   private readonly running = new Set<Promise<unknown>>();
   private readonly unsubscribe: () => void;
   private recovering: Promise<void> | undefined;
-  private doubt = false;
+  private needsRecovery = false;
   private stopped = false;
 
   constructor(
@@ -47,18 +47,18 @@ export class WorkingMemory {
     const { store, clock, log, rows, isErased } = deps;
     const onRewind = (now: number) => {
       deps.journal.rewind(now);
-      log.warn({}, 'the clock was set back; changes that are dated in the future are shown with the present time');
+      log.warn({}, 'the clock was set back; changes with future timestamps are shown with the current time');
     };
     this.cache = new AccountCache(
-      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.doubt, onRewind },
+      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.needsRecovery, onRewind },
       options,
     );
-    this.unsubscribe = store.onFailure(() => this.forget());
+    this.unsubscribe = store.onFailure(() => this.invalidate());
   }
 
-  /** A write failed and none was saved since. */
+  /** Whether a write has failed and none has succeeded since. */
   get isInDoubt(): boolean {
-    return this.doubt;
+    return this.needsRecovery;
   }
 
   async stop(): Promise<void> {
@@ -81,14 +81,14 @@ export class WorkingMemory {
     return this.cache.nextApplied(state);
   }
 
-  /** For work that goes on after it awaited something: if the state was forgotten meanwhile, the work begins anew. */
+  /** Call after an await. Restarts the operation if the state was discarded meanwhile. */
   assertCurrent(state: AccountState): void {
-    if (!this.cache.isCurrent(state)) throw new Forgotten();
+    if (!this.cache.isCurrent(state)) throw new StaleStateError();
   }
 
   /**
-   * Runs on the account's state, loaded and held. What `run` does before its first await happens in one step with the
-   * check that the state is still good.
+   * Loads and pins an account's state, and runs the callback. The state is guaranteed current until the callback's
+   * first await.
    */
   work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose = 'write'): Promise<T> {
     const promise = this.tryWork(account, run, purpose);
@@ -101,12 +101,12 @@ export class WorkingMemory {
     return promise;
   }
 
-  /** A step that changes memory and must not stop halfway: if it does, memory is forgotten. */
+  /** Runs an in-memory update that must be atomic. If it throws, the cache is discarded. */
   whole<T>(step: () => T): T {
     try {
       return step();
     } catch (error) {
-      this.forget();
+      this.invalidate();
       throw error;
     }
   }
@@ -121,15 +121,15 @@ export class WorkingMemory {
       await committed;
       state.view.saved();
     } catch (error) {
-      // Usually the store has told already; a closed one tells only the caller.
-      if (this.cache.isCurrent(state)) this.forget();
+      // The store's failure listener has usually discarded the cache already, but a closed store only rejects.
+      if (this.cache.isCurrent(state)) this.invalidate();
       throw error;
     }
   }
 
-  /** Resolves when the disk may be believed; rejects while it takes no bytes. */
+  /** Resolves once the store has recovered from any failed write. Rejects while the disk is not writable. */
   async ready(): Promise<void> {
-    while (this.doubt) {
+    while (this.needsRecovery) {
       this.recovering ??= this.recover().finally(() => {
         this.recovering = undefined;
       });
@@ -140,35 +140,37 @@ export class WorkingMemory {
   private async tryWork<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose): Promise<T> {
     if (this.stopped) throw logErrors('stopped');
     if (!ACCOUNT_ID.test(account)) throw new Error(`not an account id: ${account}`);
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const state = await this.cache.acquire(account, purpose);
       try {
         if (this.cache.isCurrent(state)) return await run(state);
       } catch (error) {
-        if (!(error instanceof Forgotten)) throw error;
+        if (!(error instanceof StaleStateError)) throw error;
       } finally {
         this.cache.release(state);
       }
     }
-    throw new Error('the store failed again and again while an account was read');
+    throw new Error('the store failed repeatedly while an account was being loaded');
   }
 
-  /** Once is enough: while the disk is in doubt nothing in memory runs ahead of it. */
-  private forget(): void {
-    if (this.doubt) return;
+  /** Discards the cache after a failed write. Once is enough, since nothing is staged until recovery. */
+  private invalidate(): void {
+    if (this.needsRecovery) return;
     this.cache.forget();
-    this.doubt = true;
+    this.needsRecovery = true;
   }
 
-  /** The first write after a failure makes the store open anew, so that what is read after it is what is there. */
+  /**
+   * Recovers from a failed write under a new writer id. The write reopens the store, so that later reads are reliable.
+   */
   private async recover(): Promise<void> {
     const { store, log, journal } = this.deps;
     const writer = await journal.drawWriter();
     await store.commit([journalEnd(writer, 0)]);
-    // What was read meanwhile may lack what is there after all.
+    // Accounts loaded before the store reopened may lack a batch that did reach the disk.
     this.cache.forget();
     journal.goOnAs(writer);
-    this.doubt = false;
-    log.warn({ writer }, 'a write had failed; accounts are read anew and continued in new segments');
+    this.needsRecovery = false;
+    log.warn({ writer }, 'recovered from a failed write; reloading accounts and starting new segments');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * IP addresses and ranges of them, and whose address a request comes from when reverse proxies stand in front. Pure, and
- * the same for both programs: what one believes of `X-Forwarded-For` the other must not read otherwise.
+ * Parses IP addresses and ranges, and finds a request's client address behind reverse proxies. Both programs share this
+ * code, so that they interpret `X-Forwarded-For` identically.
  */
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
@@ -11,7 +11,7 @@ const addressErrors = defineErrors('address', {
   'bad-range': {
     kind: 'bad-request',
     say: '"{text}" is not an address range: {reason}.',
-    mend: 'Write for example 192.0.2.0/24 or 2001:db8::/32.',
+    mend: 'Use CIDR notation, for example 192.0.2.0/24 or 2001:db8::/32.',
   },
 });
 
@@ -24,7 +24,9 @@ export interface Cidr extends IpAddress {
   prefix: number;
 }
 
-/** IPv4, IPv6, IPv4 inside IPv6 (taken as the IPv4 it is), with or without a zone. Undefined: not an address. */
+/**
+ * Parses an IPv4 or IPv6 address, ignoring any zone. IPv4-mapped addresses become IPv4. Returns undefined if invalid.
+ */
 export function parseAddress(text: string): IpAddress | undefined {
   if (text.length > 64) return undefined;
   const bare = (text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text).split('%')[0] as string;
@@ -35,7 +37,10 @@ export function parseAddress(text: string): IpAddress | undefined {
   return { bits: bytes.length === 4 ? 32 : 128, value: bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n) };
 }
 
-/** 'ADDRESS/PREFIX', or one address. Error: `address/bad-range`. */
+/**
+ * Parses `ADDRESS/PREFIX` or a single address.
+ * @throws `address/bad-range`
+ */
 export function parseCidr(text: string): Cidr {
   const [addressText, prefixText, ...more] = text.split('/');
   const address = parseAddress(addressText ?? '');
@@ -47,15 +52,15 @@ export function parseCidr(text: string): Cidr {
   // A mapped range (::ffff:192.0.2.0/120) counts its prefix from the IPv6 address.
   const prefix = addressText?.includes(':') && address.bits === 32 ? written - 96 : written;
   if (Number.isNaN(prefix) || prefix < 0 || prefix > address.bits) {
-    throw addressErrors('bad-range', { text, reason: `the prefix is a number from 0 to ${address.bits}` });
+    throw addressErrors('bad-range', { text, reason: `the prefix must be a number from 0 to ${address.bits}` });
   }
   return { ...address, prefix };
 }
 
-/** Such a range in an option. */
+/** Schema for an option that holds an IP address or CIDR range. */
 export const addressRange = z
   .string()
-  .refine(isCidr, 'must be an address or a range of them, for example 192.0.2.0/24 or 2001:db8::/32');
+  .refine(isCidr, 'must be an IP address or CIDR range, for example 192.0.2.0/24 or 2001:db8::/32');
 
 function isCidr(text: string): boolean {
   try {
@@ -66,7 +71,7 @@ function isCidr(text: string): boolean {
   }
 }
 
-/** False for what is no address. */
+/** Whether the text is a valid IP address in one of the ranges. */
 export function isAmong(text: string, ranges: readonly Cidr[]): boolean {
   const address = ranges.length === 0 ? undefined : parseAddress(text);
   return address !== undefined && ranges.some((range) => contains(range, address));
@@ -79,8 +84,8 @@ export function contains(cidr: Cidr, address: IpAddress): boolean {
 }
 
 /**
- * The visitor's own address. Each proxy appends the address it was called from, so the list is read from the right and
- * the first one that is no trusted proxy counts; everything left of it is only what somebody claimed.
+ * Returns the client's IP address: the rightmost address in `X-Forwarded-For` that is not a trusted proxy. Anything
+ * further left could be forged.
  */
 export function clientAddress(
   remote: string,
@@ -102,14 +107,14 @@ export function clientAddress(
   return nearest;
 }
 
-/** Who counts as one client: an address, or a /64 of IPv6, which is what one machine gets. What is no address stays as it is. */
+/** Returns the key that identifies a client machine: its IPv4 address or IPv6 /64. Other text is returned unchanged. */
 export function clientOf(address: string): string {
   const parsed = parseAddress(address);
   if (parsed === undefined) return address;
   return parsed.bits === 32 ? String(parsed.value) : `${parsed.value >> 64n}/64`;
 }
 
-/** Loopback by name or number: what counts as "this machine" where plain http is allowed. */
+/** Whether a host name or address is loopback, for which plain HTTP is allowed. */
 export function isLoopbackHost(host: string): boolean {
   if (host === 'localhost' || host.endsWith('.localhost')) return true;
   const address = parseAddress(host);

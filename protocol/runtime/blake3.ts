@@ -1,13 +1,13 @@
 /**
- * BLAKE3, 32 bytes. The native module where there is one for this machine, else the one in JavaScript: same result, some
- * ten times slower. Only place that knows which.
+ * 32-byte BLAKE3 hashing. Uses the native module if available, otherwise a JavaScript version that is about ten times
+ * slower.
  */
 import { createRequire } from 'node:module';
 import { blake3 as portableBlake3 } from '@noble/hashes/blake3.js';
 
 export const BLAKE3_BYTES = 32;
 
-/** For content that arrives in pieces. `digest` ends it. */
+/** An incremental BLAKE3 hasher. `digest` finalises it. */
 export interface Blake3 {
   update(bytes: Uint8Array): Blake3;
   digest(): Uint8Array;
@@ -25,7 +25,7 @@ interface Native {
 
 const native = loadNative();
 
-/** `native` or `portable`: for the start-up log and for benchmarks. */
+/** The BLAKE3 implementation in use, for the startup log and benchmarks. */
 export const blake3Engine: 'native' | 'portable' = native ? 'native' : 'portable';
 
 export function blake3(bytes: Uint8Array): Uint8Array {
@@ -61,7 +61,7 @@ class NativeBlake3 implements Blake3 {
   }
 }
 
-/** The package throws on platforms it has no binary for; that is not an error here. */
+/** Loads the native module. Returns undefined on platforms for which it has no binary. */
 function loadNative(): Native | undefined {
   try {
     return createRequire(import.meta.url)('@napi-rs/blake-hash') as Native;

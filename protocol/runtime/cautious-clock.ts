@@ -1,19 +1,19 @@
 /**
- * The time for decisions that cannot be undone, such as deleting what has expired. A wall clock that steps forward is
- * believed only after it has kept the new time for an hour. Until then the time goes on from before the step.
+ * A clock for irreversible decisions, such as deleting expired data. A forward jump of the wall clock is accepted only
+ * after it has persisted for an hour. Until then, time continues from before the jump.
  */
 import type { Cancel, Clock } from './clock.js';
 
-/** Clocks of members differ by less than this, so a time that is further ahead comes from a wrong clock. */
+/** Maximum clock difference between members. A timestamp further in the future comes from a wrong clock. */
 export const WRONG_CLOCK_MS = 120_000;
 const PROBATION_MS = 3_600_000;
 const FUTURE_TIMES_MAX = 100_000;
 
 export class CautiousClock implements Clock {
-  /** The wall clock minus the monotonic clock, as far as it is believed. */
+  /** The accepted difference between the wall clock and the monotonic clock. */
   private offset: number;
   private step: { offset: number; sinceMs: number } | undefined;
-  /** When each stored time of the future was first seen, by the monotonic clock. */
+  /** For each stored future timestamp, the monotonic time at which it was first seen. */
   private readonly futureTimes = new Map<number, number>();
 
   constructor(private readonly clock: Clock) {
@@ -32,7 +32,7 @@ export class CautiousClock implements Clock {
     return wall;
   }
 
-  /** The latest that a past event can have happened. If a wrong clock dated it in the future, that is when it was first seen. */
+  /** Corrects the timestamp of a past event. If it is in the future, returns the time at which it was first seen. */
   past(time: number): number {
     const [now, elapsed] = [this.now(), this.clock.monotonic()];
     if (time <= now + WRONG_CLOCK_MS) return time;

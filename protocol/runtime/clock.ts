@@ -1,4 +1,4 @@
-/** Time as an argument. The only place that touches Date.now and timers, so that tests and the simulator can own them. */
+/** The injectable clock. Only this module uses `Date.now` and timers, so tests and the simulator can control time. */
 
 export { type Deadline, startDeadline } from './waiting/deadline.js';
 
@@ -42,7 +42,7 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
   });
 }
 
-/** Lets everything else that is ready run first: long work in memory is cut by it. */
+/** Yields to the event loop. Used to break up long computations. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

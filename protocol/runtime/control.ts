@@ -1,7 +1,7 @@
 /**
- * How a command reaches the process that runs on a data folder: a Unix socket beside the data, which only the folder's
- * owner can open. One request a connection; the answer is lines of JSON: progress, then one result or error. Rejected:
- * a port with a token, because a file's permissions are simpler to reason about than a secret in a file.
+ * The control socket, through which CLI commands reach the running process. It is a Unix socket that only the data
+ * folder's owner can open. Each connection carries one request, answered with JSON lines: progress, then a result or an
+ * error. A TCP port with a token was rejected, because file permissions are simpler.
  */
 
 import { lstatSync, mkdirSync, rmSync } from 'node:fs';
@@ -17,43 +17,43 @@ import type { Logger } from './logging/logger.js';
 import { check, sentenceOf } from './text/schema-words.js';
 import { waitAtMost, within } from './waiting/deadline.js';
 
-const QUESTION_MS = 20_000;
+const QUERY_TIMEOUT_MS = 20_000;
 
 export const controlErrors = defineErrors('control', {
   'not-running': {
     kind: 'unavailable',
-    say: 'No process runs on {folder}{copy}.',
-    mend: 'Start it first, with `start --data {folder}`.',
+    say: 'No process is running on {folder}{copy}.',
+    mend: 'Start it with `start --data {folder}`.',
   },
   starting: {
     kind: 'unavailable',
-    say: 'Process {pid} uses {folder} and takes no commands yet: it is starting, or is another command.',
+    say: 'Process {pid} is using {folder} but does not accept commands: it is still starting, or is another command.',
     mend: 'Try again in a moment.',
   },
   silent: {
     kind: 'timeout',
-    say: 'The process that runs on {folder} has not answered for {seconds} s.',
-    mend: 'See whether the machine swaps or its disk hangs, and read the log.',
+    say: 'The process running on {folder} did not respond within {seconds} s.',
+    mend: "Check the process's log, and whether the machine is swapping or its disk is unresponsive.",
   },
   'unknown-command': {
     kind: 'bad-request',
-    say: 'The running process does not know "{command}".',
-    mend: 'Is it an older version? Restart it.',
+    say: 'The running process does not support the command "{command}".',
+    mend: 'It may be an older version. Restart it to use the installed version.',
   },
   malformed: {
     kind: 'bad-request',
-    say: 'A request to the running process was malformed: {reason}.',
-    mend: 'Use the command-line program.',
+    say: 'A message on the control socket was malformed: {reason}.',
+    mend: 'Send commands with `galaxy-node` or `galaxy-coordinator`.',
   },
   'cannot-listen': {
     kind: 'bad-request',
     say: 'The control socket {path} cannot be opened: {reason}.',
-    mend: 'Choose a data folder with a shorter path, or set TMPDIR to a folder that is yours.',
+    mend: 'Choose a data folder with a shorter path, or set TMPDIR to a folder that you own.',
   },
   broken: {
     kind: 'unavailable',
-    say: 'The running process ended before it answered.',
-    mend: 'Look at its log, and start it again.',
+    say: 'The running process exited before it responded.',
+    mend: 'Check its log for the cause, then start it again.',
   },
 });
 
@@ -79,31 +79,34 @@ const answer = z.union([
 ]);
 
 const REQUEST_BYTES_MAX = 64 * 1024;
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
 const CONNECTIONS_MAX = 16;
-/** Who connects says what it wants within this time. */
+/** Time limit for a client to send its request after connecting. */
 const REQUEST_MS = 10_000;
-/** Progress is dropped for somebody who does not read. */
+/** Progress messages are dropped while more than this many bytes are waiting for the client to read them. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
-/** At a stop, a command that is about to succeed gets this long to say so. */
+/** Grace period at shutdown for running commands to send their results. */
 const FINISH_MS = 500;
-/** Commands still under way at a stop are told, and waited for no longer than this. */
+/** Maximum wait at shutdown for commands to finish after they were aborted. */
 const STOP_WAIT_MS = 5000;
-/** sun_path holds 108 bytes on Linux, 104 on macOS. */
+/** Maximum socket path length. `sun_path` holds 108 bytes on Linux and 104 on macOS. */
 const SOCKET_PATH_MAX = 100;
 const NEWLINE = 0x0a;
 
 export class ControlServer implements Part {
   private server: Server | undefined;
   private readonly sockets = new Set<Socket>();
-  private readonly answering = new Set<Promise<void>>();
+  private readonly pending = new Set<Promise<void>>();
 
   constructor(
     private readonly deps: { folder: DataFolder; log: Logger; clock?: Clock },
     private readonly handlers: Record<string, ControlHandler>,
   ) {}
 
-  /** Errors: `control/cannot-listen`. */
+  /**
+   * Opens the control socket and records its path in the lock file.
+   * @throws `control/cannot-listen`
+   */
   async start(): Promise<void> {
     if (this.server !== undefined) return;
     const { folder, log } = this.deps;
@@ -111,13 +114,13 @@ export class ControlServer implements Part {
     const server = createServer((socket) => this.accept(socket));
     server.maxConnections = CONNECTIONS_MAX;
     try {
-      // The folder's lock is held, so a socket that is there was left by a process that was killed.
+      // This process holds the folder's lock, so an existing socket is left over from a killed process.
       rmSync(path, { force: true });
       await listen(server, path);
     } catch (cause) {
       throw controlErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
     }
-    server.on('error', (error) => log.error({ err: error }, 'the control socket had an error'));
+    server.on('error', (error) => log.error({ err: error }, 'control socket error'));
     this.server = server;
     folder.announceControl(path);
   }
@@ -127,16 +130,16 @@ export class ControlServer implements Part {
     if (server === undefined) return;
     this.server = undefined;
     const closed = new Promise<void>((resolve) => server.close(() => resolve()));
-    await waitAtMost(this.deps.clock ?? systemClock, FINISH_MS, Promise.allSettled([...this.answering]));
+    await waitAtMost(this.deps.clock ?? systemClock, FINISH_MS, Promise.allSettled([...this.pending]));
     for (const socket of this.sockets) {
-      // What was said is still sent; whoever does not take it is not waited for.
+      // Flush pending output, but time out if the client does not read it.
       socket.setTimeout(STOP_WAIT_MS, () => socket.destroy());
       socket.destroySoon();
     }
     await closed;
-    await waitAtMost(this.deps.clock ?? systemClock, STOP_WAIT_MS, Promise.allSettled([...this.answering]));
-    if (this.answering.size > 0) {
-      this.deps.log.warn({ commands: this.answering.size }, 'commands did not end in time');
+    await waitAtMost(this.deps.clock ?? systemClock, STOP_WAIT_MS, Promise.allSettled([...this.pending]));
+    if (this.pending.size > 0) {
+      this.deps.log.warn({ commands: this.pending.size }, 'control commands did not finish before shutdown');
     }
   }
 
@@ -145,58 +148,61 @@ export class ControlServer implements Part {
     const aborted = new AbortController();
     socket.on('close', () => {
       this.sockets.delete(socket);
-      aborted.abort(new Error('the command went away'));
+      aborted.abort(new Error('the command-line client disconnected'));
     });
     socket.on('error', () => socket.destroy());
     socket.setTimeout(REQUEST_MS, () => socket.destroy());
-    const say = (line: object) => {
+    const send = (line: object) => {
       if (!socket.writable || ('progress' in line && socket.writableLength > UNREAD_BYTES_MAX)) return;
       socket.write(`${JSON.stringify(line)}\n`);
     };
     const chunks: Buffer[] = [];
     let bytes = 0;
-    const take = (chunk: Buffer) => {
+    const onData = (chunk: Buffer) => {
       chunks.push(chunk);
       bytes += chunk.byteLength;
       const isTooLong = bytes > REQUEST_BYTES_MAX;
       if (!isTooLong && !chunk.includes(NEWLINE)) return;
-      socket.off('data', take);
+      socket.off('data', onData);
       socket.setTimeout(0);
-      // Read on, so that the other side's going away is noticed; what it still says is nobody's.
+      // Keep reading and discarding input, so that a disconnect is noticed.
       socket.resume();
-      const answered: Promise<void> = this.answer(isTooLong ? undefined : firstLine(chunks), say, aborted.signal)
-        .catch((error: unknown) => this.deps.log.error({ err: error }, 'an answer could not be written'))
+      const handled: Promise<void> = this.answer(isTooLong ? undefined : firstLine(chunks), send, aborted.signal)
+        .catch((error: unknown) => this.deps.log.error({ err: error }, 'failed to send a control response'))
         .finally(() => {
-          this.answering.delete(answered);
+          this.pending.delete(handled);
           socket.end();
         });
-      this.answering.add(answered);
+      this.pending.add(handled);
     };
-    socket.on('data', take);
+    socket.on('data', onData);
   }
 
-  /** `text` undefined: it was too long. */
-  private async answer(text: string | undefined, say: (line: object) => void, signal: AbortSignal): Promise<void> {
+  /** Runs one request and sends its result or error. `text` is undefined if the request was too large. */
+  private async answer(text: string | undefined, send: (line: object) => void, signal: AbortSignal): Promise<void> {
     try {
       if (text === undefined)
         throw controlErrors('malformed', { reason: `it has more than ${REQUEST_BYTES_MAX} bytes` });
       const { command, args } = parseRequest(text);
       const handler = Object.hasOwn(this.handlers, command) ? this.handlers[command] : undefined;
       if (handler === undefined) throw controlErrors('unknown-command', { command });
-      say({ result: (await handler(args, (progress) => say({ progress }), signal)) ?? null });
+      send({ result: (await handler(args, (progress) => send({ progress }), signal)) ?? null });
     } catch (error) {
       if (signal.aborted) return;
-      if (!(error instanceof DomainError)) this.deps.log.error({ err: error }, 'a command failed');
-      const told =
+      if (!(error instanceof DomainError)) this.deps.log.error({ err: error }, 'control command failed');
+      const failure =
         error instanceof DomainError
           ? { code: error.code, message: error.message, mend: error.mend, data: error.data }
           : { code: 'control/internal', message: describeError(error), mend: 'See the log of the process.', data: {} };
-      say({ error: told });
+      send({ error: failure });
     }
   }
 }
 
-/** Asks the process that runs on a data folder. Errors: `control/not-running`, and whatever the command throws. */
+/**
+ * Sends a command to the process running on a data folder.
+ * @throws `control/not-running`, or the command's own error
+ */
 export async function callControl(
   folder: string,
   command: string,
@@ -207,7 +213,7 @@ export async function callControl(
   const lock = DataFolder.running(folder);
   if (lock?.control === undefined) {
     const original = DataFolder.runningOnOriginal(folder);
-    const copy = original === undefined ? '' : `, which is a copy: process ${original.pid} runs on another folder`;
+    const copy = original === undefined ? '' : `, which is a copy of the folder that process ${original.pid} is using`;
     if (lock !== undefined) throw controlErrors('starting', { folder, pid: lock.pid });
     throw controlErrors('not-running', { folder, copy });
   }
@@ -222,10 +228,11 @@ export async function callControl(
       socket.destroy();
       act();
     };
-    const take = (line: Buffer) => {
+    const onData = (line: Buffer) => {
       if (settled) return;
       const parsed = answer.safeParse(asJson(line));
-      if (!parsed.success) return settle(() => reject(controlErrors('malformed', { reason: 'an unexpected answer' })));
+      if (!parsed.success)
+        return settle(() => reject(controlErrors('malformed', { reason: 'the response has an unexpected format' })));
       if ('progress' in parsed.data) return onProgress(parsed.data.progress);
       if ('error' in parsed.data) {
         const { code, message, mend, data } = parsed.data.error;
@@ -251,40 +258,45 @@ export async function callControl(
     socket.on('data', (chunk: Buffer) => {
       let from = 0;
       for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, from)) {
-        take(Buffer.concat([...rest, chunk.subarray(from, at)]));
+        onData(Buffer.concat([...rest, chunk.subarray(from, at)]));
         rest = [];
         bytes = 0;
         from = at + 1;
       }
       rest.push(chunk.subarray(from));
       bytes += chunk.byteLength - from;
-      if (bytes > ANSWER_BYTES_MAX)
-        settle(() => reject(controlErrors('malformed', { reason: 'an answer without end' })));
+      if (bytes > RESPONSE_BYTES_MAX)
+        settle(() => reject(controlErrors('malformed', { reason: 'the response is too large' })));
     });
   });
 }
 
-/** For a question that a sound process answers at once. Errors: `control/silent`, and those of `callControl`. */
+/**
+ * Like `callControl`, with a timeout, for commands that should respond immediately.
+ * @throws `control/silent`, or the errors of `callControl`
+ */
 export function askControl(
   folder: string,
   command: string,
   clock: Clock = systemClock,
   args: Record<string, unknown> = {},
 ): Promise<unknown> {
-  return within(clock, QUESTION_MS, undefined, (limit) =>
+  return within(clock, QUERY_TIMEOUT_MS, undefined, (limit) =>
     callControl(folder, command, args, undefined, limit).catch((error: unknown) => {
-      throw limit.aborted ? controlErrors('silent', { folder, seconds: QUESTION_MS / 1000 }) : error;
+      throw limit.aborted ? controlErrors('silent', { folder, seconds: QUERY_TIMEOUT_MS / 1000 }) : error;
     }),
   );
 }
 
-/** Only the folder's owner may connect: the socket is made with its final permissions, not changed afterwards. */
+/**
+ * Listens on an owner-only socket. The umask sets the permissions at creation, so there is no window before a chmod.
+ */
 async function listen(server: Server, path: string): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     const mask = process.umask(0o177);
     try {
-      // The socket is bound before this returns.
+      // `listen` binds synchronously, so the umask can be restored right afterwards.
       server.listen(path, () => {
         server.off('error', reject);
         resolve();
@@ -321,8 +333,8 @@ function parseRequest(text: string): z.output<typeof request> {
 }
 
 /**
- * In the folder; in a private folder under the system's temporary one where the path would be too long for a socket.
- * Errors: `control/cannot-listen`.
+ * Returns the socket's path: in the data folder, or in a private temporary folder if that path would be too long.
+ * @throws `control/cannot-listen`
  */
 function socketPath(folder: string): string {
   const inside = join(folder, CONTROL_SOCKET);
@@ -330,16 +342,19 @@ function socketPath(folder: string): string {
   const { uid, outside } = privateFolder();
   const path = join(outside, outsideSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {
-    throw controlErrors('cannot-listen', { path, reason: 'it is too long; so is the path of the data folder' });
+    throw controlErrors('cannot-listen', {
+      path,
+      reason: 'the paths of both the data folder and the temporary folder are too long for a socket',
+    });
   }
   try {
     mkdirSync(outside, { recursive: true, mode: 0o700 });
   } catch (cause) {
     throw controlErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
   }
-  // Anybody may make folders there: one that is not ours alone could be a trap.
-  const made = lstatSync(outside);
-  if (!made.isDirectory() || made.uid !== uid || (made.mode & 0o077) !== 0) {
+  // Any user can create folders in the temporary folder, so check the owner and permissions.
+  const stats = lstatSync(outside);
+  if (!stats.isDirectory() || stats.uid !== uid || (stats.mode & 0o077) !== 0) {
     throw controlErrors('cannot-listen', { path, reason: `${outside} is not a private folder of this user` });
   }
   return path;

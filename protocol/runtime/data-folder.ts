@@ -1,9 +1,7 @@
 /**
- * The folder that holds everything of a process: who it belongs to, and that only one process uses it.
- *
- * `folder.json` says what it is (kind, format, PeerId, storeId, boot number); `process.lock` names the running process.
- * The lock is a hint for people; LevelDB's own lock is what excludes. A format newer than this program is refused;
- * an older one is upgraded before the store is used (store/migrations/upgrade.ts).
+ * A process's data folder: its identity and its lock. `folder.json` holds the kind, format, PeerId, storeId and boot
+ * number. `process.lock` names the running process, but is advisory: LevelDB's lock provides the exclusion.
+ * A newer format is rejected, and an older one is upgraded before the store is used (store/migrations/upgrade.ts).
  */
 
 import { createHash } from 'node:crypto';
@@ -31,27 +29,27 @@ export const folderErrors = defineErrors('folder', {
   'not-initialised': {
     kind: 'bad-request',
     say: 'There is no {kind} in {folder} yet.',
-    mend: 'Run `galaxy-{kind} init` first, or name another folder with --data.',
+    mend: 'Run `galaxy-{kind} init` first, or choose another folder with --data.',
   },
   'already-initialised': {
     kind: 'conflict',
-    say: '{folder} already holds a {kind}.',
-    mend: 'Start it with `galaxy-{kind} start`, or name another folder with --data.',
+    say: '{folder} already contains a {kind}.',
+    mend: 'Start it with `galaxy-{kind} start`, or choose another folder with --data.',
   },
   'not-empty': {
     kind: 'conflict',
-    say: '{folder} holds other files ({files}); nothing was written there.',
-    mend: 'Name a new or an empty folder, for example --data {suggestion}.',
+    say: '{folder} is not empty (it contains {files}), so nothing was written to it.',
+    mend: 'Choose a new or empty folder, for example --data {suggestion}.',
   },
   'other-kind': {
     kind: 'bad-request',
     say: '{folder} belongs to a {found}, not to a {kind}.',
-    mend: 'Use `galaxy-{found}` for it, or name another folder with --data.',
+    mend: 'Use `galaxy-{found}` for this folder, or choose another one with --data.',
   },
   'other-owner': {
     kind: 'bad-request',
-    say: '{folder} belongs to {found}, but its key file is that of {peer}.',
-    mend: 'Put the matching key file back, or start with an empty folder and join anew.',
+    say: '{folder} belongs to peer {found}, but its key file belongs to peer {peer}.',
+    mend: 'Restore the matching key file, or start with an empty folder and join the network again.',
   },
   newer: {
     kind: 'bad-request',
@@ -66,16 +64,16 @@ export const folderErrors = defineErrors('folder', {
   'in-use': {
     kind: 'conflict',
     say: '{folder} is in use by process {pid}.',
-    mend: 'Stop that process first (`galaxy-{kind} stop`), or name another folder with --data.',
+    mend: 'Stop that process first (`galaxy-{kind} stop`), or choose another folder with --data.',
   },
   unwritable: {
     kind: 'bad-request',
-    say: '{folder} cannot be written: {reason}.',
-    mend: 'Check the owner and permissions of the folder, or name another one with --data.',
+    say: 'Cannot write to {folder}: {reason}.',
+    mend: 'Check the owner and permissions of the folder, or choose another one with --data.',
   },
   'no-permission': {
     kind: 'forbidden',
-    say: 'You may not read {folder}; it belongs to another user.',
+    say: 'You do not have permission to read {folder}; it belongs to another user.',
     mend: 'Run the command as that user, or with sudo.',
   },
   'no-space': {
@@ -85,7 +83,10 @@ export const folderErrors = defineErrors('folder', {
   },
 });
 
-/** Raised with a migration in node/app/migrations.ts and in coordinator/app/migrations.ts. */
+/**
+ * The data folder's format version. Each increase needs a migration in node/app/migrations.ts and
+ * coordinator/app/migrations.ts.
+ */
 export const FOLDER_FORMAT = 3;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 
@@ -93,16 +94,22 @@ const folderFile = z.object({
   kind: z.enum(['node', 'coordinator']),
   format: z.number().int().positive(),
   peerId: z.string().min(1).max(128),
-  /** New at every init or restore: a confirmation names it, so that a restored copy counts as another holder. */
+  /**
+   * A random id, regenerated at every init or restore. Confirmations include it, so a restored folder counts as a new
+   * holder.
+   */
   storeId: z.string().regex(/^[0-9a-f]{32}$/),
-  /** Counts the starts; a cloned folder gives itself away by it. */
+  /** The number of starts, which is used to detect a cloned folder. */
   boot: z.number().int().nonnegative(),
   createdAt: z.string(),
-  /** Made anew for a key that was there before: what was said under it is known to others only. */
+  /** Whether the folder was recreated from an existing key, so that only other peers know the key's earlier state. */
   fromKey: z.boolean().optional(),
-  /** For a folder that was made as a standby: the roster that assigned its seat. */
+  /** For a folder created as a standby: the signed coordinator list that enrolled this machine. */
   enrolment: z.string().optional(),
-  /** What SIGTERM means to a node of this folder, unless its options say it. Absent: an earlier version made it, and it drains. */
+  /**
+   * The node's default action on SIGTERM, unless an option overrides it. Absent in folders from earlier versions, which
+   * drain.
+   */
   onTerminate: z.enum(['away', 'drain']).optional(),
 });
 
@@ -112,12 +119,12 @@ export type FolderKind = FolderInfo['kind'];
 const lockFile = z.object({
   pid: z.number().int().positive(),
   started: z.string(),
-  /** The folder that was locked, as the system numbers it: a copy has the same file, and is another folder. */
+  /** The locked folder's device and inode, which reveal a lock file that was copied to another folder. */
   folder: z.string().optional(),
   control: z.string().optional(),
 });
 
-/** What a running process says of itself to the commands run beside it. */
+/** The content of `process.lock`, through which CLI commands find the running process. */
 export type LockInfo = z.output<typeof lockFile>;
 
 export class DataFolder {
@@ -133,7 +140,10 @@ export class DataFolder {
     return join(this.path, ...parts);
   }
 
-  /** Makes the folder if needed and writes its identity. Errors: `folder/already-initialised`, `folder/unwritable`. */
+  /**
+   * Creates the folder if necessary and writes `folder.json`.
+   * @throws `folder/already-initialised`, `folder/unwritable`
+   */
   static create(path: string, info: Omit<FolderInfo, 'format' | 'boot'>): DataFolder {
     const folder = resolve(path);
     if (readInfo(folder) !== undefined) throw folderErrors('already-initialised', { folder, kind: info.kind });
@@ -148,8 +158,9 @@ export class DataFolder {
   }
 
   /**
-   * Before any command: a folder that holds nothing, or is damaged, passes, because some commands mend that.
-   * Errors: `folder/other-kind`, `folder/no-permission`.
+   * Checks that the folder does not belong to the other program. Empty or damaged folders pass, because some commands
+   * repair them.
+   * @throws `folder/other-kind`, `folder/no-permission`
    */
   static refuseOtherKind(path: string, kind: FolderKind): void {
     const folder = resolve(path);
@@ -177,13 +188,16 @@ export class DataFolder {
     return lock !== undefined && isAlive(lock) && isLockOf(lock, resolve(path)) ? lock : undefined;
   }
 
-  /** The process that runs on the folder of which this one is a copy, as far as the copied lock tells. */
+  /** If this folder is a copy, returns the live process that its copied lock file refers to. */
   static runningOnOriginal(path: string): LockInfo | undefined {
     const lock = readLock(resolve(path));
     return lock !== undefined && isAlive(lock) && !isLockOf(lock, resolve(path)) ? lock : undefined;
   }
 
-  /** Takes the folder for this process. Errors: `folder/in-use` with the other's pid. */
+  /**
+   * Locks the folder for this process.
+   * @throws `folder/in-use`, with the other process's pid
+   */
   lock(startedAt: string): this {
     const other = DataFolder.running(this.path);
     if (other !== undefined && other.pid !== process.pid) {
@@ -196,11 +210,11 @@ export class DataFolder {
   }
 
   /**
-   * Counts the start, once the store is open: a folder whose boot number is not 0 has a store, and one that was refused
-   * is as it was.
+   * Increments the boot number. Call after the store has opened, so that a non-zero number implies a store and a failed
+   * start changes nothing.
    */
   countStart(): FolderInfo {
-    // Read again: a command may have used the folder since this object was made, and a boot number is never used twice.
+    // Re-read the file: another command may have changed it, and a boot number must never be reused.
     const { boot } = readInfo(this.path) ?? this.info;
     const next: FolderInfo = { ...this.info, boot: boot + 1 };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
@@ -208,8 +222,8 @@ export class DataFolder {
   }
 
   /**
-   * Restored from a backup, the folder is to go on in place of the lost one: another store, which has confirmed nothing,
-   * and a boot number above every one that the lost one can have had. Starts are fewer than seconds.
+   * Gives a restored folder a new store id and a boot number above any that the lost folder can have used. The number
+   * is the seconds since 2024, which exceeds any count of starts.
    */
   beginAnew(storeId: string, nowMs: number): FolderInfo {
     const { boot } = readInfo(this.path) ?? this.info;
@@ -219,44 +233,47 @@ export class DataFolder {
     return next;
   }
 
-  /** For store/migrations/upgrade.ts, which knows when the store allows it. */
+  /** Writes the folder's format version. Only store/migrations/upgrade.ts should call this. */
   setFormat(format: number): void {
     const next: FolderInfo = { ...(readInfo(this.path) ?? this.info), format };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     this.info.format = format;
   }
 
-  /** Tells commands run beside this process where to reach it: the path of its control socket. */
+  /** Records the control socket's path in the lock file, so that CLI commands can find it. */
   announceControl(control: string): void {
     this.writeLock({ control });
   }
 
   private writeLock(more: Pick<LockInfo, 'control'>): void {
-    const lock: LockInfo = { pid: process.pid, started: this.lockStarted, folder: folderNumber(this.path), ...more };
+    const lock: LockInfo = { pid: process.pid, started: this.lockStarted, folder: getFolderInode(this.path), ...more };
     writeDurably(this.path, 'process.lock', JSON.stringify(lock));
   }
 
   unlock(): void {
-    // Two processes that start at the same moment both write it; the one that is turned away must not remove the other's.
+    // Two processes that start simultaneously both write the lock file. The loser must not remove the winner's.
     if (this.locked && readLock(this.path)?.pid === process.pid)
       rmSync(join(this.path, 'process.lock'), { force: true });
     this.locked = false;
   }
 }
 
-/** After `sudo galaxy-node config set` the service, which runs as another user, must still be able to read its options. */
+/**
+ * Preserves a replaced file's owner when running as root, so that the service can still read it after `sudo galaxy-node
+ * config set`.
+ */
 function keepOwner(file: number, replaced: string): void {
   if (process.getuid?.() !== 0) return;
   const before = statSync(replaced, { throwIfNoEntry: false });
   if (before !== undefined && (before.uid !== 0 || before.gid !== 0)) fchownSync(file, before.uid, before.gid);
 }
 
-/** Written whole or not at all: temporary file, fsync, rename, fsync of the folder. */
+/** Writes a file atomically and durably: temporary file, fsync, rename, fsync of the folder. */
 export function writeDurably(folder: string, name: string, text: string | Uint8Array, mode = 0o600): void {
   const target = join(folder, name);
   const temporary = `${target}.tmp`;
   try {
-    // What an interrupted write left may have other permissions, which opening would not change.
+    // Remove any leftover temporary file, since opening it would not reset its permissions.
     rmSync(temporary, { force: true });
     const file = openSync(temporary, 'wx', mode);
     try {
@@ -275,13 +292,13 @@ export function writeDurably(folder: string, name: string, text: string | Uint8A
     }
   } catch (error) {
     rmSync(temporary, { force: true });
-    throw folderProblem(folder, error);
+    throw toFolderError(folder, error);
   }
 }
 
 /**
- * With its parents, one after the other: the recursive form of mkdir never comes back where the system takes no folder at
- * all, as in /proc. Errors: `folder/unwritable`, `folder/no-space`.
+ * Creates a folder and its parents one by one, because recursive `mkdir` hangs on file systems such as /proc.
+ * @throws `folder/unwritable`, `folder/no-space`
  */
 export function makeFolder(folder: string): void {
   if (existsSync(folder)) return;
@@ -290,35 +307,40 @@ export function makeFolder(folder: string): void {
   try {
     mkdirSync(folder, { mode: 0o700 });
   } catch (error) {
-    // Another process was first.
+    // Another process has just created the folder.
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return;
-    throw folderProblem(folder, error);
+    throw toFolderError(folder, error);
   }
 }
 
-/** Made by a file system itself. */
-const NOBODYS = new Set(['lost+found']);
-const FOREIGN_NAMED = 3;
+/** Folder entries that the file system creates itself. */
+const FILE_SYSTEM_ENTRIES = new Set(['lost+found']);
+const LISTED_FILES_MAX = 3;
 
-/** A folder that is to be a data folder holds nothing but `ours`. Errors: `folder/not-empty`, `folder/unwritable`. */
-export function refuseForeign(path: string, ours: readonly string[], kind: FolderKind): void {
+/**
+ * Checks that a prospective data folder contains only the expected files.
+ * @throws `folder/not-empty`, `folder/unwritable`
+ */
+export function refuseForeign(path: string, expected: readonly string[], kind: FolderKind): void {
   const folder = resolve(path);
   let names: string[];
   try {
     names = readdirSync(folder);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-    throw folderProblem(folder, error);
+    throw toFolderError(folder, error);
   }
   // An interrupted write leaves a `.tmp`.
-  const foreign = names.filter((name) => !NOBODYS.has(name) && !ours.includes(name.replace(/\.tmp$/, ''))).sort();
+  const foreign = names
+    .filter((name) => !FILE_SYSTEM_ENTRIES.has(name) && !expected.includes(name.replace(/\.tmp$/, '')))
+    .sort();
   if (foreign.length === 0) return;
-  const named = foreign.slice(0, FOREIGN_NAMED).join(', ');
-  const files = foreign.length > FOREIGN_NAMED ? `${named} and ${foreign.length - FOREIGN_NAMED} more` : named;
+  const named = foreign.slice(0, LISTED_FILES_MAX).join(', ');
+  const files = foreign.length > LISTED_FILES_MAX ? `${named} and ${foreign.length - LISTED_FILES_MAX} more` : named;
   throw folderErrors('not-empty', { folder, files, suggestion: join(folder, `galaxy-${kind}-data`) });
 }
 
-function folderProblem(folder: string, error: unknown) {
+function toFolderError(folder: string, error: unknown) {
   if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return folderErrors('no-space', { folder }, { cause: error });
   return folderErrors('unwritable', { folder, reason: (error as Error).message }, { cause: error });
 }
@@ -331,7 +353,7 @@ function readInfo(folder: string): FolderInfo | undefined {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return undefined;
-    // Not the file's own fault.
+    // Permission and path errors do not mean that the file is damaged.
     if (isForbidden(error)) throw folderErrors('no-permission', { folder }, { cause: error });
     if (code === 'ENOTDIR' || code === 'ELOOP' || code === 'ENAMETOOLONG') {
       throw folderErrors('unwritable', { folder, reason: message }, { cause: error });
@@ -345,7 +367,7 @@ function readInfo(folder: string): FolderInfo | undefined {
     throw folderErrors('damaged', { file, reason: 'it is not JSON' }, { cause: error });
   }
   const format = z.object({ format: z.number().int() }).safeParse(parsed);
-  // A newer format may have other fields: say "newer", not "damaged".
+  // A newer format may have other fields, so report it as newer before validating.
   if (format.success && format.data.format > FOLDER_FORMAT) {
     throw folderErrors('newer', { folder, found: format.data.format, format: FOLDER_FORMAT });
   }
@@ -354,13 +376,16 @@ function readInfo(folder: string): FolderInfo | undefined {
   return data;
 }
 
-/** Undefined also for a damaged one: it is a hint, the store's own lock excludes. Errors: `folder/no-permission`. */
+/**
+ * Reads the advisory lock file. Returns undefined if it is missing or damaged.
+ * @throws `folder/no-permission`
+ */
 function readLock(folder: string): LockInfo | undefined {
   try {
     const lock = lockFile.safeParse(JSON.parse(readFileSync(join(folder, 'process.lock'), 'utf8')));
     return lock.success ? lock.data : undefined;
   } catch (cause) {
-    // Whoever may not look does not know that nothing runs.
+    // Without read permission, it is unknown whether a process is running.
     if (isForbidden(cause)) throw folderErrors('no-permission', { folder }, { cause });
     return undefined;
   }
@@ -372,20 +397,20 @@ export function isForbidden(error: unknown): boolean {
 }
 
 /**
- * Whether the lock was written for this folder, and did not come with a copy. A version that did not number the folder
- * named its socket, which lay in the folder or, where its path was too long, had a name made of that path.
+ * Whether the lock file was written for this folder and not copied from another. Older versions recorded no inode, so
+ * their socket path is compared instead.
  */
 function isLockOf({ folder: number, control }: LockInfo, folder: string): boolean {
-  if (number !== undefined) return number === folderNumber(folder);
+  if (number !== undefined) return number === getFolderInode(folder);
   if (control === undefined) return true;
   if (basename(control) !== CONTROL_SOCKET) {
     return [folder, realpathSync(folder)].some((path) => basename(control) === outsideSocketName(path));
   }
-  return !existsSync(dirname(control)) || folderNumber(dirname(control)) === folderNumber(folder);
+  return !existsSync(dirname(control)) || getFolderInode(dirname(control)) === getFolderInode(folder);
 }
 
-/** The same by every path that leads to it, also after it was renamed; another for every copy. */
-function folderNumber(folder: string): string {
+/** Returns the folder's device and inode, which survive renames but differ for copies. */
+function getFolderInode(folder: string): string {
   const { dev, ino } = statSync(folder, { bigint: true });
   return `${dev}:${ino}`;
 }
@@ -393,12 +418,12 @@ function folderNumber(folder: string): string {
 /** The control socket's name in the folder. */
 export const CONTROL_SOCKET = 'control.sock';
 
-/** Its name elsewhere, where the folder's path is too long for a socket. */
+/** Returns the control socket's file name for a data folder whose path is too long to hold the socket. */
 export function outsideSocketName(folder: string): string {
   return `${createHash('sha256').update(folder).digest('hex').slice(0, 24)}.sock`;
 }
 
-/** A pid may have been given to another program since: the start time tells them apart. */
+/** Whether the process in a lock file is still running. Compares start times, because pids are reused. */
 export function isAlive(lock: LockInfo): boolean {
   const started = processStart(lock.pid);
   if (started !== undefined) return started === lock.started;
@@ -415,7 +440,7 @@ export function processStart(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    // A zombie has ended: only its parent has not noticed.
+    // A zombie process has already exited.
     return fields[0] === 'Z' ? 'ended' : fields[19];
   } catch {
     return undefined;

@@ -1,13 +1,13 @@
 /**
- * Errors of the world, as opposed to our own bugs (those are assertions and plain `Error`s).
- *
- * Each folder declares one catalogue with `defineErrors`; each entry says in plain words what happened and what the
- * reader can do about it. Only the code and the (public) data cross the wire. `docs/ERRORS.md` is tested against the
- * catalogues. Rejected: an Error subclass per failure, which spreads the texts over the tree.
+ * This folder provides the infrastructure that both programs share: errors, time, lifecycle, storage, networking and
+ * configuration. This file defines expected errors, as opposed to bugs, which are plain `Error`s.
+ * Each folder declares a catalogue with `defineErrors`, whose entries state what happened and what to do. Only the code
+ * and public data cross the wire. `docs/ERRORS.md` is tested against the catalogues. One subclass per error was
+ * rejected, because it scatters the texts.
  */
 import { withoutControlCharacters } from './text/text.js';
 
-/** What kind of failure it is; doors translate this to an HTTP status or an RPC status, nothing else does. */
+/** The category of an error. Only adapters translate it to an HTTP or RPC status. */
 export type ErrorKind =
   | 'bad-request'
   | 'malformed-id'
@@ -26,15 +26,15 @@ export type ErrorKind =
   | 'not-implemented'
   | 'untrusted'
   | 'corrupt'
-  /** It may or may not have been done: repeating it could do it twice. */
+  /** The operation may or may not have been performed, so a retry could duplicate it. */
   | 'doubtful'
   | 'internal';
 
 export interface ErrorSpec {
   kind: ErrorKind;
-  /** One sentence; `{name}` is replaced from the data. */
+  /** The error message, as one sentence. `{name}` placeholders are filled from the error's data. */
   say: string;
-  /** What the reader can do next. */
+  /** A hint that tells the reader what to do next. */
   mend: string;
   /** Set for an error that lists several problems, so that its values are not cut to one line. */
   isList?: true;
@@ -44,13 +44,13 @@ export type ErrorData = Record<string, string | number | boolean | undefined>;
 
 const registry = new Map<string, ErrorSpec>();
 
-/** Every error of this process, for docs/ERRORS.md and its test. */
+/** Returns all registered error definitions, for docs/ERRORS.md and its test. */
 export function allErrors(): ReadonlyMap<string, ErrorSpec> {
   return registry;
 }
 
 export class DomainError extends Error {
-  /** `area/name`, stable: it is what crosses the wire and what scripts may test for. */
+  /** The stable error code, `area/name`, which peers and scripts can rely on. */
   readonly code: string;
   readonly kind: ErrorKind;
   readonly mend: string;
@@ -78,13 +78,13 @@ export function defineErrors<const T extends Record<string, ErrorSpec>>(area: st
     new DomainError(`${area}/${name}`, registry.get(`${area}/${name}`) as ErrorSpec, data, options);
 }
 
-/** An error that another process has put into words already, mend included. */
-export function toldError(told: { code: string; message: string; mend: string; data: ErrorData }): DomainError {
-  const kind = registry.get(told.code)?.kind ?? 'internal';
-  // As data, so that braces in a name are not taken for places to fill.
-  const said = { said: told.message, whatToDo: told.mend };
-  const error = new DomainError(told.code, { kind, say: '{said}', mend: '{whatToDo}' }, said);
-  return Object.assign(error, { data: told.data });
+/** Creates an error from the message and hint that another process has already formatted. */
+export function toldError(remote: { code: string; message: string; mend: string; data: ErrorData }): DomainError {
+  const kind = registry.get(remote.code)?.kind ?? 'internal';
+  // Pass the texts as data, so that braces in them are not treated as placeholders.
+  const texts = { said: remote.message, whatToDo: remote.mend };
+  const error = new DomainError(remote.code, { kind, say: '{said}', mend: '{whatToDo}' }, texts);
+  return Object.assign(error, { data: remote.data });
 }
 
 /** Rebuilds an error that another process reported by code; an unknown code becomes an internal one with that code. */
@@ -101,7 +101,7 @@ export function isDomainError(error: unknown, code?: string): error is DomainErr
   return error instanceof DomainError && (code === undefined || error.code === code);
 }
 
-/** The one line a person sees: what happened, the cause, what to do. */
+/** Formats an error as one line for users: its message followed by its hint. */
 export function describeError(error: unknown): string {
   if (error instanceof DomainError) return `${error.message} ${error.mend}`.trim();
   return printable(reasonText(error));
@@ -110,8 +110,8 @@ export function describeError(error: unknown): string {
 const CAUSES_MAX = 4;
 
 /**
- * Whatever was thrown, in words. Libraries reject with events, plain objects and errors without a message, of which `String`
- * makes "[object Event]" or nothing.
+ * Describes any thrown value, including the events, plain objects and message-less errors that some libraries reject
+ * with.
  */
 export function reasonText(thrown: unknown, depth = 0): string {
   if (typeof thrown !== 'object' || thrown === null) return thrown == null ? 'no reason was given' : String(thrown);
@@ -124,16 +124,19 @@ export function reasonText(thrown: unknown, depth = 0): string {
   if (inner.length > 0 && depth < CAUSES_MAX) {
     return [...new Set(inner.slice(0, CAUSES_MAX).map((one) => reasonText(one, depth + 1)))].join('; ');
   }
-  if (thrown instanceof Event) return thrown.type === 'abort' ? 'it was broken off' : `it ended with "${thrown.type}"`;
+  if (thrown instanceof Event)
+    return thrown.type === 'abort'
+      ? 'the operation was aborted'
+      : `the operation ended with the event "${thrown.type}"`;
   return [code, name].find((word): word is string => typeof word === 'string' && word !== '') ?? 'no reason was given';
 }
 
-/** For streams and promises that must be given an error. */
+/** Returns the thrown value if it is an `Error`, and otherwise wraps it in one. */
 export function asError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(reasonText(thrown), { cause: thrown });
 }
 
-/** Foreign text made safe for a terminal or a log line: no control characters, at most 300 characters. */
+/** Sanitises untrusted text for a terminal or log: removes control characters and truncates to 300 characters. */
 export function printable(text: string): string {
   const clean = withoutControlCharacters(text);
   return clean.length > 300 ? `${clean.slice(0, 299)}…` : clean;
@@ -141,12 +144,12 @@ export function printable(text: string): string {
 
 const LIST_CHARS_MAX = 30_000;
 
-/** Like `printable`, for a list of problems that the reader needs whole. */
+/** Like `printable`, with a much higher length limit, for lists of problems. */
 export function printableList(text: string): string {
   const clean = withoutControlCharacters(text);
   return clean.length > LIST_CHARS_MAX ? `${clean.slice(0, LIST_CHARS_MAX - 1)}…` : clean;
 }
 
-function fill(template: string, data: ErrorData, shown = printable): string {
-  return template.replace(/\{(\w+)\}/g, (_, name: string) => shown(String(data[name] ?? '?')));
+function fill(template: string, data: ErrorData, format = printable): string {
+  return template.replace(/\{(\w+)\}/g, (_, name: string) => format(String(data[name] ?? '?')));
 }

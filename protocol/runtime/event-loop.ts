@@ -1,11 +1,11 @@
-/** The event loop of this process as an argument: how much its thread has computed, and when a callback is over. */
+/** An injectable view of the event loop: the main thread's CPU time, and the end of each callback. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { onWorkMark, type WorkMark } from './work-marks.js';
 
 export interface EventLoop {
-  /** Milliseconds that the main thread has computed. Time in which it was suspended or waited for a core is not in it. */
+  /** Returns the main thread's CPU time in milliseconds, excluding time spent suspended or waiting for a core. */
   cpuMs(): number;
-  /** Runs when the present callback and all the promises that it settled are done, before the next callback. */
+  /** Runs a function after the current callback and its microtasks, before the next callback. */
   afterCallback(run: () => void): void;
   close(): void;
 }
@@ -18,11 +18,11 @@ export const openEventLoop: OpenEventLoop = (listener) => {
   const buffer = Buffer.alloc(64);
   const threadMs = (from: number) =>
     Number.parseInt(buffer.toString('latin1', 0, readSync(from, buffer, 0, buffer.length, 0)), 10) / 1e6;
-  // Some kernels have the file and keep no times in it.
+  // Some kernels provide the schedstat file but always report zero.
   const times = file !== undefined && threadMs(file) > 0 ? file : undefined;
   return {
     cpuMs: times === undefined ? processMs : () => threadMs(times),
-    // A tick that a microtask asks for runs when no microtask is left.
+    // A `nextTick` queued from a microtask runs after the microtask queue is empty.
     afterCallback: (run) => queueMicrotask(() => process.nextTick(run)),
     close() {
       release();
@@ -31,7 +31,7 @@ export const openEventLoop: OpenEventLoop = (listener) => {
   };
 };
 
-/** Node 20 tells the time of one thread in no other way. The first figure of the file counts nanoseconds. */
+/** Opens the schedstat file, whose first field is the thread's CPU time in nanoseconds. Node 20 has no API for this. */
 function openThreadTimes(): number | undefined {
   try {
     return openSync('/proc/thread-self/schedstat', 'r');
@@ -40,7 +40,7 @@ function openThreadTimes(): number | undefined {
   }
 }
 
-/** Without Linux the other threads count too. */
+/** Returns the CPU time of all threads, as a fallback where per-thread times are unavailable. */
 function processMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;

@@ -1,8 +1,8 @@
-/** Files and folders that survive a power cut: a name is durable when the folder that it stands in was synced. */
+/** Durable file system operations. A new file name survives a power failure only after its folder is synced. */
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** A file's bytes, or a folder's names. */
+/** Fsyncs a file or folder. */
 export async function syncPath(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
@@ -12,9 +12,10 @@ export async function syncPath(path: string): Promise<void> {
   }
 }
 
-/** With its parents. `folder` is absolute. */
+/** Durably creates a folder and its parents. `folder` must be absolute. */
 export async function makeFolders(folder: string, mode?: number): Promise<void> {
   const first = await mkdir(folder, { recursive: true, mode });
   if (first === undefined) return;
-  for (let made = folder; made.length >= first.length; made = dirname(made)) await syncPath(dirname(made));
+  for (let created = folder; created.length >= first.length; created = dirname(created))
+    await syncPath(dirname(created));
 }

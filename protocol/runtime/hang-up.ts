@@ -1,6 +1,6 @@
 /**
- * SIGHUP has two meanings: "read your configuration again", and "your terminal has closed". The signal does not say which,
- * so the terminal is asked.
+ * SIGHUP can mean either "reload the configuration" or "the terminal has closed". This module checks the terminal to
+ * tell them apart.
  */
 import { closeSync, constants, openSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -9,18 +9,18 @@ const INPUT = 0;
 const OUTPUTS = [1, 2];
 
 /**
- * Call it at the start. What it returns tells whether the terminal that this process wrote to has gone since. That never
- * holds for a service, or under nohup: they write elsewhere.
+ * Call at startup. Returns a function that reports whether the process's output terminal has since closed. It is always
+ * false for a service or under nohup.
  */
 export function watchTerminal(): () => boolean {
   const terminals = OUTPUTS.filter((descriptor) => isatty(descriptor));
   const restored = isatty(INPUT) ? [INPUT, ...terminals] : terminals;
-  // At its exit Node restores the settings of each terminal that is still open, and crashes on one that has gone.
+  // On exit, Node restores the settings of each open terminal, and crashes if one has been disconnected.
   process.once('exit', () => {
     for (const descriptor of restored) if (!isatty(descriptor)) closeSync(descriptor);
   });
   const wasControlled = terminals.length > 0 && hasControllingTerminal();
-  // A closed window makes the descriptors useless; the end of the shell only takes the controlling terminal away.
+  // Closing the window invalidates the descriptors, whereas exiting the shell only removes the controlling terminal.
   return () => terminals.some((descriptor) => !isatty(descriptor)) || (wasControlled && !hasControllingTerminal());
 }
 

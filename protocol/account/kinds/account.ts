@@ -1,4 +1,7 @@
-/** The account itself, and what lets its owner in: API keys and ended sign-ins. */
+/**
+ * This folder defines each record kind with its log entries. This file covers the account itself, its API keys and its
+ * revoked sessions.
+ */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, json, roles, time, upsert } from '../kind.js';
@@ -21,7 +24,7 @@ export interface AccountRecord extends Folded, AccountCreated {
   newAccess?: string[];
 }
 
-/** A visitor works without having signed up; signing up gives her account address, name and password. */
+/** Whether the account is anonymous. Registering adds an e-mail address, username and password to it. */
 export function isVisitor({ email }: Pick<AccountRecord, 'email'>): boolean {
   return email === '';
 }
@@ -30,21 +33,21 @@ export const account = defineKind<AccountRecord, AccountCreated>()({
   defaults: { preferences: {}, purged: false },
   entries: {
     'account.created': entry({
-      said: 'an account: address, name, hash of the password',
+      said: 'creates an account with an e-mail address, username and password hash',
       schema: accountCreated,
       patches: (payload) => [upsert('account', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'account.purged': entry({
-      said: 'its owner has left for good, and everything in it is purged',
+      said: 'permanently purges the account and all its data',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'account', id, once: ['purged'] }],
       thing: 'settings',
       blobs: 'none',
     }),
     'account.updated': entry({
-      said: 'other such fields, preferences, the current history; sign-ins before a time are over',
+      said: 'updates account details, preferences or the current history, or invalidates older sessions',
       schema: z.object({
         id: entityId,
         email: z.string().max(255).optional(),
@@ -52,10 +55,10 @@ export const account = defineKind<AccountRecord, AccountCreated>()({
         passwordHash: z.string().max(512).optional(),
         currentHistory: entityId.nullable().optional(),
         deleted: z.boolean().optional(),
-        /** Sign-ins issued before this are over: the password was changed. */
+        /** Sessions issued before this time are invalid, because the password was changed. */
         sessionsNotBefore: time.optional(),
         preferences: z.record(z.string().max(255), json).optional(),
-        /** `newAccess` of histories that she will make. */
+        /** Default dataset access roles for the user's new histories. */
         newAccess: roles.optional(),
       }),
       patches: (payload) => [
@@ -64,7 +67,7 @@ export const account = defineKind<AccountRecord, AccountCreated>()({
           ...(payload.preferences ? { keys: { preferences: payload.preferences } } : {}),
         },
       ],
-      // Which history is open is no change that anybody would miss.
+      // Switching the current history does not count as a change to the user's data.
       thing: (payload, account) => {
         const isMore = Object.keys(payload).some((field) => field !== 'id' && field !== 'currentHistory');
         return isMore ? [{ kind: 'settings', id: account }] : [];
@@ -78,7 +81,7 @@ const keyCreated = z.object({
   id: entityId,
   /** SHA-256 of the key, hex. */
   hash: z.string().length(64),
-  /** The key itself, sealed under the network's (or the stand-alone node's) key, so that Galaxy's key page can show it. */
+  /** The API key, encrypted with the network's (or standalone node's) key so that Galaxy's API key page can show it. */
   sealed: z.string().max(1024),
   createdAt: time,
 });
@@ -92,14 +95,14 @@ export const key = defineKind<KeyRecord, KeyCreated>()({
   defaults: { revoked: false },
   entries: {
     'key.created': entry({
-      said: 'an API key: its hash, and the key sealed',
+      said: 'creates an API key, stored as a hash and in encrypted form',
       schema: keyCreated,
       patches: (payload) => [upsert('key', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'key.revoked': entry({
-      said: 'the key is revoked',
+      said: 'revokes an API key',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'key', id, once: ['revoked'] }],
       thing: 'settings',
@@ -119,7 +122,7 @@ export const session = defineKind<SessionRecord, SessionRevoked>()({
   defaults: { revoked: false },
   entries: {
     'session.revoked': entry({
-      said: 'a sign-in is over before its time',
+      said: 'revokes a session before it expires',
       schema: sessionRevoked,
       patches: (payload) => [{ ...upsert('session', payload, { creates: true }), once: ['revoked'] }],
       thing: 'nothing',

@@ -1,4 +1,4 @@
-/** Lists, pairs and what is nested of them. */
+/** Log entries and records for dataset collections: lists, pairs and nested collections. */
 import { z } from 'zod';
 import {
   defineKind,
@@ -22,7 +22,7 @@ export const collectionElement = z.object({
 
 const cell = z.union([z.string().max(4096), z.number(), z.boolean()]).nullable();
 
-/** A sample sheet has columns that are described once, and a row of them for each element. */
+/** Schema for a sample sheet: column definitions and one row per collection element. */
 export const sampleSheet = z.object({
   columns: z
     .array(
@@ -31,7 +31,7 @@ export const sampleSheet = z.object({
           .string()
           .min(1)
           .max(255)
-          .regex(/^[\w\- ?]*$/, 'must be of letters, digits, spaces, _, - and ?'),
+          .regex(/^[\w\- ?]*$/, 'must contain only letters, digits, spaces, _, - and ?'),
         type: z.enum(['string', 'int', 'float', 'boolean', 'element_identifier']),
         description: z.string().max(4096).nullish(),
         optional: z.boolean(),
@@ -42,7 +42,7 @@ export const sampleSheet = z.object({
       }),
     )
     .max(100),
-  /** By the name of the element. */
+  /** The rows, keyed by element identifier. */
   rows: z.record(z.string().max(1024), z.array(cell).max(100)),
 });
 export type SampleSheet = z.output<typeof sampleSheet>;
@@ -62,14 +62,14 @@ const created = z.object({
   createdAt: time,
   visible: z.boolean().optional(),
   tags: tags.optional(),
-  /** The collection that it is an element of: it is no item of the history, and its hid is that one's. */
+  /** The enclosing collection. A nested collection is not a history item and shares its parent's hid. */
   parent: entityId.optional(),
   sheet: sampleSheet.optional(),
   /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
   rowCount: z.number().int().positive().optional(),
-  /** Its elements are known when its job has ended. */
+  /** Whether the elements are discovered only when the collection's job finishes. */
   discovered: z.boolean().optional(),
-  /** Made of the outputs of many jobs, one for each element of what the tool was run over. */
+  /** Whether the collection gathers the outputs of a tool that was mapped over another collection. */
   implicit: z.boolean().optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -77,7 +77,7 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 export interface CollectionRecord extends Folded, Created {
   settledHid?: number;
   deleted?: boolean;
-  /** Which run said what is in it. */
+  /** The rank of the job run that supplied the elements. */
   elementsRank?: Rank;
   /** The rows that have arrived in `collection.rows` entries. Readers find them in `sheet`. */
   rows?: z.output<typeof sheetRow>[];
@@ -92,15 +92,15 @@ export const collection = defineKind<CollectionRecord, Created>()({
   },
   entries: {
     'collection.created': entry({
-      said: 'a list, pair or nested collection; `parent` when it is an element of another',
+      said: 'creates a list, pair or nested collection; `parent` is set if it is an element of another collection',
       schema: created,
       patches: (payload) => [upsert('collection', payload, { creates: true })],
       thing: 'collection',
       blobs: 'none',
     }),
-    /** More elements, after those it was created with: found after a run, or too many for one entry. */
+    /** Appends elements that were discovered after a run or did not fit in the creation entry. */
     'collection.elements': entry({
-      said: 'what is in it, a part: found after a run, or too long for one entry',
+      said: 'adds a batch of collection elements that were discovered after a run or did not fit in one entry',
       schema: z.object({ id: entityId, ...part, elements: z.array(collectionElement).max(1000) }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
@@ -109,7 +109,7 @@ export const collection = defineKind<CollectionRecord, Created>()({
       blobs: 'none',
     }),
     'collection.rows': entry({
-      said: 'a part of the rows of a sample sheet that is too large for `collection.created`',
+      said: 'adds a batch of rows to a sample sheet that is too large for `collection.created`',
       schema: z.object({ id: entityId, part: part.part, rows: z.array(sheetRow).max(1000) }),
       patches: ({ id, part, rows }) => [
         { kind: 'collection', id, best: { [`rows.${part}`]: { rank: [0, 0], value: rows } } },
@@ -118,7 +118,7 @@ export const collection = defineKind<CollectionRecord, Created>()({
       blobs: 'none',
     }),
     'collection.updated': entry({
-      said: 'its name, tags, marks',
+      said: 'updates the name, tags or flags of a collection',
       schema: z.object({
         id: entityId,
         name: name.optional(),

@@ -1,4 +1,4 @@
-/** Datasets of a history, or of a folder in a library. */
+/** Log entries and records for datasets in histories and library folders. */
 import { z } from 'zod';
 import {
   blobsOfFiles,
@@ -38,9 +38,9 @@ const fields = {
   visible: z.boolean().optional(),
   /** A reader other than the owner must have all of these roles. */
   access: roles.optional(),
-  /** Who besides the owner may say so: who has one of these. */
+  /** Roles that may change the dataset's permissions, in addition to the owner. Any one role suffices. */
   manage: roles.optional(),
-  /** In a library: who besides may change it, and what whoever put it there said about it. */
+  /** Roles that may modify a library dataset. `message` is the uploader's note. */
   modify: roles.optional(),
   message: z.string().max(4096).optional(),
 };
@@ -48,15 +48,17 @@ const fields = {
 const created = z.object({
   id: entityId,
   history: entityId,
-  /** A proposal: the largest seen + 1. The home settles collisions after a merge with `item.hid`. */
+  /** The proposed item number: the highest seen plus one. The home node resolves collisions with `item.hid`. */
   hid: z.number().int().positive(),
   uuid: z.string().max(64),
   createdAt: time,
-  /** The job that made it or its original, and the name of that output. Without `content`, the job's outcome decides. */
+  /** The job that produced the dataset or its original. If `content` is absent, it comes from that job's `output`. */
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
-  /** Only for what no outcome tells: a copy, or what was found after a run, which then says which one. */
+  /**
+   * The content of a copy or a discovered dataset, which no job outcome records. `made` identifies the discovering run.
+   */
   content: content.optional(),
   made: madeBy.optional(),
   ...fields,
@@ -67,17 +69,20 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 
 export interface DatasetRecord extends Folded, Created {
   purged: boolean;
-  /** Whether the last change of `access` was a grant. `unknown` if 0.2.0 wrote it; undefined if there was no change. */
+  /**
+   * Whether the last change to `access` also admits readers outside shared histories. `unknown` if 0.2.0 wrote it;
+   * undefined if `access` never changed.
+   */
   grants?: boolean | 'unknown';
-  /** Set by the home after a merge; wins over `hid`. */
+  /** The item number that the home node assigned to resolve a collision. Overrides `hid`. */
   settledHid?: number;
-  /** What users changed of the datatype's metadata; an empty text: they said that there is none. */
+  /** The user's edits to the datatype metadata. An empty string clears a value. */
   metadata: JsonObject;
-  /** See `contentOf`. */
+  /** The peek, blurb and metadata recomputed after a datatype change. See `contentOf`. */
   inspected?: Inspected;
-  /** Function and blob → checksum of those bytes, which it may hold no more. */
+  /** Checksums, keyed by hash function and blob. May include blobs that the dataset no longer uses. */
   hashes?: JsonObject;
-  /** Files of its content, after those that stand there, from the run of this [epoch, attempt], which may have lost since. */
+  /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
   moreFiles?: ContentFile[];
   moreFilesRank?: Rank;
 }
@@ -102,7 +107,7 @@ export const dataset = defineKind<DatasetRecord, Created>()({
   },
   entries: {
     'dataset.created': entry({
-      said: 'a dataset of a history; with its content when it is a copy or was found after a run',
+      said: 'creates a dataset in a history; includes the content for a copy or a discovered dataset',
       schema: created,
       patches: (payload) => {
         const { made, content } = payload;
@@ -118,7 +123,7 @@ export const dataset = defineKind<DatasetRecord, Created>()({
       blobs: ({ content }) => blobsOfFiles(content?.files),
     }),
     'dataset.updated': entry({
-      said: 'its name, datatype, build, metadata, marks, and what looking at its bytes again gave',
+      said: 'updates the name, datatype, genome build, metadata, flags or preview of a dataset',
       schema: z.object({
         id: entityId,
         ...fields,
@@ -136,9 +141,9 @@ export const dataset = defineKind<DatasetRecord, Created>()({
       thing: 'dataset',
       blobs: 'none',
     }),
-    /** More files of its content than the entry that decides it has room for. */
+    /** Adds content files that did not fit in the entry that set the dataset's content. */
     'dataset.files': entry({
-      said: 'more files of its content, a part',
+      said: 'adds a batch of files to the content of a dataset',
       schema: z.object({ id: entityId, ...part, files: z.array(contentFile).max(1000) }),
       patches: ({ id, part, epoch, attempt, files }) => [
         { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
@@ -147,14 +152,14 @@ export const dataset = defineKind<DatasetRecord, Created>()({
       blobs: ({ files }) => blobsOfFiles(files),
     }),
     'dataset.hashed': entry({
-      said: 'checksums of its files, each by its function and the blob',
+      said: 'records checksums of the files of a dataset, by hash function and blob',
       schema: z.object({ id: entityId, hashes: z.record(z.string().max(140), z.string().max(128)) }),
       patches: ({ id, hashes }) => [{ kind: 'dataset', id, keys: { hashes } }],
       thing: 'dataset',
       blobs: 'none',
     }),
     'dataset.purged': entry({
-      said: 'it is gone for good',
+      said: 'permanently purges a dataset',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'dataset', id, once: ['purged'] }],
       thing: 'dataset',

@@ -1,16 +1,16 @@
-/** Genomes that a user named herself, to mark her data with: each with the lengths of its chromosomes, a blob of lines. */
+/** Log entries and records for custom genome builds. Chromosome lengths are stored in a text blob. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, name, time, upsert } from '../kind.js';
 
 const created = z.object({
   id: entityId,
   createdAt: time,
-  /** What datasets are marked with. */
+  /** The build key (dbkey) that datasets refer to. */
   key: z.string().min(1).max(255),
   name,
   lengths: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }),
   chromosomes: z.number().int().nonnegative(),
-  /** The dataset of sequences that it was made of. */
+  /** The FASTA dataset from which the build was created. */
   fasta: entityId.optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -24,14 +24,14 @@ export const genomeBuild = defineKind<GenomeBuildRecord, Created>()({
   needs: ({ deleted, lengths }) => (deleted || lengths === undefined ? [] : [lengths]),
   entries: {
     'genome_build.created': entry({
-      said: 'a genome that its owner named, and the lengths of its chromosomes',
+      said: 'creates a custom genome build with its chromosome lengths',
       schema: created,
       patches: (payload) => [upsert('genomeBuild', payload, { creates: true })],
       thing: 'settings',
       blobs: ({ lengths }) => [lengths],
     }),
     'genome_build.deleted': entry({
-      said: 'the genome is no longer offered',
+      said: 'deletes a custom genome build',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'genomeBuild', id, once: ['deleted'] }],
       thing: 'settings',

@@ -1,4 +1,4 @@
-/** Histories, and the numbers of what is in them. */
+/** Log entries and records for histories and their item numbers. */
 import { z } from 'zod';
 import { annotation, defineKind, entityId, entry, type Folded, name, roles, tags, time, upsert } from '../kind.js';
 import { type Shown, sharedEntry, shownTo } from './shown.js';
@@ -13,7 +13,7 @@ const fields = {
   importable: z.boolean().optional(),
   slug: z.string().max(255).nullable().optional(),
   genomeBuild: z.string().max(255).optional(),
-  /** What `access` of datasets made in it will be. */
+  /** Default access roles for new datasets in this history. */
   newAccess: roles.optional(),
 };
 
@@ -30,14 +30,14 @@ export const history = defineKind<HistoryRecord, Created>()({
   listedFor: shownTo,
   entries: {
     'history.created': entry({
-      said: 'a history',
+      said: 'creates a history',
       schema: created,
       patches: (payload) => [upsert('history', payload, { creates: true })],
       thing: 'history',
       blobs: 'none',
     }),
     'history.updated': entry({
-      said: 'its name, tags, annotation, marks',
+      said: 'updates the name, tags, annotation or flags of a history',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [upsert('history', payload)],
       thing: 'history',
@@ -45,16 +45,16 @@ export const history = defineKind<HistoryRecord, Created>()({
     }),
     'history.shared': sharedEntry('history', 'history'),
     'history.purged': entry({
-      said: 'it is gone for good',
+      said: 'permanently purges a history',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'history', id, once: ['purged'] }],
       thing: 'history',
       blobs: 'none',
     }),
     'item.hid': entry({
-      said: 'the number in the history that the home has settled',
+      said: 'sets the final number of a history item, as assigned by the home node',
       schema: z.object({ kind: z.enum(['dataset', 'collection']), id: entityId, hid: z.number().int().positive() }),
-      // A field of its own: a proposal in a late creation entry must not undo what the home settled.
+      // Use a separate field, so that a late creation entry cannot overwrite the number that the home node assigned.
       patches: ({ kind, id, hid }) => [{ kind, id, last: { settledHid: hid } }],
       thing: 'nothing',
       blobs: 'none',

@@ -1,4 +1,4 @@
-/** Who its owner is elsewhere: an identity at an OpenID Connect provider that lets her in. */
+/** Log entries and records for the OpenID Connect identities with which a user can sign in. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, time, upsert } from '../kind.js';
 
@@ -6,9 +6,9 @@ const linked = z.object({
   id: entityId,
   provider: z.string().max(255),
   issuer: z.string().max(1024),
-  /** What the directory knows it by. */
+  /** The hash by which the directory looks up this identity. */
   hash: z.string().length(64),
-  /** As the provider said when it was linked; for showing. */
+  /** The address that the provider reported when the identity was linked. For display only. */
   email: z.string().max(255),
   createdAt: time,
 });
@@ -22,14 +22,14 @@ export const identity = defineKind<IdentityRecord, Linked>()({
   defaults: { revoked: false },
   entries: {
     'identity.linked': entry({
-      said: 'an identity at an OpenID Connect provider opens the account',
+      said: 'links an OpenID Connect identity to the account',
       schema: linked,
       patches: (payload) => [upsert('identity', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'identity.unlinked': entry({
-      said: 'the identity no longer opens the account',
+      said: 'unlinks an OpenID Connect identity from the account',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'identity', id, once: ['revoked'] }],
       thing: 'settings',

@@ -1,4 +1,4 @@
-/** That an administrator used the account as if she were its owner. */
+/** Log entries that record when an administrator impersonates the account's owner. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, time, upsert } from '../kind.js';
 
@@ -19,14 +19,14 @@ export const impersonation = defineKind<ImpersonationRecord, Begun>()({
   defaults: {},
   entries: {
     'impersonation.begun': entry({
-      said: 'an administrator acts as the owner from now on',
+      said: 'records that an administrator started impersonating the user',
       schema: begun,
       patches: (payload) => [upsert('impersonation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'impersonation.ended': entry({
-      said: 'she has gone back to her own account',
+      said: 'records that the administrator stopped impersonating the user',
       schema: z.object({ id: entityId, endedAt: time }),
       patches: (payload) => [upsert('impersonation', payload)],
       thing: 'settings',

@@ -1,6 +1,6 @@
 /**
- * Runs of workflows. What is written is what does not follow from anything else: the ids of a step's jobs follow from the
- * invocation and the step, so a step of one job is told by that job's own entries alone.
+ * Log entries and records for workflow invocations. Derivable data is not stored: job ids derive from the invocation
+ * and the step, so a single-job step needs only that job's own entries.
  */
 
 import { z } from 'zod';
@@ -20,31 +20,34 @@ const created = z.object({
   id: entityId,
   createdAt: time,
   workflow: entityId,
-  /** Which version of it; its definition is in the same log. */
+  /** The workflow version. Its definition is stored in the same log. */
   version: entityId,
   history: entityId,
-  /** By the index of the input's step. */
+  /** The workflow's inputs, keyed by step index. */
   inputs: z.record(index, invocationInput),
-  /** What was said of parameters of steps at the start, by their index; flat, as a tool's form names them. */
+  /** Parameter overrides given at invocation, keyed by step index, with flat names as in the tool form. */
   parameters: z.record(index, jsonObject).optional(),
-  /** For `${name}` in the names that steps give. */
+  /** Values for `${name}` placeholders in the steps' rename actions. */
   replacements: z.record(z.string().max(255), z.string().max(4096)).optional(),
   useCached: z.boolean().optional(),
   /** The tool versions and reference data that the workflow was invoked with. Absent before 0.3.0. */
   needs: stepNeedsSchema.optional(),
   /** The data that the request named by URL, each with its step. No job is planned before all of it has arrived. */
   fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
-  /** What a tool does not take of a step's own values, because it has changed since, gives way to its default. */
+  /** Whether step values that a changed tool no longer accepts are replaced with the tool's defaults. */
   corrected: z.literal(true).optional(),
-  /** What only its own steps needed is deleted when all jobs have ended well. */
+  /** Whether to delete intermediate datasets once all jobs have succeeded. */
   tidy: z.literal(true).optional(),
-  /** Its owner is told when all jobs have ended. */
+  /** Whether to notify the owner when all jobs have finished. */
   told: z.literal(true).optional(),
-  /** A subworkflow names the invocation that it is part of, and the index of its step there. */
+  /** For a subworkflow: the parent invocation and the index of the subworkflow's step in it. */
   parent: z.object({ invocation: entityId, step: z.number().int().nonnegative() }).optional(),
   /** The `when` of this subworkflow was false: none of its steps runs. */
   skipped: z.literal(true).optional(),
-  /** A mapped subworkflow runs once for each element of these outer levels; `skipped` has one flag for each run. */
+  /**
+   * For a mapped subworkflow, which runs once per element: the collection, the number of outer levels mapped over, and
+   * a `skipped` flag per run.
+   */
   runs: z
     .object({
       collection: entityId,
@@ -56,51 +59,51 @@ const created = z.object({
 type Created = Omit<z.output<typeof created>, 'id'>;
 
 const stepProgress = z.object({
-  /** Left out: one. */
+  /** The step's number of jobs. Defaults to 1. */
   jobs: z.number().int().nonnegative().optional(),
-  /** Outputs that are collections around those of all its jobs. */
+  /** Names of the outputs that are implicit collections of the outputs of the step's jobs. */
   implicit: z.array(z.string().max(255)).max(1000).optional(),
-  /** The number of outer levels of its outputs that separate the runs of a mapped subworkflow. */
+  /** The number of outer collection levels in the step's outputs that come from mapping over a subworkflow. */
   runLevels: z.number().int().positive().optional(),
 });
 export type StepProgress = z.output<typeof stepProgress>;
 
-/** The ids of a forked step's jobs derive from `base` instead of the invocation's id. */
+/** A step that a later home node planned again. Its job ids derive from `base` instead of the invocation's id. */
 const stepFork = stepProgress.extend({ base: entityId });
-/** The index of listed records has the invocations with forks under this name, for `upgrade --undo`. */
+/** The index key that lists invocations with steps replanned by a later home node, for `upgrade --undo`. */
 export const FORKED = 'forked';
 
 const ended = z.object({
   id: entityId,
-  /** `scheduled`: every step has its jobs, or was left out. */
+  /** The final scheduling state. `scheduled` means that every step has its jobs or was skipped. */
   state: z.enum(['scheduled', 'cancelled', 'failed']),
   endedAt: time,
-  /** Why, in Galaxy's terms: `reason`, `workflow_step_id` (the step's index), … */
+  /** Galaxy's invocation messages that explain the state: `reason`, `workflow_step_id` (the step index), … */
   messages: z.array(jsonObject).max(100).optional(),
-  /** The failure ranks below `scheduled`, which another home may have reached. Since 0.3.0. */
+  /** Whether this failure is overridden if another home node reached `scheduled`. Since 0.3.0. */
   yields: z.literal(true).optional(),
 });
 
-/** What was cancelled stays so, whatever a home that had not heard of it says. */
-const WEIGHT = { scheduled: 0, failed: 1, cancelled: 2 } as const;
+/** Precedence of conflicting final states. A cancellation wins even if another home node was unaware of it. */
+const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 
 export interface InvocationRecord extends Folded, Created {
-  /** By index: steps of which more is to be said than that their one job is there. */
+  /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: StepProgress };
-  /** By index: steps that a later home planned from data. These take precedence over `steps`. */
+  /** Steps that a later home node planned from its own data, by step index. These override `steps`. */
   forks?: { [index: string]: z.output<typeof stepFork> };
-  /** Pause steps, by index: whether it goes on. */
+  /** The user's decisions at pause steps, by step index. True means continue. */
   reviews: { [index: string]: boolean };
   ended?: Omit<z.output<typeof ended>, 'id'>;
   tidied: boolean;
 }
 
-/** Its steps have their jobs, and what its owner wanted at their end is still to be done. */
+/** Whether the invocation is fully scheduled but its requested cleanup or notification is still pending. */
 export function isUntidy({ tidy, told, tidied, ended }: InvocationRecord): boolean {
   return (tidy || told) === true && !tidied && ended?.state === 'scheduled';
 }
 
-/** Its home has something left to do for it. */
+/** Whether the invocation is still being scheduled, or has cleanup or a notification pending. */
 export function isUnderWay(record: InvocationRecord): boolean {
   return record.ended === undefined || isUntidy(record);
 }
@@ -111,55 +114,55 @@ export const invocation = defineKind<InvocationRecord, Created>()({
   listedFor: ({ forks }) => (forks ? [FORKED] : []),
   entries: {
     'invocation.created': entry({
-      said: 'a workflow is run: which version, in which history, on what',
+      said: 'invokes a workflow version with the given history and inputs',
       schema: created,
       patches: (payload) => [upsert('invocation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'invocation.pinned': entry({
-      said: 'the invocation’s tool versions and reference data, with what was not known when it was accepted',
+      said: 'updates the tool versions and reference data of an invocation with details that were unknown at submission',
       schema: z.object({ id: entityId, needs: stepNeedsSchema }),
       patches: (payload) => [upsert('invocation', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.advanced': entry({
-      said: 'steps that have several jobs, or none',
+      said: 'records the progress of workflow steps that have several jobs or none',
       schema: z.object({ id: entityId, steps: z.record(index, stepProgress) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { steps: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.forked': entry({
-      said: 'steps whose jobs have ids of their own, because a former home may have planned them from other data',
+      said: 'gives workflow steps new job ids, because a former home node may have planned them from different data',
       schema: z.object({ id: entityId, steps: z.record(index, stepFork) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { forks: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.reviewed': entry({
-      said: 'a person has decided whether it goes on after a pause',
+      said: 'records whether the user continued an invocation at a pause step',
       schema: z.object({ id: entityId, reviews: z.record(index, z.boolean()) }),
       patches: ({ id, reviews }) => [{ kind: 'invocation', id, keys: { reviews } }],
       thing: 'settings',
       blobs: 'none',
     }),
     'invocation.tidied': entry({
-      said: 'all jobs have ended, and what its owner wanted then was done',
+      said: 'records that the cleanup and notification after an invocation are complete',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'invocation', id, once: ['tidied'] }],
       thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.ended': entry({
-      said: 'no more steps are scheduled: all have been, it was cancelled, or one cannot be',
+      said: 'finishes the scheduling of an invocation as scheduled, cancelled or failed',
       schema: ended,
       patches: ({ id, yields, ...rest }) => [
         {
           kind: 'invocation',
           id,
-          best: { ended: { rank: [yields ? -1 : WEIGHT[rest.state], 0], value: rest as JsonObject } },
+          best: { ended: { rank: [yields ? -1 : STATE_PRECEDENCE[rest.state], 0], value: rest as JsonObject } },
         },
       ],
       thing: 'settings',

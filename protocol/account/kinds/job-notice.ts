@@ -1,33 +1,33 @@
-/** That its owner wants an e-mail when some jobs have ended. */
+/** Log entries and records for requests to be e-mailed when jobs finish. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, time, upsert } from '../kind.js';
 
-/** Jobs of one entry. */
+/** Maximum number of jobs in one e-mail notification request. */
 export const NOTICE_JOBS_MAX = 1000;
 
-const asked = z.object({
+const requested = z.object({
   id: entityId,
   jobs: z.array(entityId).min(1).max(NOTICE_JOBS_MAX),
   createdAt: time,
 });
-type Asked = Omit<z.output<typeof asked>, 'id'>;
+type Requested = Omit<z.output<typeof requested>, 'id'>;
 
-export interface JobNoticeRecord extends Folded, Asked {
+export interface JobNoticeRecord extends Folded, Requested {
   sent: boolean;
 }
 
-export const jobNotice = defineKind<JobNoticeRecord, Asked>()({
+export const jobNotice = defineKind<JobNoticeRecord, Requested>()({
   defaults: { sent: false },
   entries: {
     'notice.asked': entry({
-      said: 'an e-mail is wanted when these jobs have ended',
-      schema: asked,
+      said: 'requests an e-mail when the listed jobs have finished',
+      schema: requested,
       patches: (payload) => [upsert('jobNotice', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
     'notice.sent': entry({
-      said: 'the e-mail is on its way',
+      said: 'records that the job notification e-mail is being sent',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'jobNotice', id, once: ['sent'] }],
       thing: 'nothing',

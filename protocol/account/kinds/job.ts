@@ -1,4 +1,4 @@
-/** Jobs and how they ended. */
+/** Log entries and records for jobs and their outcomes. */
 
 import { z } from 'zod';
 import { derivedId } from '../../wire/ids.js';
@@ -45,18 +45,21 @@ const submitted = z.object({
   outputs: z.record(z.string(), entityId),
   outputCollections: z.record(z.string(), entityId).optional(),
   createdAt: time,
-  /** The earlier job whose result it took, instead of running. */
+  /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
   /** A collection operation in a skipped step: its outputs get their structure, and every dataset in them is null. */
   skipped: z.literal(true).optional(),
-  /** Its outputs are checked against their datatypes before it ends. */
+  /** Whether the outputs are validated against their datatypes before the job finishes. */
   validates: z.literal(true).optional(),
-  /** The code that the job was accepted with. Absent for uploads, operations and users' own tools, and before 0.3.0. */
+  /**
+   * Digest of the tool's code at submission. Absent for uploads, collection operations, user-defined tools and before
+   * 0.3.0.
+   */
   toolCode: toolCodeSchema.optional(),
   /** The data table lines that the job was accepted with. Absent if its tool reads no table, and before 0.3.0. */
   references: referencesSchema.optional(),
-  /** PeerId of the node that took it in place of the home, and runs it. */
+  /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
@@ -81,14 +84,14 @@ const outcome = z.object({
   state: jobOutcomeState,
   executor: z.string().max(128),
   exitCode: z.number().int().nullable(),
-  /** Why it failed, in one plain sentence. */
+  /** The reason for the job's failure, as one sentence. */
   message: z.string().max(4096).optional(),
-  /** It never ran: that node lacked what it needs. Any other outcome counts more (outcome-rank.ts). */
+  /** Set if the job never ran because the node lacked its tool or input. Any other outcome wins (outcome-rank.ts). */
   unable: z.literal(true).optional(),
-  /** A digest of a good run's outputs. The job keeps one outcome for each digest, whichever is shown. Since 0.3.0. */
+  /** Digest of a successful run's outputs. The job retains one outcome per distinct digest. Since 0.3.0. */
   result: z.string().max(64).optional(),
   commandLine: z.string().max(16_384),
-  /** The first 8 KiB; the rest is a blob. */
+  /** The first 8 KiB of standard output. Longer output is stored in `stdoutBlob`. */
   stdout: z.string().max(8192),
   stderr: z.string().max(8192),
   stdoutBlob: z.string().max(128).optional(),
@@ -96,11 +99,11 @@ const outcome = z.object({
   startedAt: time.nullable(),
   endedAt: time,
   outputs: z.record(z.string(), content),
-  /** What the tool called its version. */
+  /** The version string that the tool reported. */
   toolVersion: z.string().max(1024).optional(),
-  /** A list, as a blob, of what was found after the run beside the outputs: node/jobs/outputs/found.ts. */
+  /** The blob that lists the datasets discovered after the run. See node/jobs/outputs/found.ts. */
   found: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }).optional(),
-  /** The blobs the inputs had, by dataset. */
+  /** The blob id of each input at run time, keyed by dataset id. */
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
   digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
@@ -110,16 +113,16 @@ const outcome = z.object({
 export type JobOutcome = z.output<typeof outcome>;
 
 export interface JobRecord extends Folded, Submitted {
-  /** Attempt number → who started it and when. */
+  /** The executing node and start time of each attempt, keyed by attempt number. */
   attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
   cancelReason?: string;
   outcome?: Omit<JobOutcome, 'id'>;
-  /** Good outcomes of other runs, with other results, best rank first. */
+  /** Successful outcomes of other runs whose results differ, highest rank first. */
   outcomeRivals?: Omit<JobOutcome, 'id'>[];
-  /** The digests of the rivals that the home has turned into datasets. */
+  /** Result digests of the `outcomeRivals` that the home node has saved as separate datasets. */
   keptResults?: Record<string, true>;
-  /** For each input that is the result of another run: the item that the job was submitted with. */
+  /** Maps each input that was replaced by another run's result to the originally submitted item. */
   submittedInputs?: Record<string, string>;
 }
 
@@ -127,49 +130,50 @@ export function unkeptResults({ outcomeRivals = [], keptResults }: Partial<JobRe
   return outcomeRivals.filter(({ result = '' }) => keptResults?.[result] !== true);
 }
 
-/** What a run leaves besides its outputs: the list of what was found, and its logs. */
-type Beside = Pick<JobOutcome, 'found' | 'stdoutBlob' | 'stderrBlob'>;
+/** A run's blobs other than its outputs: the list of discovered datasets and the logs. */
+type AuxiliaryBlobs = Pick<JobOutcome, 'found' | 'stdoutBlob' | 'stderrBlob'>;
 
-function blobsBeside({ found, stdoutBlob, stderrBlob }: Beside): NamedBlob[] {
+function getAuxiliaryBlobs({ found, stdoutBlob, stderrBlob }: AuxiliaryBlobs): NamedBlob[] {
   const logs = [stdoutBlob, stderrBlob].flatMap((blob) => (blob === undefined ? [] : [{ blob, size: undefined }]));
   return [...(found ? [found] : []), ...logs];
 }
 
-function blobsOfRun({ outputs, ...beside }: Omit<JobOutcome, 'id'>): NamedBlob[] {
-  return [...Object.values(outputs).flatMap(({ files }) => blobsOfFiles(files)), ...blobsBeside(beside)];
+function getRunBlobs({ outputs, ...auxiliary }: Omit<JobOutcome, 'id'>): NamedBlob[] {
+  return [...Object.values(outputs).flatMap(({ files }) => blobsOfFiles(files)), ...getAuxiliaryBlobs(auxiliary)];
 }
 
 export const job = defineKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
   listedFor: ({ outcome }) => nodesOfLinks(Object.values(outcome?.outputs ?? {})),
-  // A job's outputs are needed by the datasets that show them. A rival has no datasets until it is kept.
-  needs: (job) => (job.outcome ? [...blobsBeside(job.outcome), ...unkeptResults(job).flatMap(blobsOfRun)] : []),
+  // Output blobs are retained through their datasets. A conflicting result has no datasets until it is saved, so the
+  // job retains its blobs.
+  needs: (job) => (job.outcome ? [...getAuxiliaryBlobs(job.outcome), ...unkeptResults(job).flatMap(getRunBlobs)] : []),
   entries: {
     'job.submitted': entry({
-      said: 'a job: tool, parameters, inputs, outputs',
+      said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
       patches: (payload) => [upsert('job', payload, { creates: true })],
-      // A job is its outputs; only one without any is counted itself.
+      // Count the job only if it has no outputs. Otherwise its datasets are counted instead.
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),
       blobs: 'none',
     }),
     'job.pinned': entry({
-      said: 'newer digests from the accepting node: of reference data that is now hashed, or of a repaired tool',
+      said: 'updates the digests of a job after the accepting node has hashed its reference data or its tool was repaired',
       schema: submitted.pick({ id: true, toolCode: true, references: true }),
       patches: (payload) => [upsert('job', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
     'job.started': entry({
-      said: 'an attempt, and at which node',
+      said: 'records the start of a job attempt and the node that runs it',
       schema: z.object({
         id: entityId,
         attempt: z.number().int().positive(),
-        /** PeerId of the node that executes. */
+        /** PeerId of the node that runs the attempt. */
         executor: z.string().max(128),
         startedAt: time,
-        /** That node's name, when it is not the home and only lends a slot: node/jobs/lending. */
+        /** The executing node's name, if it is a lender and not the home node. See node/jobs/lending. */
         lender: z.string().max(255).optional(),
       }),
       patches: ({ id, attempt, ...rest }) => [{ kind: 'job', id, keys: { attempts: { [String(attempt)]: rest } } }],
@@ -177,7 +181,7 @@ export const job = defineKind<JobRecord, Submitted>()({
       blobs: 'none',
     }),
     'job.cancelled': entry({
-      said: 'its owner does not want it any more',
+      said: 'cancels a job',
       schema: z.object({ id: entityId, reason: z.string().max(1024).optional() }),
       patches: ({ id, reason }) => [
         { kind: 'job', id, once: ['cancelled'], ...(reason ? { last: { cancelReason: reason } } : {}) },
@@ -186,7 +190,7 @@ export const job = defineKind<JobRecord, Submitted>()({
       blobs: 'none',
     }),
     'job.outcome': entry({
-      said: 'how a run ended: state, exit code, the beginning of its logs, content of every declared output, `found`',
+      said: 'records the result of a run: state, exit code, start of the logs, declared outputs and discovered datasets (`found`)',
       schema: outcome,
       patches: ({ id, ...outcome }) => [
         {
@@ -200,17 +204,17 @@ export const job = defineKind<JobRecord, Submitted>()({
         if (names.length === 0) return [{ kind: 'job', id }];
         return names.map((name) => ({ kind: 'dataset', id: derivedId(id, name) }));
       },
-      blobs: blobsOfRun,
+      blobs: getRunBlobs,
     }),
     'job.result_kept': entry({
-      said: 'the different result of another run has become a job and datasets of its own',
+      said: 'records that a conflicting result of another run was saved as a separate job with its own datasets',
       schema: z.object({ id: entityId, result: z.string().max(64) }),
       patches: ({ id, result }) => [{ kind: 'job', id, keys: { keptResults: { [result]: true } } }],
       thing: 'nothing',
       blobs: 'none',
     }),
     'job.inputs': entry({
-      said: 'the inputs that the job really read, where these are the results of other runs',
+      said: 'records the inputs that a job actually read, if they came from other runs',
       schema: submitted
         .pick({ id: true, inputs: true, params: true })
         .extend({ submittedInputs: z.record(entityId, entityId) }),

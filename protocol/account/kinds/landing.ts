@@ -1,18 +1,18 @@
-/** Landing requests that their owner has claimed: what a web site prepared for her, a run of a tool or a workflow. */
+/** Log entries and records for claimed landing requests: tool or workflow runs that an external site prefilled. */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
 
 export const landingContent = z.object({
   runs: z.enum(['tool', 'workflow']),
-  /** A tool's id; a workflow's id or address, as `targetType` says. */
+  /** A tool id, or a workflow id or URL depending on `targetType`. */
   target: z.string().max(4096),
   targetType: z.enum(['stored_workflow', 'workflow', 'trs_url', 'url']).optional(),
-  /** Which version of the tool. */
+  /** The tool version. */
   version: z.string().max(255).optional(),
-  /** Values by the names of the form. */
+  /** Prefilled values, keyed by form field name. */
   state: jsonObject,
-  /** The site, by its own word. */
+  /** The originating site, as self-reported. */
   origin: z.string().max(4096).optional(),
 });
 export type LandingContent = z.output<typeof landingContent>;
@@ -28,7 +28,7 @@ export const landing = defineKind<LandingRecord, Claimed>()({
   defaults: {},
   entries: {
     'landing.claimed': entry({
-      said: 'a run that a web site prepared, and that its owner has claimed',
+      said: 'claims a landing request: a tool or workflow run prepared by an external site',
       schema: claimed,
       patches: (payload) => [upsert('landing', payload, { creates: true })],
       thing: 'nothing',

@@ -9,7 +9,7 @@ import { job } from './job.js';
 import { library, libraryFolder } from './library.js';
 import { role } from './role.js';
 
-/** In `listedFor`: the links of logs that hold something which 0.2.0 would not find. */
+/** The `listedFor` index key for logs with library additions or edits, which 0.2.0 would not find. */
 export const CONTRIBUTIONS = 'contributions';
 
 export function libraryLinkId(libraryId: string, account: string): string {
@@ -21,7 +21,7 @@ const link = z.object({
   library: entityId,
   /** The user whose log holds the library's original records, if that is another log. */
   curator: entityId.optional(),
-  /** This log holds additions or edits, and not just copies of the curator's records. */
+  /** Whether this log holds its own additions or edits to the library, and not only copied records. */
   contributes: z.literal(true).optional(),
 });
 type Link = Omit<z.output<typeof link>, 'id'>;
@@ -40,20 +40,20 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
 export const libraryLink = defineKind<LibraryLinkRecord, Link>()({
   defaults: {},
   isShareable: true,
-  // A copied entry folds into a dataset or a job, and that record needs its blobs.
+  // Copied entries produce dataset or job records, which retain their own blobs.
   needs: () => [],
   listedFor: (record) => (record.contributes ? [record.library, CONTRIBUTIONS] : [record.library]),
   entries: {
     'library.linked': entry({
-      said: 'this log holds a part of a library',
+      said: 'records that this log holds part of a library',
       schema: link,
       patches: (payload) => [upsert('libraryLink', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
-    // The wrapper hides the copy from 0.2.0, which would otherwise take it for the original.
+    // Wrapping hides the copied entry from 0.2.0, which would otherwise mistake it for the original.
     'library.copied': entry({
-      said: "an entry of the institution's copy of a library; it folds as the entry that it encloses",
+      said: "wraps an entry of the institution's copy of a library; it is applied like the wrapped entry",
       schema: z.object({ type: z.string().max(64), payload: jsonObject }),
       patches: (copy) => {
         const inner = unwrap(copy);
@@ -79,14 +79,14 @@ export const EDITABLE_FIELDS = editable.keyof().options;
 export type EditableField = (typeof EDITABLE_FIELDS)[number];
 export type FieldEdit = { revision: number; value: JsonValue };
 
-/** It has the id of the edited library, folder or dataset. */
+/** Edits to a library, folder or dataset that is stored in another log. Shares the id of the edited record. */
 export type LibraryEditRecord = Folded & { [F in EditableField]?: FieldEdit };
 
 export const libraryEdit = defineKind<LibraryEditRecord, unknown>()({
   defaults: {},
   entries: {
     'library.edited': entry({
-      said: 'changed fields of a library, folder or dataset in another log; the highest `revision` of a field wins',
+      said: 'edits a library, folder or dataset in another log; the highest `revision` of a field wins',
       schema: editable.extend({ id: entityId, revision: time }),
       patches: ({ id, revision, ...fields }) => {
         const best: Patch['best'] = {};

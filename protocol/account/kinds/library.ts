@@ -1,12 +1,12 @@
 /**
- * Data libraries, and the folders in them. What is in a folder are datasets like any others, whose `history` is the folder:
- * so they are made, copied, kept and replicated as those of a history are.
+ * Log entries and records for data libraries and their folders. A library dataset is an ordinary dataset whose
+ * `history` is the folder, so it is created, copied, stored and replicated in the same way.
  */
 import { z } from 'zod';
 import { defineKind, EVERYBODY, entityId, entry, type Folded, name, roles, time, upsert } from '../kind.js';
 
 const text = z.string().max(16_384);
-/** Who besides the owner and administrators may do it: who has one of the roles. */
+/** The roles that grant each library permission. The owner and administrators always have all permissions. */
 const rights = { add: roles.optional(), modify: roles.optional(), manage: roles.optional() };
 
 const fields = {
@@ -14,7 +14,7 @@ const fields = {
   description: text.optional(),
   synopsis: text.optional(),
   deleted: z.boolean().optional(),
-  /** Who may look into it: who has one of these roles. None: everybody. */
+  /** Roles that may view the library. Any one role suffices; no roles means public. */
   access: roles.optional(),
   ...rights,
 };
@@ -27,18 +27,18 @@ export interface LibraryRecord extends Folded, Created {}
 export const library = defineKind<LibraryRecord, Created>()({
   defaults: {},
   isShareable: true,
-  // Also one that is restricted or deleted: who asks for the list is told what she may see.
+  // Index restricted and deleted libraries too. The listing is filtered by the caller's permissions.
   listedFor: () => [EVERYBODY],
   entries: {
     'library.created': entry({
-      said: 'a data library; `root` is the folder that holds everything in it',
+      said: 'creates a data library; `root` is its top-level folder',
       schema: created,
       patches: (payload) => [upsert('library', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'library.updated': entry({
-      said: 'its name, description, marks, and who may do what',
+      said: 'updates the name, description, flags or permissions of a library',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [upsert('library', payload)],
       thing: 'settings',
@@ -57,7 +57,7 @@ const folderCreated = z.object({
   id: entityId,
   createdAt: time,
   library: entityId,
-  /** None: the library's root. */
+  /** The parent folder. Absent for the library's root folder. */
   parent: entityId.optional(),
   ...folderFields,
   name,
@@ -71,14 +71,14 @@ export const libraryFolder = defineKind<LibraryFolderRecord, FolderCreated>()({
   isShareable: true,
   entries: {
     'library_folder.created': entry({
-      said: 'a folder of a library',
+      said: 'creates a library folder',
       schema: folderCreated,
       patches: (payload) => [upsert('libraryFolder', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'library_folder.updated': entry({
-      said: 'its name, description, mark, and who may do what',
+      said: 'updates the name, description, deleted flag or permissions of a library folder',
       schema: z.object({ id: entityId, ...folderFields }),
       patches: (payload) => [upsert('libraryFolder', payload)],
       thing: 'settings',

@@ -1,4 +1,4 @@
-/** What its owner is told: messages of administrators, and of the node itself. */
+/** Log entries and records for notifications to a user, from administrators or from the node. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
 
@@ -7,7 +7,7 @@ const received = z.object({
   source: z.string().max(255),
   variant: z.enum(['info', 'warning', 'urgent']),
   category: z.string().max(64),
-  /** As Galaxy has it for the category. */
+  /** The notification's content, in Galaxy's format for its category. */
   content: jsonObject,
   createdAt: time,
   publishedAt: time,
@@ -24,14 +24,14 @@ export const notification = defineKind<NotificationRecord, Received>()({
   defaults: {},
   entries: {
     'notification.received': entry({
-      said: 'its owner is told something',
+      said: 'delivers a notification to the user',
       schema: received,
       patches: (payload) => [upsert('notification', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'notification.updated': entry({
-      said: 'she has seen it, or wants it no more',
+      said: 'marks a notification as seen or deleted',
       schema: z.object({ id: entityId, seenAt: time.nullable().optional(), deleted: z.boolean().optional() }),
       patches: (payload) => [upsert('notification', payload)],
       thing: 'nothing',

@@ -1,4 +1,4 @@
-/** Pages that their owner writes about her data, and every revision of their text. */
+/** Log entries and records for Galaxy pages and their revisions. */
 import { z } from 'zod';
 import { annotation, defineKind, entityId, entry, type Folded, name, part, tags, time, upsert } from '../kind.js';
 import { type Shown, sharedEntry, shownTo } from './shown.js';
@@ -24,14 +24,14 @@ export const page = defineKind<PageRecord, Created>()({
   listedFor: shownTo,
   entries: {
     'page.created': entry({
-      said: 'a page',
+      said: 'creates a page',
       schema: created,
       patches: (payload) => [upsert('page', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'page.updated': entry({
-      said: 'its title, tags, annotation, marks',
+      said: 'updates the title, tags, annotation or flags of a page',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [upsert('page', payload)],
       thing: 'settings',
@@ -47,15 +47,15 @@ const revised = z.object({
   createdAt: time,
   title: name,
   format: z.enum(['markdown', 'html']),
-  /** Who or what wrote it, by Galaxy's words: user, restore, … */
+  /** The source of the edit, in Galaxy's terms: user, restore, … */
   source: z.string().max(255).optional(),
-  /** In how many parts its text is. */
+  /** The number of `page.text` entries that hold the revision's text. */
   parts: z.number().int().nonnegative(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
 export interface PageRevisionRecord extends Folded, Revised {
-  /** To be joined. */
+  /** The revision's text, in parts to be concatenated. */
   text?: string[];
 }
 
@@ -63,14 +63,14 @@ export const pageRevision = defineKind<PageRevisionRecord, Revised>()({
   defaults: {},
   entries: {
     'page.revised': entry({
-      said: 'another text of a page',
+      said: 'creates a page revision',
       schema: revised,
       patches: (payload) => [upsert('pageRevision', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'page.text': entry({
-      said: 'that text, a part',
+      said: 'stores one part of the text of a page revision',
       schema: z.object({ id: entityId, ...part, text: z.string().max(16_384) }),
       patches: ({ id, part, epoch, attempt, text }) => [
         { kind: 'pageRevision', id, best: { [`text.${part}`]: { rank: [epoch, attempt], value: [text] } } },

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, upsert } from '../kind.js';
 
-/** A number adds a member at that position in the list, and null removes one. */
+/** Membership changes by id: a number adds the member at that list position, and null removes the member. */
 const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
 export type Members = { [id: string]: number };
 
@@ -19,7 +19,7 @@ const common = z.object({
   users: memberChanges,
   deleted: z.boolean().optional(),
   purged: z.literal(true).optional(),
-  /** PeerId of the node that had the record to itself, before it was upgraded or joined. */
+  /** PeerId of the node that stored this record locally before it was upgraded or joined the network. */
   importedFrom: z.string().max(64).nullable().optional(),
 });
 
@@ -33,9 +33,9 @@ interface RightsRecord extends Folded {
 
 const defaults = { name: '', users: {}, deleted: false, purged: false };
 
-function saved<S extends z.ZodObject>(kind: string, said: string, schema: S) {
+function defineSavedEntry<S extends z.ZodObject>(kind: string, description: string, schema: S) {
   return entry({
-    said,
+    said: description,
     schema,
     patches: (parsed) => {
       const payload = parsed as JsonObject & { id: string };
@@ -57,9 +57,9 @@ export interface InstitutionRoleRecord extends RightsRecord {
 export const institutionRole = defineKind<InstitutionRoleRecord, object>()({
   defaults: { ...defaults, description: '', type: 'admin' },
   entries: {
-    'institution_role.saved': saved(
+    'institution_role.saved': defineSavedEntry(
       'institutionRole',
-      "an institution's role is created, changed or purged",
+      'creates, updates or purges a role of an institution',
       common.extend({ description: z.string().optional(), type: z.string().optional() }),
     ),
   },
@@ -72,9 +72,9 @@ export interface GroupRecord extends RightsRecord {
 export const group = defineKind<GroupRecord, object>()({
   defaults: { ...defaults, roles: {} },
   entries: {
-    'group.saved': saved(
+    'group.saved': defineSavedEntry(
       'group',
-      "an institution's group is created, changed or purged",
+      'creates, updates or purges a group of an institution',
       common.extend({ roles: memberChanges }),
     ),
   },
@@ -82,7 +82,7 @@ export const group = defineKind<GroupRecord, object>()({
 
 export const quotaTerms = z.object({
   description: z.string(),
-  /** Bytes; null: unlimited. */
+  /** The quota in bytes, or null for unlimited. */
   amount: z.number().int().nonnegative().nullable(),
   operation: z.enum(['=', '+', '-']),
   defaultFor: z.enum(['registered', 'unregistered']).nullable(),
@@ -95,9 +95,9 @@ export interface QuotaRecord extends RightsRecord, z.output<typeof quotaTerms> {
 export const quota = defineKind<QuotaRecord, object>()({
   defaults: { ...defaults, description: '', amount: 0, operation: '=', defaultFor: null, groups: {} },
   entries: {
-    'quota.saved': saved(
+    'quota.saved': defineSavedEntry(
       'quota',
-      "an institution's quota is created, changed or purged",
+      'creates, updates or purges a quota of an institution',
       common.extend({ ...quotaTerms.partial().shape, groups: memberChanges }),
     ),
   },

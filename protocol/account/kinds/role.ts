@@ -1,4 +1,4 @@
-/** Roles that a user made by sharing a dataset with some others: who is in one may read what asks for it. */
+/** Sharing roles, created when a user shares a dataset. Members can read the datasets that require the role. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, name, time, upsert } from '../kind.js';
 
@@ -11,7 +11,7 @@ export const role = defineKind<RoleRecord, Created>()({
   defaults: {},
   entries: {
     'role.created': entry({
-      said: 'some users, who may read together what is shared with them',
+      said: 'creates a sharing role for a set of users',
       schema: created,
       patches: (payload) => [upsert('role', payload, { creates: true })],
       thing: 'settings',

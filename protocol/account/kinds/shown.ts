@@ -1,4 +1,4 @@
-/** What histories, pages, visualisations and workflows have in common: their owner shows them to others. */
+/** Sharing fields common to histories, pages, visualisations and workflows. */
 import { z } from 'zod';
 import { EVERYBODY, entityId, entry, type ThingKind } from '../kind.js';
 import type { Patch } from '../patch.js';
@@ -9,15 +9,15 @@ export type ShownKind = (typeof SHOWN_KINDS)[number];
 export interface Shown {
   deleted?: boolean | undefined;
   purged?: boolean | undefined;
-  /** In the lists of everybody. */
+  /** Whether the item appears in the public list of published items. */
   published?: boolean | undefined;
-  /** Open to who has its link. */
+  /** Whether anyone with the link can access the item. */
   importable?: boolean | undefined;
-  /** The last part of that link. */
+  /** The last path segment of the item's sharing link. */
   slug?: string | null | undefined;
-  /** Accounts that may read it → the same id. Versions before 0.3.0 stored the user's address. */
+  /** The accounts that may read the item, each mapped to its own id. Before 0.3.0 the value was the e-mail address. */
   sharedWith: { [account: string]: string };
-  /** True once it has been shared with a user, even if that was undone. */
+  /** Whether the item has ever been shared with a user, even if it was unshared later. */
   wasShared?: boolean;
 }
 
@@ -25,10 +25,10 @@ export function shownTo({ deleted, purged, published, sharedWith }: Shown): stri
   return deleted || purged ? [] : [...(published ? [EVERYBODY] : []), ...Object.keys(sharedWith)];
 }
 
-/** The entry `KIND.shared`. */
+/** Defines the `KIND.shared` entry type for a shareable record kind. */
 export function sharedEntry(kind: string, thing: ThingKind) {
   return entry({
-    said: 'who may read it, by account; null takes that right away',
+    said: 'shares an item with the listed accounts; null revokes access',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
     patches: ({ id, with: sharedWith }): Patch[] => [{ kind, id, keys: { sharedWith }, once: ['wasShared'] }],
     thing,

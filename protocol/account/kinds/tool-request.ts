@@ -1,4 +1,4 @@
-/** Requests to run a tool by `POST /api/jobs`: what was asked for, and which jobs came of it. */
+/** Log entries and records for tool requests (`POST /api/jobs`) and the jobs that they create. */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, jsonObject, part, time, upsert } from '../kind.js';
 
@@ -6,9 +6,9 @@ const created = z.object({
   id: entityId,
   history: entityId,
   createdAt: time,
-  /** As it was sent; without its inputs when they are too long for an entry. */
+  /** The request body. Its inputs are omitted if they do not fit in an entry. */
   request: jsonObject,
-  /** Output name → collection, when the tool was run over collections. */
+  /** Implicit output collections by output name, if the tool was mapped over collections. */
   implicit: z.record(z.string().max(255), entityId).optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -21,14 +21,14 @@ export const toolRequest = defineKind<ToolRequestRecord, Created>()({
   defaults: {},
   entries: {
     'tool_request.created': entry({
-      said: 'a request to run a tool that its sender asks after',
+      said: 'creates a tool request whose status the client can poll',
       schema: created,
       patches: (payload) => [upsert('toolRequest', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
     'tool_request.jobs': entry({
-      said: 'the jobs that came of it, a part',
+      said: 'adds a batch of jobs to a tool request',
       schema: z.object({ id: entityId, ...part, jobs: z.array(entityId).max(1000) }),
       patches: ({ id, part, epoch, attempt, jobs }) => [
         { kind: 'toolRequest', id, best: { [`jobs.${part}`]: { rank: [epoch, attempt], value: jobs } } },

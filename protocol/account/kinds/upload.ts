@@ -1,38 +1,38 @@
-/** Files on their way in, or arrived and not used yet, when their account went to another home. */
+/** Log entries for uploads that were unfinished or unused when their account moved to another home node. */
 import { z } from 'zod';
 import { defineKind, entry, type Folded, type NamedBlob, time, upsert } from '../kind.js';
 
-/** As far as it had come. */
+/** The state of an upload at the time of the handover. */
 const carriedFile = z.object({
-  /** Undefined: nothing had come. */
+  /** The blob with the bytes received so far. Undefined if none were received. */
   blob: z.string().max(128).optional(),
   offset: z.number().int().nonnegative(),
-  /** Undefined: its sender did not know yet. */
+  /** The upload's total size in bytes. Undefined if the client had not declared it yet. */
   size: z.number().int().nonnegative().optional(),
   metadata: z.record(z.string().max(1024), z.string().max(16_384).nullable()),
   carriedAt: time,
 });
 
-/** `file` null: a home has it again, and no entry speaks for it. */
+/** An upload handed over between nodes. `file` becomes null once a home node has restored the upload. */
 const carried = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/), file: carriedFile.nullable() });
 type Carried = Omit<z.output<typeof carried>, 'id'>;
 
 export interface UploadRecord extends Folded, Carried {}
 
-function blobsOf(file: Carried['file'] | undefined): NamedBlob[] {
+function getUploadBlobs(file: Carried['file'] | undefined): NamedBlob[] {
   return file?.blob === undefined ? [] : [{ blob: file.blob, size: file.offset }];
 }
 
 export const upload = defineKind<UploadRecord, Carried>()({
   defaults: {},
-  needs: ({ file }) => blobsOf(file),
+  needs: ({ file }) => getUploadBlobs(file),
   entries: {
     'upload.carried': entry({
-      said: 'a file that its owner was sending, or had sent and not used, when her account went to another home: as a blob; null once a home has it',
+      said: 'hands an unfinished or unused upload to the next home node as a blob; null once a home node has restored it',
       schema: carried,
       patches: (payload) => [upsert('upload', payload, { creates: true })],
       thing: 'nothing',
-      blobs: ({ file }) => blobsOf(file),
+      blobs: ({ file }) => getUploadBlobs(file),
     }),
   },
 });

@@ -1,4 +1,7 @@
-/** Tools that their owner wrote (GalaxyUserTool), as JSON. One is not changed: another one takes its place. */
+/**
+ * Log entries and records for user-defined tools (GalaxyUserTool). Definitions are immutable: an edit creates a new
+ * tool.
+ */
 import { z } from 'zod';
 import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
 
@@ -17,14 +20,14 @@ export const userTool = defineKind<UserToolRecord, Created>()({
   defaults: {},
   entries: {
     'user_tool.created': entry({
-      said: 'a tool that its owner wrote, whole',
+      said: 'creates a user-defined tool with its full definition',
       schema: created,
       patches: (payload) => [upsert('userTool', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'user_tool.updated': entry({
-      said: 'whether it is active and shown',
+      said: 'sets whether a user-defined tool is active or hidden',
       schema: z.object({ id: entityId, active: z.boolean().optional(), hidden: z.boolean().optional() }),
       patches: (payload) => [upsert('userTool', payload)],
       thing: 'settings',

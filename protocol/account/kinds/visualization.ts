@@ -1,4 +1,4 @@
-/** Visualisations that their owner saved, and every revision of what they show. */
+/** Log entries and records for saved visualisations and their revisions. */
 import { z } from 'zod';
 import { annotation, defineKind, entityId, entry, type Folded, jsonObject, name, tags, time, upsert } from '../kind.js';
 import { type Shown, sharedEntry, shownTo } from './shown.js';
@@ -17,7 +17,7 @@ const fields = {
 const created = z.object({
   id: entityId,
   createdAt: time,
-  /** Name of the visualisation that shows it. */
+  /** The name of the visualisation plugin. */
   type: z.string().max(255),
   ...fields,
   title: name,
@@ -32,14 +32,14 @@ export const visualization = defineKind<VisualizationRecord, Created>()({
   listedFor: shownTo,
   entries: {
     'visualization.created': entry({
-      said: 'a saved visualisation',
+      said: 'creates a saved visualisation',
       schema: created,
       patches: (payload) => [upsert('visualization', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'visualization.updated': entry({
-      said: 'its title, tags, annotation, marks',
+      said: 'updates the title, tags, annotation or flags of a visualisation',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [upsert('visualization', payload)],
       thing: 'settings',
@@ -55,7 +55,7 @@ const revised = z.object({
   createdAt: time,
   title: name,
   genomeBuild: z.string().max(255).nullable().optional(),
-  /** Datasets, settings and tracks, as the visualisation itself writes them. */
+  /** Datasets, settings and tracks, in the visualisation plugin's own format. */
   config: jsonObject,
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
@@ -66,7 +66,7 @@ export const visualizationRevision = defineKind<VisualizationRevisionRecord, Rev
   defaults: {},
   entries: {
     'visualization.revised': entry({
-      said: 'what a visualisation shows from then on',
+      said: 'creates a revision of the configuration of a visualisation',
       schema: revised,
       patches: (payload) => [upsert('visualizationRevision', payload, { creates: true })],
       thing: 'settings',

@@ -1,4 +1,4 @@
-/** Workflows, and every version of what they do. */
+/** Log entries and records for workflows and their versions. */
 import { z } from 'zod';
 import { annotation, defineKind, entityId, entry, type Folded, name, part, tags, time, upsert } from '../kind.js';
 import { type Shown, sharedEntry, shownTo } from './shown.js';
@@ -20,7 +20,7 @@ const created = z.object({
   createdAt: time,
   ...fields,
   name,
-  /** Where it was brought from: a link, or an address in a registry of workflows. */
+  /** The URL or workflow registry address from which the workflow was imported. */
   source: z.string().max(4096).optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
@@ -33,14 +33,14 @@ export const workflow = defineKind<WorkflowRecord, Created>()({
   listedFor: shownTo,
   entries: {
     'workflow.created': entry({
-      said: 'a workflow',
+      said: 'creates a workflow',
       schema: created,
       patches: (payload) => [upsert('workflow', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'workflow.updated': entry({
-      said: 'its name, tags, annotation, marks',
+      said: 'updates the name, tags, annotation or flags of a workflow',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [upsert('workflow', payload)],
       thing: 'settings',
@@ -50,7 +50,7 @@ export const workflow = defineKind<WorkflowRecord, Created>()({
   },
 });
 
-/** How many UUIDs are kept with one version: an entry has room for them. */
+/** Maximum number of UUIDs stored with a workflow version, so that they fit in one entry. */
 export const WORKFLOW_UUIDS_MAX = 500;
 
 const revised = z.object({
@@ -58,17 +58,20 @@ const revised = z.object({
   workflow: entityId,
   createdAt: time,
   steps: z.number().int().nonnegative(),
-  /** In how many parts its definition is. */
+  /** The number of `workflow.definition` entries that hold the definition. */
   parts: z.number().int().positive(),
-  /** Its own UUID and those of the workflows within it, in lower case; left out when one is none, or they are many. */
+  /** Lower-case UUIDs of the workflow and its subworkflows. Omitted if one is invalid or there are too many. */
   uuids: z.array(z.guid()).min(1).max(WORKFLOW_UUIDS_MAX).optional(),
-  /** The steps in which a bundled tool may answer for a Tool Shed id. 0.2.0 wrote no list, and allowed it in all. */
+  /**
+   * The steps in which a bundled tool may substitute for a Tool Shed tool. 0.2.0 wrote no list and allowed this in all
+   * steps.
+   */
   standIns: z.array(z.number().int().nonnegative()).max(10_000).optional(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 
 export interface WorkflowVersionRecord extends Folded, Revised {
-  /** Galaxy's `.ga`, as JSON, gzip and base64, to be joined. */
+  /** The workflow as gzipped, base64-encoded `.ga` JSON, in parts to be concatenated. */
   definition?: string[];
 }
 
@@ -76,14 +79,14 @@ export const workflowVersion = defineKind<WorkflowVersionRecord, Revised>()({
   defaults: {},
   entries: {
     'workflow.revised': entry({
-      said: 'another version of a workflow',
+      said: 'creates a workflow version',
       schema: revised,
       patches: (payload) => [upsert('workflowVersion', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
     'workflow.definition': entry({
-      said: 'what that version does: Galaxy’s `.ga` as gzip and base64, a part',
+      said: 'stores one part of the definition of a workflow version: Galaxy’s `.ga` format, gzipped and base64-encoded',
       schema: z.object({ id: entityId, ...part, definition: z.base64().max(32_768) }),
       patches: ({ id, part, epoch, attempt, definition }) => [
         {
