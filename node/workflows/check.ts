@@ -1,14 +1,14 @@
-/** What must hold of a workflow before it is kept, whichever format it came in. Who breaks it is told the step's name. */
+/** Validates a workflow before it is saved, whatever its source format. Errors name the offending step. */
 import { INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
 import { ORDER_ONLY, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';
 
-/** In one workflow with all that are nested in it. */
+/** Maximum number of steps in a workflow, including its subworkflows. */
 export const STEPS_MAX = INPUT_LIMITS.workflow.max.steps;
 
 type Named = Pick<Partial<WorkflowStep>, 'label' | 'tool'>;
 
-/** As people count: from 1. */
+/** Formats a step's name for messages: its 1-based number, and its label or tool id. */
 export function nameOfStep(index: number, { label, tool }: Named = {}): string {
   const name = label ?? tool?.id;
   return name ? `step ${index + 1} ("${name.slice(0, 200)}")` : `step ${index + 1}`;
@@ -18,7 +18,7 @@ export function badStep(index: number, step: Named | undefined, reason: string):
   return workflowErrors('bad-step', { step: nameOfStep(index, step), reason });
 }
 
-/** What a workflow takes when it is a step: by label, or by its index where it has none. → index of the step in it. */
+/** Maps the names of a subworkflow's inputs (label or index) to the indices of its input steps. */
 export function innerInputs({ steps }: WorkflowDefinition): Map<string, number> {
   const inputs = new Map<string, number>();
   for (const [index, { type, label }] of steps.entries()) {
@@ -29,7 +29,7 @@ export function innerInputs({ steps }: WorkflowDefinition): Map<string, number> 
   return inputs;
 }
 
-/** What a workflow gives when it is a step: by label, or as Galaxy names what has none. */
+/** Maps the names of a subworkflow's outputs (label, or Galaxy's `step:output`) to its steps' outputs. */
 export function innerOutputs({ steps }: WorkflowDefinition): Map<string, { step: number; output: string }> {
   const outputs = new Map<string, { step: number; output: string }>();
   for (const [step, { outputs: marked }] of steps.entries()) {
@@ -46,8 +46,9 @@ export function isInput(type: WorkflowStep['type']): boolean {
 }
 
 /**
- * Labels are told apart, and what a connection takes is there, as far as a definition says: what a tool makes is only known
- * where it is installed. Errors: `workflows/bad-step`.
+ * Checks that labels are unique and that connections refer to existing outputs. Tool outputs are not checked, because
+ * they are only known where the tool is installed.
+ * @throws `workflows/bad-step`
  */
 export function checkSteps(steps: readonly WorkflowStep[]): void {
   const outputs = steps.map(outputsOf);
@@ -58,11 +59,11 @@ export function checkSteps(steps: readonly WorkflowStep[]): void {
     if (step.label) labels.add(step.label);
     const named = new Set<string>();
     for (const { output, label } of step.outputs) {
-      if (output === '') throw badStep(index, step, 'marks an output without a name');
-      if (named.has(output)) throw badStep(index, step, `marks its output "${output}" twice`);
+      if (output === '') throw badStep(index, step, 'has a workflow output without a name');
+      if (named.has(output)) throw badStep(index, step, `lists "${output}" as a workflow output twice`);
       named.add(output);
       if (label && outputLabels.has(label)) {
-        throw badStep(index, step, `gives an output the label "${label}", which another has`);
+        throw badStep(index, step, `uses the output label "${label}", which another output already has`);
       }
       if (label) outputLabels.add(label);
     }
@@ -74,13 +75,13 @@ export function checkSteps(steps: readonly WorkflowStep[]): void {
       throw badStep(
         index,
         step,
-        `takes "${input}" from the output "${from.output}" of ${name}, which has none of that name`,
+        `has its input "${input}" connected to the output "${from.output}" of ${name}, which has no such output`,
       );
     }
   }
 }
 
-/** Undefined: the definition does not say. */
+/** Returns a step's output names, or undefined if the workflow definition does not determine them. */
 function outputsOf({ type, subworkflow }: WorkflowStep): Pick<Set<string>, 'has'> | undefined {
   if (isInput(type)) return new Set(['output']);
   return subworkflow && innerOutputs(subworkflow);

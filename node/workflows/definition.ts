@@ -1,6 +1,6 @@
 /**
- * A workflow as this node works with it: every format is read into it, and written from it. What we do not use ourselves
- * is kept in `rest`, so that a workflow leaves as it came.
+ * The internal model of a workflow, to and from which every file format is converted. Unused fields are preserved in
+ * `rest`, so that they survive an import and export.
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 
@@ -9,12 +9,12 @@ export interface WorkflowDefinition {
   annotation: string;
   tags: string[];
   uuid: string;
-  /** A step's index is its place here, and what connections name. */
+  /** The workflow's steps. Connections refer to a step by its index in this array. */
   steps: WorkflowStep[];
   comments: JsonValue[];
-  /** Galaxy's markdown, for the report of an invocation. */
+  /** Template for invocation reports, in Galaxy's Markdown. */
   report?: string;
-  /** Further fields of its file: licence, creator, readme, … */
+  /** Other fields of the workflow file, preserved for export: licence, creator, readme, … */
   rest: JsonObject;
 }
 
@@ -25,29 +25,32 @@ export interface WorkflowStep {
   uuid: string;
   label: string | undefined;
   annotation: string;
-  /** Only of tools. */
+  /** The tool to run. Only set for tool steps. */
   tool?: StepTool;
-  /** Only of subworkflows. */
+  /** The nested workflow. Only set for subworkflow steps. */
   subworkflow?: WorkflowDefinition;
-  /** Nested as a tool's parameters are. What is connected or asked for at the start stands as Galaxy writes it: `{__class__: 'ConnectedValue'}`. */
+  /**
+   * Parameter values, nested like the tool's parameters. Connected and runtime values use Galaxy's placeholders, such
+   * as `{__class__: 'ConnectedValue'}`.
+   */
   state: JsonObject;
   connections: Connection[];
-  /** What counts as an output of the workflow. */
+  /** The step's outputs that are marked as workflow outputs. */
   outputs: WorkflowOutput[];
   actions: PostJobAction[];
-  /** JavaScript, `$(inputs.run)`: the step is left out when it says false. */
+  /** JavaScript condition, such as `$(inputs.run)`. The step is skipped if it evaluates to false. */
   when: string | undefined;
   position: JsonValue;
   rest: JsonObject;
 }
 
 export interface StepTool {
-  /** As the workflow's author named it: short, or with its whole address in a Tool Shed. */
+  /** Tool id as written in the workflow: a short id, or a full Tool Shed id. */
   id: string;
   version: string;
-  /** A tool that a user wrote. */
+  /** UUID of a user-defined tool. */
   uuid?: string;
-  /** Present if 0.2.0 stored the step: a bundled tool that takes all of this may stand in (stand-ins.ts). */
+  /** Set for steps stored by 0.2.0. A bundled tool that accepts this state and these connections may be substituted. */
   standInFor?: Pick<WorkflowStep, 'state' | 'connections' | 'when'>;
 }
 
@@ -60,11 +63,14 @@ export function allSteps({ steps }: Pick<WorkflowDefinition, 'steps'>): Workflow
 }
 
 export interface Connection {
-  /** The path of the parameter, `queries_0|input2`; of a subworkflow the label or index of its input; of `when`, its variable. */
+  /**
+   * The connected input: a parameter path (`queries_0|input2`), a subworkflow input's label or index, or a `when`
+   * variable.
+   */
   input: string;
-  /** Several connections of one input keep their order. */
+  /** The source step's index and output name. Several connections to one input keep their order. */
   from: { step: number; output: string };
-  /** Index of the subworkflow's step that it goes to. */
+  /** Index of the receiving input step inside the subworkflow. */
   inner?: number;
 }
 
@@ -75,9 +81,9 @@ export interface WorkflowOutput {
 }
 
 export interface PostJobAction {
-  /** `RenameDatasetAction`, `HideDatasetAction`, … */
+  /** Galaxy's action type, such as `RenameDatasetAction` or `HideDatasetAction`. */
   type: string;
-  /** Empty: all outputs. */
+  /** Name of the output to which the action applies; empty for all outputs. */
   output: string;
   arguments: JsonObject;
 }

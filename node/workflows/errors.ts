@@ -1,45 +1,53 @@
-/** What can go wrong with workflows. */
+/** Error definitions for workflows. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const workflowErrors = defineErrors('workflows', {
-  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
+  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: 'Check the id.' },
   'not-accessible': {
     kind: 'forbidden',
-    say: 'You may not read this workflow.',
-    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+    say: 'You do not have access to this workflow.',
+    mend: 'If you were sent a link to the workflow, open that link first. Otherwise ask its owner to share it.',
   },
-  'not-owner': { kind: 'not-owner', say: 'You do not own this workflow.', mend: 'Import it, and change your copy.' },
-  'no-name': { kind: 'bad-request', say: 'A workflow needs a name.', mend: 'Send a name that is not empty.' },
+  'not-owner': {
+    kind: 'not-owner',
+    say: 'You do not own this workflow.',
+    mend: 'Import a copy of the workflow and change the copy.',
+  },
+  'no-name': { kind: 'bad-request', say: 'A workflow needs a name.', mend: 'Enter a name.' },
   'bad-slug': {
     kind: 'bad-request',
-    say: 'The address "{slug}" cannot be used, or another of your workflows has it.',
-    mend: 'Choose another, of lower-case letters, digits and single hyphens.',
+    say: 'The URL name "{slug}" is invalid, or you already use it for another workflow.',
+    mend: 'Choose a different name, using lower-case letters, digits and single hyphens.',
   },
   'not-a-workflow': {
     kind: 'bad-request',
-    say: 'This is no workflow: {reason}.',
-    mend: 'Send a workflow as Galaxy exports it: a .ga file, or YAML with "class: GalaxyWorkflow".',
+    say: 'This is not a valid workflow: {reason}.',
+    mend: 'Use a workflow exported from Galaxy: a .ga file, or YAML with "class: GalaxyWorkflow".',
   },
   'bad-step': {
     kind: 'bad-request',
-    say: 'The workflow cannot be kept: {step} {reason}.',
-    mend: 'Correct that step, and send the workflow again.',
+    say: 'The workflow cannot be saved: {step} {reason}.',
+    mend: 'Correct that step, then save or import the workflow again.',
   },
   'cannot-run': {
     kind: 'bad-request',
     say: 'The workflow cannot be run: {reason}.',
-    mend: 'Correct that in the workflow, or ask your administrator for the tools.',
+    mend: 'Fix the problem in the workflow editor, or ask your administrator to install any missing tools.',
   },
   'tools-missing': {
     isList: true,
     kind: 'bad-request',
-    say: 'The workflow cannot be run: these tools are not installed here: {tools}.',
-    mend: 'Correct that in the workflow, or ask your administrator for the tools.{install}',
+    say: 'The workflow cannot be run, because these tools are not installed on this node: {tools}.',
+    mend: 'Replace the tools in the workflow editor, or ask your administrator to install them.{install}',
   },
-  'too-many': { kind: 'bad-request', say: 'There are {max} workflows already.', mend: 'Change one of them.' },
+  'too-many': {
+    kind: 'bad-request',
+    say: 'You already have the maximum of {max} workflows.',
+    mend: 'Edit an existing workflow instead.',
+  },
   'too-large': {
     kind: 'too-large',
-    say: 'The workflow has {bytes} bytes, and one may have {max}.',
+    say: 'The workflow is too large: it has {bytes} bytes, and the limit is {max}.',
     mend: 'Split it into several workflows.',
   },
 });

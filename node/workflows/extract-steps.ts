@@ -16,12 +16,14 @@ export interface Source {
   output: string;
 }
 
-/** Any one job of a run over a collection selects the whole run. */
+/**
+ * Groups jobs into workflow steps. Selecting any job of a run that was mapped over a collection selects the whole run.
+ */
 export function toolSteps(view: AccountView, jobs: readonly JobRecord[]): ToolStep[] {
   const stepOf = new Map<string, ToolStep>();
   for (const history of new Set(jobs.map((job) => job.history))) {
     for (const whole of view.items(history).collections) {
-      // A copy within the account stands for its original, which may hold the same jobs.
+      // Skip a copy whose original is in the same account, because the original may cover the same jobs.
       if (!whole.implicit || view.get('collection', whole.copiedFrom ?? '')) continue;
       const parts = [...madeParts(view, whole)];
       const [first, ...others] = parts.flatMap(({ job }) => view.get('job', job ?? '') ?? []);
@@ -41,17 +43,20 @@ export function toolSteps(view: AccountView, jobs: readonly JobRecord[]): ToolSt
 
 interface Container {
   source: Source;
-  /** The ids of its datasets and inner collections. */
+  /** Ids of the collection's datasets and nested collections. */
   parts: ReadonlySet<string>;
-  /** The first originals of its datasets. */
+  /** Ids of the earliest originals from which the collection's datasets were copied. */
   originals: ReadonlySet<string>;
 }
 
-/** The outputs of a workflow's inputs and steps. A copy of an item has the same source as the item. */
+/**
+ * Maps history items to the workflow input or step output that provides them. A copy has the same source as its
+ * original.
+ */
 export class Sources {
   private readonly known: Counterparts;
   private readonly whole = new Map<string, Source>();
-  /** By the first original of each dataset in them. */
+  /** The collections that contain each dataset, keyed by the id of the dataset's earliest original. */
   private readonly containers = new Map<string, Container[]>();
 
   constructor(private readonly view: AccountView) {
@@ -72,7 +77,9 @@ export class Sources {
     }
   }
 
-  /** The sources of a parameter. The list is empty unless everything that the step read there has a source. */
+  /**
+   * Returns the step outputs to connect to a parameter. Empty unless every item used for that parameter has a source.
+   */
   feeding({ jobs }: ToolStep, parameter: string): Source[] {
     const idsOf = (job: JobRecord) => (job.inputs[parameter] ?? []).map(({ id }) => this.known.find(id) ?? id);
     const given = idsOf(jobs[0]);
@@ -83,17 +90,18 @@ export class Sources {
     const covered = [...new Set([...read].flatMap((id) => this.containers.get(id) ?? []))].filter(
       ({ originals }) => (!varies || originals.size === read.size) && [...originals].every((id) => read.has(id)),
     );
-    // A dataset can be an item of the history and an element at once. The job recorded in which role it got it.
+    // A dataset can be both a history item and a collection element. An `element_identifier` shows that it was used as
+    // an element.
     const isNamed = pathsWith(jobs[0].params, (reference) => 'element_identifier' in reference).has(parameter);
     const sources = new Set<Source>();
     for (const id of given) {
       const [original = ''] = this.view.get('dataset', id) ? this.originalsIn(id) : [];
-      const around = (
+      const enclosing = (
         covered.find(({ parts }) => parts.has(id)) ?? covered.find(({ originals }) => originals.has(original))
       )?.source;
       const itself = varies ? undefined : this.whole.get(id);
-      const isElement = isNamed || itself?.step === around?.step;
-      const source = isElement ? (around ?? itself) : (itself ?? around);
+      const isElement = isNamed || itself?.step === enclosing?.step;
+      const source = isElement ? (enclosing ?? itself) : (itself ?? enclosing);
       if (source === undefined) return [];
       sources.add(source);
     }

@@ -1,4 +1,4 @@
-/** A workflow out of what was done: jobs become steps, and data that was there before them its inputs. */
+/** Extracts a workflow from a history: jobs become steps, and the data that they started from becomes inputs. */
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -13,7 +13,7 @@ export interface Extraction {
   inputs: readonly ChosenInput[];
 }
 
-/** A dataset or collection that is to be an input, and what that is called; otherwise as the data is. */
+/** A dataset or collection selected as a workflow input. `name` is the input's label, by default the item's name. */
 export interface ChosenInput {
   id: string;
   name?: string | undefined;
@@ -24,16 +24,16 @@ interface Source {
   output_name: string;
 }
 
-/** As Galaxy's own file. */
-export function extracted(view: AccountView, wish: Extraction): object {
+/** Builds a workflow, in .ga format, from the selected jobs and inputs. */
+export function extracted(view: AccountView, request: Extraction): object {
   const sources = new Sources(view);
   const { steps, add } = canvas();
-  /** A step that is being placed has no number yet. */
+  /** Step numbers assigned so far; undefined while a step's sources are still being placed. */
   const numbers = new Map<ToolStep | Item, number | undefined>();
   const labels = new Set<string>();
-  const jobs = wish.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => a.createdAt - b.createdAt);
+  const jobs = request.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => a.createdAt - b.createdAt);
   const uploaded = jobs.filter(isUpload).flatMap((job) => Object.values({ ...job.outputs, ...job.outputCollections }));
-  const inputs = new Map(wish.inputs.map(({ id, name }) => [id, name]));
+  const inputs = new Map(request.inputs.map(({ id, name }) => [id, name]));
   const chosen = new Set([...inputs.keys()].flatMap((id) => lineageOf(view, id)));
   for (const id of uploaded) if (!chosen.has(id)) inputs.set(id, undefined);
   for (const [id, given] of inputs) {
@@ -51,13 +51,13 @@ export function extracted(view: AccountView, wish: Extraction): object {
     jobs.filter((job) => !isUpload(job)),
   );
   for (const step of tools) for (const [output, id] of step.outputs) sources.add(id, { step, output });
-  // Neither ids nor times order imported, copied and repeated jobs, so each step places its sources first.
+  // Ids and times do not order imported, copied or rerun jobs reliably, so each step places its sources first.
   const place = (step: ToolStep | Item): number | undefined => {
     if (numbers.has(step) || !('jobs' in step)) return numbers.get(step);
     numbers.set(step, undefined);
     const [job] = step.jobs;
     const connections: { [input: string]: Source[] } = Object.create(null);
-    // The workflow asks for a parameter of which an input was withheld or left behind.
+    // A parameter with an unavailable input stays unconnected, so that the user sets it at run time.
     const incomplete = pathsWith(job.params, ({ id }) => id === UNAVAILABLE.id);
     for (const input of Object.keys(job.inputs)) {
       for (const source of incomplete.has(input) ? [] : sources.feeding(step, input)) {
@@ -76,7 +76,7 @@ export function extracted(view: AccountView, wish: Extraction): object {
     return numbers.get(step);
   };
   for (const step of tools) place(step);
-  return { name: wish.name, steps };
+  return { name: request.name, steps };
 }
 
 function inputStep(item: Item): object {
@@ -96,7 +96,7 @@ function toolState(params: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(params).filter(([name]) => !added.includes(name)));
 }
 
-/** Each step stands to the right of what it takes from. */
+/** Creates a step list that positions each step to the right of its sources in the editor. */
 function canvas() {
   const steps: object[] = [];
   const levels: number[] = [];

@@ -1,4 +1,4 @@
-/** What of a history can be part of a workflow: jobs with what they made, and data that was there before them. */
+/** Finds the candidates for workflow extraction in a history: jobs with their outputs, and input data. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { Slices } from '../../protocol/runtime/slices.js';
 import { datasetsIn, jobsMaking } from '../data/collections/places.js';
@@ -7,14 +7,14 @@ import { isUpload } from '../data/datasets/job-state.js';
 
 export interface Origin {
   is: 'tool' | 'input_dataset' | 'input_collection';
-  /** Only of a tool; the first, when it ran over a collection. */
+  /** The job of a tool step; the first job, if the tool was mapped over a collection. */
   job?: JobRecord;
-  /** When it ran over a collection: one of those that this made, and how many jobs that took. */
+  /** Set if the tool was mapped over a collection: one of the output collections, and the number of jobs. */
   mapped?: { collection: string; jobs: number };
   items: ItemFacts[];
 }
 
-/** In the order of the history. */
+/** Groups a history's items into candidate workflow steps and inputs, in history order. */
 export async function originsIn(view: AccountView, items: readonly ItemFacts[]): Promise<Origin[]> {
   const slices = new Slices('finding the steps of a history');
   const found = new Map<string, Origin>();
@@ -30,7 +30,7 @@ export async function originsIn(view: AccountView, items: readonly ItemFacts[]):
   for (const item of await slices.sorted(items, (a, b) => a.hid - b.hid)) {
     if (slices.isDue()) await slices.pause();
     if (item.kind === 'dataset') {
-      // Its collection stands for it.
+      // A hidden element is represented by its collection.
       if (!item.visible && elements.has(item.id)) continue;
       const { job } = item;
       if (job === undefined || isUpload(job)) put(item.id, { is: 'input_dataset' }, item);

@@ -1,4 +1,4 @@
-/** What format 2 says of a step's outputs in short, and the post-job action that each is. */
+/** Maps Format 2's shorthand settings for step outputs to post-job actions. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 
 export interface OutputAction {

@@ -15,37 +15,40 @@ const VALUE_TYPES = new Map<string, string>([
   ['long', 'integer'],
   ['double', 'float'],
 ]);
-/** These name their kind of value in `parameter_type`. */
+/** Step types that declare their value type in `parameter_type`. */
 const PARAMETER_STEPS = ['parameter', 'parameter_input'];
 
-/** Older files list their inputs among the steps. */
+/** Whether a step type denotes an input. Older files list their inputs among the steps. */
 export function isInputType(type: unknown): boolean {
   return typeof type === 'string' && (DATA_TYPES.has(type) || PARAMETER_STEPS.includes(type));
 }
 
 /**
- * @param fields are those that say what the input accepts.
- * @param step names the input in errors.
+ * Converts a Format 2 input to the type and state of a .ga step.
+ * @param fields The fields that describe what the input accepts
+ * @param step The input's name, for error messages
  * @throws `workflows/bad-step`
  */
 export function inputFields(fields: Record<string, unknown>, step: string): { type: string; tool_state: object } {
   const { type: given, min, max, ...state } = fields;
-  const refuse = (reason: string) => workflowErrors('bad-step', { step, reason });
+  const badInput = (reason: string) => workflowErrors('bad-step', { step, reason });
   const names: unknown[] = [given ?? 'data'].flat();
   const [named, ...more] = names.filter((name) => name !== 'null' && name !== null);
-  if (typeof named !== 'string' || more.length > 0) throw refuse('must have exactly one type');
+  if (typeof named !== 'string' || more.length > 0) throw badInput('must have exactly one type');
   if (names.length > 1 || named.endsWith('?')) state.optional = true;
   const isList = (Array.isArray(given) && names.length === 1) || /\[\]\??$/.test(named);
   const name = named.replace(/(\[\])?\??$/, '');
   const type = DATA_TYPES.get(name);
   if (type !== undefined) {
-    if (isList) throw refuse('is a list of datasets, which is written as "type: collection"');
+    if (isList) throw badInput('is a list of datasets, which must be declared as "type: collection"');
     return { type, tool_state: state };
   }
   const kind = PARAMETER_STEPS.includes(name) ? (state.parameter_type ?? 'text') : name;
   state.parameter_type = typeof kind === 'string' && VALUE_TYPES.get(kind);
   if (!state.parameter_type) {
-    throw refuse(`has the unknown type "${named.slice(0, 100)}"; use data, collection, ${PARAMETER_TYPES.join(', ')}`);
+    throw badInput(
+      `has the unknown type "${named.slice(0, 100)}"; use data, collection, ${PARAMETER_TYPES.join(', ')}`,
+    );
   }
   if (isList) state.multiple = true;
   if (min != null || max != null) {

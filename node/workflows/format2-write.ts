@@ -1,4 +1,7 @@
-/** A definition as format 2: what format2.ts reads, with names in the place of numbers. */
+/**
+ * Writes a workflow definition in Format 2, which refers to steps by name instead of by number. The inverse of
+ * format2.ts.
+ */
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { stringifyUserYaml } from '../formats/yaml.js';
@@ -8,7 +11,10 @@ import { OUTPUT_ACTIONS } from './format2-actions.js';
 import { writeActions } from './ga.js';
 import { inOrder, type Renumbering } from './order.js';
 
-/** Fields that this format writes in its own way, and leftovers of a conversion that it would apply again. */
+/**
+ * Fields of `rest` that are not copied: Format 2 writes them differently, or they are conversion leftovers that would
+ * be applied twice.
+ */
 const NOT_COPIED = new Set([
   'name',
   'inputs',
@@ -29,7 +35,7 @@ export function toFormat2(definition: WorkflowDefinition): JsonObject {
   return writeWorkflow(inputsFirst(definition).definition);
 }
 
-/** Format 2 lists the inputs first, so frames and subworkflow connections must follow the new step numbers. */
+/** Moves the inputs before the other steps, as Format 2 requires, and renumbers frames and subworkflow connections. */
 function inputsFirst(definition: WorkflowDefinition): { definition: WorkflowDefinition; indexOf: Renumbering } {
   const numbered = definition.steps.map((step, key) => {
     const inner = step.subworkflow && inputsFirst(step.subworkflow);
@@ -50,7 +56,7 @@ function writeWorkflow({
   rest,
   steps,
 }: WorkflowDefinition): JsonObject {
-  // A number cannot be a key, because objects move such keys to the front.
+  // A numeric label cannot be a key, because JavaScript objects move such keys to the front.
   const names = steps.map(({ type, label }, index) =>
     label && !/^\d+$/.test(label) ? label : `_unlabeled_${isInput(type) ? 'input' : 'step'}_${index}`,
   );
@@ -105,7 +111,7 @@ function writeInput({ type, state, annotation, position, uuid }: WorkflowStep): 
   };
 }
 
-/** Format 2 has only this name to say which input of a subworkflow is meant. */
+/** Returns a connection's input name in Format 2, where the name alone must identify a subworkflow's input. */
 function inputName({ subworkflow }: WorkflowStep, { input, inner }: Connection): string {
   if (inner === undefined) return input === ORDER_ONLY ? '$step' : input;
   return subworkflow?.steps[inner]?.label ?? (input.startsWith(`${inner}:`) ? input : String(inner));
@@ -113,15 +119,15 @@ function inputName({ subworkflow }: WorkflowStep, { input, inner }: Connection):
 
 function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: readonly string[]): JsonObject {
   const { type, tool, subworkflow, state, annotation, position, when, rest, actions } = step;
-  const taken: { [input: string]: string[] } = Object.create(null);
+  const sources: { [input: string]: string[] } = Object.create(null);
   for (const connection of step.connections) {
     const { from } = connection;
     const input = inputName(step, connection);
-    taken[input] ??= [];
-    taken[input].push(source(steps[from.step] as WorkflowStep, names[from.step] as string, from.output));
+    sources[input] ??= [];
+    sources[input].push(source(steps[from.step] as WorkflowStep, names[from.step] as string, from.output));
   }
   const defaults = rest.in as { [input: string]: JsonObject } | undefined;
-  const inputs = new Set([...Object.keys(taken), ...Object.keys(defaults ?? {})]);
+  const inputs = new Set([...Object.keys(sources), ...Object.keys(defaults ?? {})]);
   const out: { [output: string]: JsonObject } = {};
   const counts = new Map<string, number>();
   for (const one of actions) counts.set(one.type + one.output, (counts.get(one.type + one.output) ?? 0) + 1);
@@ -139,7 +145,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
     uuid: step.uuid,
     in: Object.fromEntries(
       [...inputs].map((input): [string, JsonObject] => {
-        const all = taken[input];
+        const all = sources[input];
         return [
           input,
           { ...(all ? { source: all.length === 1 ? (all[0] as string) : all } : {}), ...defaults?.[input] },

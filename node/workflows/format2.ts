@@ -1,6 +1,6 @@
 /**
- * Workflows as people write them: "format 2", YAML with `class: GalaxyWorkflow`. It says the same as Galaxy's own file with
- * names in the place of numbers, so it is turned into one and read as that.
+ * Reads Format 2 workflows: YAML with `class: GalaxyWorkflow`. The format is equivalent to .ga but refers to steps by
+ * name, so it is converted to .ga and then parsed as that.
  */
 
 import { z } from 'zod';
@@ -22,8 +22,8 @@ interface Fields {
 
 const DEPTH_MAX = 30;
 
-/** An input or step by its name here. */
-type Places = ReadonlyMap<string, number>;
+/** Step indices, by the name of the input or step in the file. */
+type StepIndices = ReadonlyMap<string, number>;
 
 /** The workflows that a step may run by name, and the budget that each such use is charged to. */
 interface Graph {
@@ -40,7 +40,10 @@ export function isFormat2(given: unknown): given is Fields {
   return isObject(given) && (given.class === 'GalaxyWorkflow' || Array.isArray(given.$graph));
 }
 
-/** As Galaxy's own file. Errors: `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`. */
+/**
+ * Converts a Format 2 workflow to .ga format.
+ * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`
+ */
 export function fromFormat2(given: Fields, budget = new Budget('workflow', 'The workflow')): object {
   checkJsonValue(given, budget);
   if (!Array.isArray(given.$graph)) return workflow(given, { named: new Map(), budget }, 0);
@@ -52,25 +55,27 @@ export function fromFormat2(given: Fields, budget = new Budget('workflow', 'The 
 
 function workflow(given: Fields, graph: Graph, depth: number): object {
   const { class: _class, id: _id, label, name, doc, annotation = doc, inputs, outputs, steps, ...rest } = given;
-  const asked = listed(inputs, 'type');
-  const done = listed(steps, 'tool_id');
-  graph.budget.spend('steps', asked.length + done.length);
-  const all = [...asked, ...done];
+  const inputEntries = toEntries(inputs, 'type');
+  const stepEntries = toEntries(steps, 'tool_id');
+  graph.budget.spend('steps', inputEntries.length + stepEntries.length);
+  const all = [...inputEntries, ...stepEntries];
   // A source names a step by its key, else by its label, else by its position.
-  const places = new Map(all.map((_, index) => [String(index), index]));
+  const stepIndices = new Map(all.map((_, index) => [String(index), index]));
   for (const [index, { fields }] of all.entries())
-    if (fields.label != null) places.set(scalarText(fields.label), index);
-  for (const [index, { key }] of all.entries()) if (key !== undefined) places.set(key, index);
+    if (fields.label != null) stepIndices.set(scalarText(fields.label), index);
+  for (const [index, { key }] of all.entries()) if (key !== undefined) stepIndices.set(key, index);
   const written: Fields[] = [
-    ...asked.map(({ key, fields }, index) => inputStep(fields, key, index)),
-    ...done.map(({ key, fields }, index) => step(fields, key, index + asked.length, places, graph, depth)),
+    ...inputEntries.map(({ key, fields }, index) => inputStep(fields, key, index)),
+    ...stepEntries.map(({ key, fields }, index) =>
+      step(fields, key, index + inputEntries.length, stepIndices, graph, depth),
+    ),
   ];
-  for (const { key, fields } of listed(outputs, 'outputSource')) {
+  for (const { key, fields } of toEntries(outputs, 'outputSource')) {
     const { outputSource, source = outputSource, label: shown, uuid } = fields;
-    const who = `the output "${key}"`;
-    const [first, second] = sources(source, places, who);
-    if (first === undefined) throw workflowErrors('bad-step', { step: who, reason: 'has no source' });
-    if (second) throw workflowErrors('bad-step', { step: who, reason: 'has more than one source' });
+    const subject = `the output "${key}"`;
+    const [first, second] = sources(source, stepIndices, subject);
+    if (first === undefined) throw workflowErrors('bad-step', { step: subject, reason: 'has no source' });
+    if (second) throw workflowErrors('bad-step', { step: subject, reason: 'has more than one source' });
     const { id, output_name } = first;
     const marked = written[id] as { workflow_outputs?: object[] };
     marked.workflow_outputs ??= [];
@@ -82,8 +87,11 @@ function workflow(given: Fields, graph: Graph, depth: number): object {
   return { ...rest, name: name ?? label, annotation: textOf(annotation), steps: written };
 }
 
-/** Lists with an `id` each, and maps: `short` is the field that a plain text stands for. */
-function listed(given: unknown, short: string): { key: string | undefined; fields: Fields }[] {
+/**
+ * Normalises a map, or a list of objects with ids, to keyed entries. A non-object value is shorthand for the field
+ * `short`.
+ */
+function toEntries(given: unknown, short: string): { key: string | undefined; fields: Fields }[] {
   const fieldsOf = (value: unknown): Fields => (isObject(value) ? value : value == null ? {} : { [short]: value });
   if (Array.isArray(given)) {
     return given.map((one) => {
@@ -113,11 +121,18 @@ function inputStep(fields: Fields, key: string | undefined, id: number): Fields 
   return { id, label, uuid, annotation: textOf(annotation), position, ...typed, ...(defaults ? { in: defaults } : {}) };
 }
 
-function step(given: Fields, key: string | undefined, id: number, places: Places, graph: Graph, depth: number): Fields {
+function step(
+  given: Fields,
+  key: string | undefined,
+  id: number,
+  stepIndices: StepIndices,
+  graph: Graph,
+  depth: number,
+): Fields {
   if (isInputType(given.type)) return inputStep(given, key, id);
   const {
     id: _id,
-    in: taken,
+    in: stepInputs,
     outputs,
     out = outputs,
     state,
@@ -131,7 +146,7 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     ...rest
   } = given;
   const name = label ?? labelFrom(key);
-  const say = stepName(id, name);
+  const subject = stepName(id, name);
   const connections = new Map<string, Source[]>();
   const defaults: Fields = {};
   const link = (input: string, source: unknown) => {
@@ -140,15 +155,15 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     graph.budget.spend('characters', input.length);
     const target = input === '$step' ? ORDER_ONLY : input;
     const known = connections.get(target) ?? [];
-    for (const one of sources(source, places, say))
+    for (const one of sources(source, stepIndices, subject))
       known.push(target === ORDER_ONLY ? { ...one, output_name: ORDER_ONLY } : one);
     connections.set(target, known);
   };
-  for (const { key: input = '', fields } of listed(taken, 'source')) {
+  for (const { key: input = '', fields } of toEntries(stepInputs, 'source')) {
     const unknown = Object.keys(fields).find((field) => !['id', 'label', 'doc', 'source', 'default'].includes(field));
     if (unknown !== undefined) {
-      const reason = `has "${unknown.slice(0, 100)}" at its input "${input.slice(0, 200)}", which takes only "source" and "default"`;
-      throw workflowErrors('bad-step', { step: say, reason });
+      const reason = `has the unknown field "${unknown.slice(0, 100)}" in its input "${input.slice(0, 200)}"; use "source" or "default"`;
+      throw workflowErrors('bad-step', { step: subject, reason });
     }
     if (fields.source != null) link(input, fields.source);
     if (fields.default !== undefined) defaults[input] = { default: fields.default };
@@ -156,7 +171,8 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
   for (const [input, source] of Object.entries(isObject(connect) ? connect : {})) link(input, source);
   const written = readState(tool_state);
   const linked = written && withLinks(state == null || isObject(state) ? { ...written, ...state } : state, '', link);
-  if (!isObject(linked)) throw workflowErrors('bad-step', { step: say, reason: 'has a state that is not a mapping' });
+  if (!isObject(linked))
+    throw workflowErrors('bad-step', { step: subject, reason: 'has a state that is not a mapping' });
   for (const input of Array.isArray(runtime_inputs) ? runtime_inputs : []) {
     setValue(linked as JsonObject, scalarText(input), { __class__: 'RuntimeValue' });
   }
@@ -175,7 +191,7 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     ...(Object.keys(defaults).length > 0 ? { in: defaults } : {}),
     post_job_actions: {
       ...(typeof rest.post_job_actions === 'object' ? rest.post_job_actions : {}),
-      ...actions(out, say),
+      ...actions(out, subject),
     },
   };
   if (run == null) return { ...common, type: rest.type ?? 'tool' };
@@ -185,7 +201,7 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
   if (typeof run === 'string') checkJsonValue(inner, graph.budget);
   if (isObject(inner) && ('@import' in inner || '$import' in inner)) {
     const reason = 'imports another file ("@import"), which a server cannot read: put its content under "run"';
-    throw workflowErrors('bad-step', { step: say, reason });
+    throw workflowErrors('bad-step', { step: subject, reason });
   }
   if (isObject(inner) && (inner.class === 'GalaxyUserTool' || inner.class === 'GalaxyTool'))
     return { ...common, type: 'tool', tool_representation: inner };
@@ -194,8 +210,8 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, reason);
   }
   if ((inner.class ?? 'GalaxyWorkflow') !== 'GalaxyWorkflow') {
-    const reason = `runs something of the unknown class "${scalarText(inner.class).slice(0, 100)}"`;
-    throw workflowErrors('bad-step', { step: say, reason });
+    const reason = `has the unknown class "${scalarText(inner.class).slice(0, 100)}" under "run"`;
+    throw workflowErrors('bad-step', { step: subject, reason });
   }
   return { ...common, type: 'subworkflow', subworkflow: workflow(inner, graph, depth + 1) };
 }
@@ -205,24 +221,24 @@ interface Source {
   output_name: string;
 }
 
-/** `step/output`, or `step#output` as it was once; an input alone. */
-function sources(given: unknown, places: Places, who: string): Source[] {
+/** Resolves source references: `step/output`, the legacy `step#output`, or an input's name. */
+function sources(given: unknown, stepIndices: StepIndices, subject: string): Source[] {
   const named = check(sourceNames, [given].flat());
   if (named.problem !== undefined)
-    throw workflowErrors('bad-step', { step: who, reason: 'does not say from where it takes its input' });
+    throw workflowErrors('bad-step', { step: subject, reason: 'has a source that is not a step or input name' });
   return named.data.map((text) => {
     const whole = text.replace(/^#(main\/)?/, '');
-    const known = places.get(whole);
+    const known = stepIndices.get(whole);
     if (known !== undefined) return { id: known, output_name: 'output' };
-    // A label may hold slashes itself.
+    // Split at the last separator, because a step's label may contain slashes.
     const cut = Math.max(whole.lastIndexOf('/'), whole.lastIndexOf('#'));
-    const place = cut > 0 ? places.get(whole.slice(0, cut)) : undefined;
-    if (place !== undefined) return { id: place, output_name: whole.slice(cut + 1) };
-    throw workflowErrors('bad-step', { step: who, reason: `takes something from "${text}", which is not there` });
+    const stepIndex = cut > 0 ? stepIndices.get(whole.slice(0, cut)) : undefined;
+    if (stepIndex !== undefined) return { id: stepIndex, output_name: whole.slice(cut + 1) };
+    throw workflowErrors('bad-step', { step: subject, reason: `refers to the source "${text}", which does not exist` });
   });
 }
 
-/** `{$link: step/output}` anywhere in a state is a connection of that parameter. */
+/** Converts each `{$link: step/output}` in a step's state to a connection of that parameter. */
 function withLinks(value: unknown, path: string, link: (input: string, source: unknown) => void): unknown {
   const inner = path === '' ? '' : `${path}|`;
   if (Array.isArray(value)) {
@@ -236,7 +252,7 @@ function withLinks(value: unknown, path: string, link: (input: string, source: u
     return { __class__: 'ConnectedValue' };
   }
   if (!isObject(value)) return value;
-  // The value of a parameter for rules has lists that are no repeats.
+  // The lists in a rules parameter are not repeats, so leave its value unchanged.
   if (Array.isArray(value.rules) && Array.isArray(value.mapping)) return value;
   if ('$link' in value) {
     link(path, value.$link);
@@ -247,16 +263,16 @@ function withLinks(value: unknown, path: string, link: (input: string, source: u
   );
 }
 
-/** What is done with outputs. */
-function actions(out: unknown, who: string): Fields {
+/** Converts a step's `out` section to post-job actions. */
+function actions(out: unknown, subject: string): Fields {
   const found: Fields = {};
-  for (const { key: output = '', fields } of listed(out, 'id')) {
+  for (const { key: output = '', fields } of toEntries(out, 'id')) {
     for (const [name, value] of Object.entries(fields)) {
       const action = OUTPUT_ACTIONS.find((one) => one.name === name);
       if (!action && !OUTPUT_DESCRIPTION.includes(name)) {
         const known = OUTPUT_ACTIONS.map((one) => one.name).join(', ');
         throw workflowErrors('bad-step', {
-          step: who,
+          step: subject,
           reason: `has the unknown action "${name.slice(0, 100)}"; use ${known}`,
         });
       }
@@ -271,12 +287,12 @@ function actions(out: unknown, who: string): Fields {
   return found;
 }
 
-/** `#main/step` is `step`. */
+/** Strips the graph prefix from an id: `#main/step` gives `step`. */
 function localName(id: string): string {
   return id.replace(/^#(main\/)?/, '');
 }
 
-/** A number stands where there is no name. */
+/** Returns the label for a step's key, or undefined if the key is a number or a generated name. */
 function labelFrom(key: string | undefined): string | undefined {
   return key === undefined || /^(\d+|_unlabeled_(step|input)_\d+)$/.test(key) ? undefined : key;
 }
@@ -289,7 +305,7 @@ function textOf(doc: unknown): string {
   return Array.isArray(doc) ? doc.map((line) => scalarText(line ?? '')).join('\n') : scalarText(doc ?? '');
 }
 
-/** `String` would throw for a mapping that has the key `toString`. */
+/** Converts a YAML value to text. `String` would throw for a mapping that has the key `toString`. */
 function scalarText(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }

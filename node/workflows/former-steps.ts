@@ -1,17 +1,23 @@
-/** Brings steps that use an earlier release's names for a bundled tool up to date, when their workflow is read. */
+/**
+ * Migrates steps that use an earlier release's parameter and output names for a bundled tool, when their workflow is
+ * read.
+ */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { currentOutput, currentPath, currentState } from '../toolbox/parameters/former.js';
 import { shortToolId } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
-/** The current names are Galaxy's, so they also fit if the administrator has installed Galaxy's own wrapper. */
+/**
+ * Returns a step's tool for looking up renames. Always marked as bundled, because the current names also fit Galaxy's
+ * own wrapper.
+ */
 function toolOf(step: Pick<WorkflowStep, 'tool'> | undefined) {
   const { id = '', standInFor } = step?.tool ?? {};
   return { id: standInFor ? shortToolId(id) : id, bundled: true } as const;
 }
 
-/** Changes the definition in place. */
+/** Replaces legacy parameter and output names of bundled tools, changing the definition in place. */
 export function renameFormerNames({ steps }: WorkflowDefinition): void {
   for (const step of steps) {
     const tool = toolOf(step);
@@ -35,7 +41,7 @@ export function outputName(step: WorkflowStep | undefined, name: string): string
   return currentOutput(toolOf(step), name);
 }
 
-/** The parameters that a request gives to a step. */
+/** Converts the parameters that a request gives for a step from legacy names to current ones. */
 export function requestedOf(step: WorkflowStep, parameters: JsonObject = {}): JsonObject {
   return currentState(toolOf(step), parameters);
 }

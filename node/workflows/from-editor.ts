@@ -1,4 +1,7 @@
-/** What Galaxy's editor sends when it saves: steps with all that it shows of them, of which a file holds only a part. */
+/**
+ * Converts what Galaxy's workflow editor sends on save. Its steps include display data that a workflow file does not
+ * store.
+ */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -8,18 +11,29 @@ import type { FindWorkflow } from './ga.js';
 import { isDataDefault, stepDefaults } from './step-defaults.js';
 import { definitionOf, versionsOf } from './versions.js';
 
-/** Made anew each time a workflow is opened. */
-const SHOWN = ['config_form', 'errors', 'inputs', 'input_terminals', 'outputs', 'tooltip', 'tool_representation'];
+/** Display-only step fields, which are regenerated each time a workflow is opened. */
+const DISPLAY_FIELDS = [
+  'config_form',
+  'errors',
+  'inputs',
+  'input_terminals',
+  'outputs',
+  'tooltip',
+  'tool_representation',
+];
 
-/** As a file has it; what did not come from the editor stays as it is. */
+/** Removes display-only fields from the steps sent by the editor. Other input is unchanged. */
 export function withoutShown(given: unknown): unknown {
   const sent = given as { steps?: unknown } | null;
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
-  const steps = Object.entries(sent.steps).map(([index, step]) => [index, isShown(step) ? kept(step) : step]);
+  const steps = Object.entries(sent.steps).map(([index, step]) => [
+    index,
+    isEditorStep(step) ? toStoredStep(step) : step,
+  ]);
   return { ...sent, steps: Object.fromEntries(steps) };
 }
 
-/** The editor neither shows nor returns some fields of a file, so a save takes them from the version that was opened. */
+/** Restores the fields that the editor neither shows nor returns, taking them from the version that was opened. */
 export function withUnshown(saved: WorkflowDefinition, before: WorkflowDefinition): WorkflowDefinition {
   const opened = new Map(before.steps.map((step) => [step.uuid, step]));
   const steps = saved.steps.map((step) => {
@@ -39,26 +53,35 @@ export function withUnshown(saved: WorkflowDefinition, before: WorkflowDefinitio
 }
 
 export function isFromEditor({ steps }: Record<string, unknown>): boolean {
-  return typeof steps === 'object' && Object.values(steps ?? {}).some(isShown);
+  return typeof steps === 'object' && Object.values(steps ?? {}).some(isEditorStep);
 }
 
-/** By the id of a workflow or a version, or by the UUID of one in `before`: the version that was opened. */
+/**
+ * Creates a subworkflow resolver for a workflow id, a version id, or the UUID of a subworkflow in the opened version
+ * `before`.
+ */
 export function findIn(view: AccountView, before?: WorkflowDefinition): FindWorkflow {
   return (id, step) => {
     const inside = before?.steps.find(({ subworkflow }) => subworkflow?.uuid === id)?.subworkflow;
     if (inside) return inside;
     const found = versionFor(view, id);
     if (found) return definitionOf(view, found);
-    throw workflowErrors('bad-step', { step, reason: `names a workflow that is not here, ${id}` });
+    throw workflowErrors('bad-step', {
+      step,
+      reason: `refers to the workflow ${id}, which is not among your workflows`,
+    });
   };
 }
 
-/** Errors: `workflows/not-found`. */
+/**
+ * Returns the definition of a workflow version, or of a workflow's latest version.
+ * @throws `workflows/not-found`
+ */
 export function definitionFor(view: AccountView, id: string): WorkflowDefinition {
   return definitionOf(view, versionFor(view, id) ?? id);
 }
 
-/** The newest version. `id` is a workflow, or a version of one. */
+/** Returns a workflow's latest version, given the id of the workflow or of any of its versions. */
 export function newestOf(view: AccountView, id: string): { id: string; definition: WorkflowDefinition } | undefined {
   const newest = versionsOf(view, view.get('workflowVersion', id)?.workflow ?? id).at(-1);
   return newest && { id: newest.id, definition: definitionOf(view, newest.id) };
@@ -68,12 +91,12 @@ function versionFor(view: AccountView, id: string): string | undefined {
   return (view.get('workflowVersion', id) ?? versionsOf(view, id).at(-1))?.id;
 }
 
-function isShown(step: unknown): step is { [field: string]: unknown } {
+function isEditorStep(step: unknown): step is { [field: string]: unknown } {
   return typeof step === 'object' && step !== null && 'config_form' in step;
 }
 
-function kept(step: { [field: string]: unknown }): object {
-  const fields = Object.entries(step).filter(([name]) => !SHOWN.includes(name));
+function toStoredStep(step: { [field: string]: unknown }): object {
+  const fields = Object.entries(step).filter(([name]) => !DISPLAY_FIELDS.includes(name));
   const origin = step.type === 'subworkflow' && /^[0-9a-f]{16}$/.test(String(step.content_id));
   return { ...Object.fromEntries(fields), ...(origin ? { workflow_id: step.content_id } : {}) };
 }

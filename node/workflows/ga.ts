@@ -1,7 +1,7 @@
 /**
- * Galaxy's own file of a workflow, `.ga`: read into a definition, and written from one. Files of all ages come: the state
- * of a step as JSON within JSON within JSON, a connection alone or in a list, outputs by name only, no UUIDs. They are
- * written the way Galaxy writes them today.
+ * Reads and writes Galaxy's native workflow format, `.ga`. Old variants are accepted: step state that is JSON-encoded
+ * several times, a connection without a list, outputs by name only, and missing UUIDs. Files are written in the current
+ * format.
  */
 
 import { z } from 'zod';
@@ -25,7 +25,9 @@ import { inOrder, type Renumbering } from './order.js';
 import { isDataDefault, withDefaults } from './step-defaults.js';
 
 export const DEPTH_MAX = 20;
-/** A given UUID is hashed once for each UUID that is derived from it, and it can be any text. */
+/**
+ * Maximum length of a supplied UUID when used as a hash seed. It can be any text, and is hashed for each derived UUID.
+ */
 const SEED_CHARS_MAX = 100;
 const STEP_TYPES: readonly StepType[] = [
   'data_input',
@@ -37,9 +39,9 @@ const STEP_TYPES: readonly StepType[] = [
 ];
 
 const text = z.union([z.string(), z.number()]).transform(String);
-const words = text.nullish().transform((value) => value ?? undefined);
-/** As Python writes a missing one. */
-const uuid = words.transform((value) => (value === 'None' || value === '' ? undefined : value));
+const optionalText = text.nullish().transform((value) => value ?? undefined);
+/** Schema of an optional UUID. Python writes a missing one as "None". */
+const uuid = optionalText.transform((value) => (value === 'None' || value === '' ? undefined : value));
 const stepId = z.coerce.number().int().nonnegative();
 
 const connection = z.looseObject({
@@ -54,18 +56,18 @@ const connections = z.record(
 
 const output = z.union([
   text.transform((output_name) => ({ output_name, label: undefined, uuid: undefined })),
-  z.looseObject({ output_name: text, label: words, uuid }),
+  z.looseObject({ output_name: text, label: optionalText, uuid }),
 ]);
 const outputs = z.union([
   z.array(output),
   z
-    .record(z.string(), z.looseObject({ label: words, uuid }))
+    .record(z.string(), z.looseObject({ label: optionalText, uuid }))
     .transform((named) => Object.entries(named).map(([output_name, one]) => ({ ...one, output_name }))),
 ]);
 
 const action = z.looseObject({
   action_type: text,
-  output_name: words,
+  output_name: optionalText,
   // gxformat2 writes `true` for an action without arguments.
   action_arguments: z.union([z.record(z.string(), z.unknown()), z.literal(true).transform(() => ({}))]).nullish(),
 });
@@ -73,27 +75,27 @@ const actions = z.union([z.array(action), z.record(z.string(), action).transform
 
 const stepFields = z.looseObject({
   id: stepId.optional(),
-  type: words,
+  type: optionalText,
   uuid,
-  label: words,
-  annotation: words,
-  tool_id: words,
-  content_id: words,
-  tool_version: words,
+  label: optionalText,
+  annotation: optionalText,
+  tool_id: optionalText,
+  content_id: optionalText,
+  tool_version: optionalText,
   tool_uuid: uuid,
   tool_state: z.union([z.string(), z.record(z.string(), z.unknown())]).nullish(),
   input_connections: connections.nullish(),
   workflow_outputs: outputs.nullish(),
   post_job_actions: actions.nullish(),
-  when: words,
+  when: optionalText,
   position: z.unknown().optional(),
   subworkflow: z.unknown().optional(),
 });
 type StepFields = z.output<typeof stepFields>;
 
 const fields = z.looseObject({
-  name: words,
-  annotation: words,
+  name: optionalText,
+  annotation: optionalText,
   tags: z
     .union([
       z.array(text),
@@ -110,25 +112,28 @@ const fields = z.looseObject({
 });
 
 const STEP_FIELDS = new Set(Object.keys(stepFields.shape));
-/** Also those that are written anew. */
+/** Top-level fields that are not preserved in `rest`, because they are parsed or regenerated. */
 const FIELDS = new Set([...Object.keys(fields.shape), 'a_galaxy_workflow', 'format-version']);
 
-/** What belongs to a step of type `subworkflow` that names a workflow instead of holding one. */
+/** Resolves the workflow of a subworkflow step that refers to it by id instead of embedding it. */
 export type FindWorkflow = (id: string, step: string) => WorkflowDefinition;
 
-/** Errors: `workflows/not-a-workflow`, `workflows/bad-step`. */
+/**
+ * Parses and validates a workflow in .ga format.
+ * @throws `workflows/not-a-workflow`, `workflows/bad-step`
+ */
 export function readGa(given: unknown, find?: FindWorkflow): WorkflowDefinition {
   return readLevel(given, { find, steps: 0, renumbered: new Map() }, 0);
 }
 
-interface Reading {
+interface ParseContext {
   find: FindWorkflow | undefined;
-  /** So far, nested ones included. */
+  /** Number of steps read so far, including those of subworkflows. */
   steps: number;
   renumbered: Map<WorkflowDefinition | undefined, Renumbering>;
 }
 
-function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDefinition {
+function readLevel(given: unknown, context: ParseContext, depth: number): WorkflowDefinition {
   const parsed = parseToFirstIssue(fields, given);
   if (parsed.issue !== undefined) throw workflowErrors('not-a-workflow', { reason: issueText(parsed.issue) });
   const { name, annotation, tags, comments, report, steps: given_, ...others } = parsed.data;
@@ -137,20 +142,19 @@ function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDef
   const uuids = new Set<string>();
   const keys = new Set<number>();
   const read = entries.map(([place, one], index) => {
-    reading.steps += 1;
-    if (reading.steps > STEPS_MAX) throw badStep(index, called(one), `is one too many: ${STEPS_MAX} are possible`);
+    context.steps += 1;
+    if (context.steps > STEPS_MAX) throw badStep(index, getRawLabel(one), `exceeds the limit of ${STEPS_MAX} steps`);
     const parsed = parseToFirstIssue(stepFields, one);
-    if (parsed.issue !== undefined)
-      throw badStep(index, called(one), `is not as steps are: ${issueText(parsed.issue)}`);
-    const step = readStep(parsed.data, index, reading, depth);
+    if (parsed.issue !== undefined) throw badStep(index, getRawLabel(one), `is malformed: ${issueText(parsed.issue)}`);
+    const step = readStep(parsed.data, index, context, depth);
     const key = parsed.data.id ?? Number(place);
-    if (keys.has(key)) throw badStep(index, step, `has the same number as another, ${key}`);
+    if (keys.has(key)) throw badStep(index, step, `has the same id as another step (${key})`);
     keys.add(key);
-    if (uuids.has(step.uuid)) throw badStep(index, step, `has the same UUID as another, ${step.uuid}`);
+    if (uuids.has(step.uuid)) throw badStep(index, step, `has the same UUID as another step (${step.uuid})`);
     for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1)
       step.uuid = uuidFrom(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
     uuids.add(step.uuid);
-    return { key, step, within: reading.renumbered.get(step.subworkflow) };
+    return { key, step, within: context.renumbered.get(step.subworkflow) };
   });
   const { steps: ordered, comments: moved, indexOf } = inOrder(read, (comments ?? []) as JsonValue[]);
   for (const [index, step] of ordered.entries()) if (step.subworkflow) connectInside(step, step.subworkflow, index);
@@ -170,15 +174,15 @@ function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDef
       ...(Object.keys(reportSettings).length > 0 ? { report: reportSettings } : {}),
     },
   };
-  reading.renumbered.set(definition, indexOf);
+  context.renumbered.set(definition, indexOf);
   return definition;
 }
 
-function readStep(given: StepFields, index: number, reading: Reading, depth: number): WorkflowStep {
+function readStep(given: StepFields, index: number, context: ParseContext, depth: number): WorkflowStep {
   const type = (given.type ?? 'tool') as StepType;
-  if (!STEP_TYPES.includes(type)) throw badStep(index, called(given), `has the unknown type "${type}"`);
+  if (!STEP_TYPES.includes(type)) throw badStep(index, getRawLabel(given), `has the unknown type "${type}"`);
   const state = readState(given.tool_state);
-  if (state === undefined) throw badStep(index, called(given), 'has a tool_state that is not a JSON object');
+  if (state === undefined) throw badStep(index, getRawLabel(given), 'has a tool_state that is not a JSON object');
   const step: WorkflowStep = {
     type,
     uuid: given.uuid ?? '',
@@ -212,7 +216,7 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
   if (type === 'tool') {
     const id = given.tool_id || given.content_id || given.tool_uuid;
     const isWritten = given.rest !== undefined || given.tool_representation !== undefined;
-    if (!id && !isWritten) throw badStep(index, called(given), 'names no tool');
+    if (!id && !isWritten) throw badStep(index, getRawLabel(given), 'does not specify a tool');
     step.tool = {
       id: id ?? '',
       version: given.tool_version ?? '',
@@ -220,19 +224,20 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
     };
   }
   if (type === 'subworkflow') {
-    if (depth >= DEPTH_MAX) throw badStep(index, step, `is nested deeper than ${DEPTH_MAX} workflows`);
+    if (depth >= DEPTH_MAX) throw badStep(index, step, `is nested more than ${DEPTH_MAX} subworkflows deep`);
     const id = given.content_id ?? given.tool_id;
-    if (given.subworkflow != null) step.subworkflow = readLevel(given.subworkflow, reading, depth + 1);
-    else if (id && reading.find) {
-      step.subworkflow = reading.find(id, nameOfStep(index, step));
-      // It is stored as a copy, so it must pass the limits on steps and depth that apply when the copy is read.
-      readLevel(writeGa(step.subworkflow), reading, depth + 1);
-    } else throw badStep(index, step, 'holds no workflow');
+    if (given.subworkflow != null) step.subworkflow = readLevel(given.subworkflow, context, depth + 1);
+    else if (id && context.find) {
+      step.subworkflow = context.find(id, nameOfStep(index, step));
+      // The subworkflow is stored as a copy, so it must pass the step and depth limits that apply when that copy is
+      // read.
+      readLevel(writeGa(step.subworkflow), context, depth + 1);
+    } else throw badStep(index, step, 'is a subworkflow step without a workflow');
   }
   return step;
 }
 
-/** A connection that does not say which step within it goes to names it: by label, by index, or by both. */
+/** Resolves connections to a subworkflow's input steps by name (label, index, or both) where no step id is given. */
 function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, index: number): void {
   const inputs = innerInputs(subworkflow);
   for (const connection of step.connections) {
@@ -240,47 +245,52 @@ function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, inde
     const inner = inputs.get(connection.input) ?? inputs.get(connection.input.split(':')[0] as string);
     if (inner !== undefined) connection.inner = inner;
     else if (step.when === undefined && connection.input !== 'when') {
-      throw badStep(index, step, `has a connection to "${connection.input}", which is no input of the workflow in it`);
+      throw badStep(index, step, `has a connection to "${connection.input}", which is not an input of its subworkflow`);
     }
   }
 }
 
-/** Returns undefined for anything but an object, its JSON, or nothing at all. Error: `json/too-deep`. */
+/**
+ * Parses a step's `tool_state`: an object, its JSON, or empty. Returns undefined for anything else.
+ * @throws `json/too-deep`
+ */
 export function readState(given: unknown): JsonObject | undefined {
   if (given == null || given === '' || given === 'null') return {};
   const state = typeof given === 'string' ? parseJson(given) : given;
   if (!isObject(state)) return undefined;
   const own = Object.entries(state).filter(([name]) => !name.startsWith('__'));
-  const isTwiceWritten =
+  const isDoubleEncoded =
     own.length > 0 && own.every(([, value]) => typeof value === 'string' && parseJson(value) !== undefined);
   const values = Object.entries(state).map(([name, value]) => {
-    const once = isTwiceWritten && typeof value === 'string' ? unwritten(value) : value;
-    return [name, validated(once as JsonValue)];
+    const once = isDoubleEncoded && typeof value === 'string' ? decodeValue(value) : value;
+    return [name, unwrapUnvalidated(once as JsonValue)];
   });
   return Object.fromEntries(values) as JsonObject;
 }
 
-/** A number that another spelling stands for, `1.0`, stays the text that it is: a tool reads both. */
-function unwritten(value: string): JsonValue {
+/**
+ * Decodes a JSON-encoded value. A number whose spelling would change, such as `1.0`, stays a string; tools accept both.
+ */
+function decodeValue(value: string): JsonValue {
   const parsed = parseJson(value);
   return parsed === undefined || (typeof parsed === 'number' && String(parsed) !== value) ? value : parsed;
 }
 
-/** Old files mark what their Galaxy had not looked at. */
-function validated(value: JsonValue): JsonValue {
-  if (Array.isArray(value)) return value.map(validated);
+/** Unwraps the `UnvalidatedValue` objects found in old workflow files. */
+function unwrapUnvalidated(value: JsonValue): JsonValue {
+  if (Array.isArray(value)) return value.map(unwrapUnvalidated);
   if (!isObject(value)) return value;
-  if (value.__class__ === 'UnvalidatedValue') return validated(value.value ?? null);
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, validated(one as JsonValue)]));
+  if (value.__class__ === 'UnvalidatedValue') return unwrapUnvalidated(value.value ?? null);
+  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, unwrapUnvalidated(one as JsonValue)]));
 }
 
-/** Before steps had labels, inputs were named in their state. */
+/** Returns an input's label from its state, where old files stored it before steps had labels. */
 function formerLabel({ name }: JsonObject): string | undefined {
   const isNamed = typeof name === 'string' && !/^(input dataset( collection)?)?$/i.test(name.trim());
   return isNamed ? name : undefined;
 }
 
-/** As JSON that Galaxy imports, with everything that came with it. */
+/** Serialises a workflow in .ga format, including the fields preserved from its import. */
 export function writeGa(definition: WorkflowDefinition): JsonObject {
   const { name, annotation, tags, uuid, comments, report, rest } = definition;
   return {
@@ -312,7 +322,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
     position,
     ...(type === 'tool' || step.actions.length > 0 ? { post_job_actions: writeActions(step.actions) } : {}),
     ...rest,
-    // Galaxy reads the default of a data input only from here.
+    // Galaxy reads the default of a data input only from the `in` field.
     ...(isInput(type) && isDataDefault(step.state.default) ? { in: { input: { default: step.state.default } } } : {}),
     ...(subworkflow ? { subworkflow: writeGa(subworkflow) } : {}),
     tool_id: toolId,
@@ -330,7 +340,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
   };
 }
 
-/** One alone stands without a list, which every Galaxy reads. */
+/** Serialises a step's connections. A single connection is written without a list, which every Galaxy version reads. */
 function writeConnections(connections: readonly Connection[]): JsonObject {
   const named: { [input: string]: JsonObject[] } = Object.create(null);
   for (const { input, from, inner } of connections) {
@@ -353,8 +363,8 @@ export function writeActions(actions: readonly PostJobAction[]): JsonObject {
   return Object.fromEntries(written);
 }
 
-/** By what a file says of a step that could not be read. */
-function called(given: unknown): { label: string | undefined } {
+/** Extracts a label from an unparsed step, for error messages. */
+function getRawLabel(given: unknown): { label: string | undefined } {
   const { label, name } = isObject(given) ? given : {};
   return { label: [label, name].find((one): one is string => typeof one === 'string' && one !== '') };
 }

@@ -1,4 +1,4 @@
-/** The forms in which Galaxy's editor asks what an input of a workflow accepts. Their fields are read by input-state.ts. */
+/** The forms in which Galaxy's editor configures a workflow input. input-state.ts parses their values. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
 import { choicesText, PARAMETER_TYPES, type ParameterType } from './input-state.js';

@@ -1,12 +1,13 @@
 /**
- * Writes changes of any size without holding others up (docs/decisions/051-slices.md).
- *
- * A change that fits one slice is one append. A larger one is first planned and checked whole, in slices, and nothing is
- * written if that refuses it. Then the later slices are stored, the batch of the first one says that the change has begun, and each
- * later batch removes the slice that it writes. So after a crash or a failed write the store says exactly what is left, and that is written
- * as soon as it can be. What is left is dropped when the account has had another home since: its owner may have gone on there.
- *
- * Namespace `changes`: `account/change/0` → `storedHead`; `account/change/number` → `storedSlice`. Slices without a head never began.
+ * This folder applies bulk changes to an account's data. This file writes a change of any size in slices, so that other
+ * requests are not blocked (docs/decisions/051-slices.md).
+ * A change that fits in one slice is a single append. A larger change is first planned and validated completely;
+ * nothing is written if validation fails. The later slices are then saved in the store, the first slice's batch records
+ * that the change has started, and each later batch deletes the slice that it writes. After a crash or a failed write,
+ * the store therefore holds exactly the remaining slices, which are written as soon as possible. They are dropped if
+ * the account has had another home node since, because the user may have made newer changes there.
+ * Namespace `changes`: `account/change/0` → `storedHead`; `account/change/number` → `storedSlice`. Slices without a
+ * header row belong to a change that never started.
  */
 import { isHomeOnly } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -37,17 +38,20 @@ import {
 const changeErrors = defineErrors('changes', {
   'cut-short': {
     kind: 'no-space',
-    say: 'The disk is full, and only a part of the change is saved.',
-    mend: 'Free some space. The node then finishes what it has begun: look at the result before you send anything again.',
+    say: 'The disk is full, so only part of the change was saved.',
+    mend: 'Free some disk space. The node then completes the change by itself, so check the result before you try again.',
   },
 });
 
 export interface ChangeWriter {
-  /** Resolves when all of it is fsynced. Errors: what the plan throws, `changes/cut-short`, and those of `AccountLog.append`. */
+  /**
+   * Writes the planned change to the account log, and resolves once all entries are fsynced.
+   * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
+   */
   write(account: string, plan: Plan): Promise<AccountView>;
 }
 
-/** For parts that are used without a node around them: one append, however large. */
+/** Returns `deps.changes`, or, for services used outside a node, a writer that uses one append for any size. */
 export function writerOf(deps: { log: Pick<AccountLog, 'append'>; changes?: ChangeWriter | undefined }): ChangeWriter {
   const whole = (plan: Plan) => (now: AccountView) =>
     draftsOf(
@@ -61,43 +65,46 @@ export interface ChangesDeps {
   log: Pick<AccountLog, 'append'>;
   store: Pick<Store, 'iterate' | 'get' | 'commit'>;
   leases: LeaseSource;
-  /** Errors: `homes/moved`, and others while that is not known. */
+  /**
+   * Resolves once this node is known to be the account's home node.
+   * @throws `homes/moved`, or another error while the home node is unknown
+   */
   whenHere(account: string): Promise<void>;
   ids: { next(): string };
   clock: Clock;
   logger: Logger;
 }
 
-/** A plan that has turned out to be larger than a slice. */
-interface Begun {
+/** A partly evaluated plan that turned out to be larger than one slice. */
+interface StartedPlan {
   steps: Iterable<Step | undefined>;
   firstHid: number;
 }
 
 const NS = NODE_NAMESPACE.changes;
-const AGAIN_MS = 5000;
-/** Other users' commits wait for one that stores slices, so it has about so much text at most. */
-const STORED_AT_ONCE_CHARS = 512 * 1024;
+const RETRY_DELAY_MS = 5000;
+/** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
+const CHARS_PER_COMMIT = 512 * 1024;
 
 export class Changes implements ChangeWriter, Part {
   private readonly background: Background;
-  /** What an earlier process left, as `account/change`. */
-  private readonly left = new Set<string>();
-  /** Large changes that are being planned or written, each with its account. */
-  private readonly underWay = new Map<Promise<void>, string>();
+  /** Unfinished changes left by an earlier process, as `account/change` keys. */
+  private readonly unfinished = new Set<string>();
+  /** Completion promises of the large changes being planned or written, mapped to their account ids. */
+  private readonly inProgress = new Map<Promise<void>, string>();
 
   constructor(private readonly deps: ChangesDeps) {
     this.background = new Background({ log: deps.logger });
   }
 
   async start(): Promise<void> {
-    for await (const [key] of this.deps.store.iterate(NS)) this.left.add(key.slice(0, key.lastIndexOf('/')));
+    for await (const [key] of this.deps.store.iterate(NS)) this.unfinished.add(key.slice(0, key.lastIndexOf('/')));
   }
 
-  /** Call it once the node knows which accounts are still at home here. */
+  /** Resumes unfinished changes. Call this once the node knows for which accounts it is still the home node. */
   open(): void {
-    for (const change of this.left) this.finishLater(change, 0);
-    this.left.clear();
+    for (const change of this.unfinished) this.finishLater(change, 0);
+    this.unfinished.clear();
   }
 
   stop(): Promise<void> {
@@ -105,11 +112,11 @@ export class Changes implements ChangeWriter, Part {
   }
 
   async write(account: string, plan: Plan): Promise<AccountView> {
-    let begun: Begun | undefined;
+    let begun: StartedPlan | undefined;
     let end = () => {};
     const appended = this.deps.log.append(account, (now) => {
       const steps = plan.steps(now)[Symbol.iterator]();
-      const { taken, isAll } = firstOf(steps);
+      const { taken, isAll } = takeFirstSlice(steps);
       if (isAll) return draftsOf(now, taken);
       begun = { steps: resumed(taken, steps), firstHid: nextHid(now, plan) };
       end = this.begin(account);
@@ -123,42 +130,42 @@ export class Changes implements ChangeWriter, Part {
     }
   }
 
-  /** Resolves when no large change of the account is under way any more. Undefined: none is. */
+  /** Resolves when the account has no more large changes in progress. Returns undefined if it has none now. */
   whenWritten(account: string): Promise<void> | undefined {
-    const ofAccount = () => [...this.underWay].flatMap(([work, owner]) => (owner === account ? [work] : []));
+    const ofAccount = () => [...this.inProgress].flatMap(([work, owner]) => (owner === account ? [work] : []));
     const wait = async () => {
       for (let all = ofAccount(); all.length > 0; all = ofAccount()) {
         await Promise.all(all);
-        // Its request may go on with another.
+        // Yield once, because the same request may start another change.
         await nextTurn();
       }
     };
     return ofAccount().length === 0 ? undefined : wait();
   }
 
-  /** Resolves when the large changes that are under way now have ended, in all accounts. */
+  /** Resolves when the large changes currently in progress, in all accounts, have finished. */
   async whenAllWritten(): Promise<void> {
-    await Promise.all(this.underWay.keys());
+    await Promise.all(this.inProgress.keys());
   }
 
-  /** What it returns ends it. */
+  /** Registers a large change as in progress. Returns a function that marks it as finished. */
   private begin(account: string): () => void {
     let end = () => {};
     const ended = new Promise<void>((resolve) => {
       end = resolve;
     });
-    this.underWay.set(ended, account);
+    this.inProgress.set(ended, account);
     return () => {
-      this.underWay.delete(ended);
+      this.inProgress.delete(ended);
       end();
     };
   }
 
-  private async writeSlices(account: string, plan: Plan, { steps, firstHid }: Begun): Promise<AccountView> {
+  private async writeSlices(account: string, plan: Plan, { steps, firstHid }: StartedPlan): Promise<AccountView> {
     const { log, leases, ids } = this.deps;
     const slices = new Slices(plan.name);
     await slices.pause();
-    const { first, later } = await this.cut(account, plan, steps, slices);
+    const { first, later } = await this.splitIntoSlices(account, plan, steps, slices);
     const change = `${account}/${ids.next()}`;
     const head = keyOf(change, 0);
     const keys = later.map((_, index) => keyOf(change, index + 1));
@@ -179,18 +186,18 @@ export class Changes implements ChangeWriter, Part {
       }
       return view;
     } catch (error) {
-      this.finishLater(change, AGAIN_MS);
+      this.finishLater(change, RETRY_DELAY_MS);
       const isCutShort = view !== undefined && isDomainError(error) && error.kind === 'no-space';
       throw isCutShort ? changeErrors('cut-short', {}, { cause: error }) : error;
     }
   }
 
-  /** Returns the last rows, which are few enough to go with the first slice. */
+  /** Commits the rows in batches, except the last batch, which is returned to be written with the first slice. */
   private async storeMost(rows: readonly (StoreOp & { value: string })[]): Promise<StoreOp[]> {
     let some: StoreOp[] = [];
     let chars = 0;
     for (const row of rows) {
-      if (chars >= STORED_AT_ONCE_CHARS) {
+      if (chars >= CHARS_PER_COMMIT) {
         await this.deps.store.commit(some);
         [some, chars] = [[], 0];
       }
@@ -200,16 +207,19 @@ export class Changes implements ChangeWriter, Part {
     return some;
   }
 
-  /** Errors: what the plan throws, `log/invalid-entry`, `log/too-large`, `log/home-only`. */
-  private async cut(account: string, { makes }: Plan, steps: Iterable<Step | undefined>, slices: Slices) {
-    const isGuest = this.deps.leases.current(account)?.standIn !== undefined;
+  /**
+   * Validates all steps and splits them into the first slice and the later slices (as JSON).
+   * @throws `log/invalid-entry`, `log/too-large`, `log/home-only`, and any error from the plan
+   */
+  private async splitIntoSlices(account: string, { makes }: Plan, steps: Iterable<Step | undefined>, slices: Slices) {
+    const isFailedOver = this.deps.leases.current(account)?.standIn !== undefined;
     const texts: string[] = [];
     let opening: Step[] = [];
     let slice: Step[] = [];
     let weight = 0;
     for (const step of steps) {
       const cost = step === undefined ? 1 : weightOf(checkDraft(step).bytes.byteLength);
-      if (step !== undefined && isGuest && isHomeOnly(step)) throw logErrors('home-only');
+      if (step !== undefined && isFailedOver && isHomeOnly(step)) throw logErrors('home-only');
       if (step !== undefined && isCreationOf(makes, step)) opening = [step, ...markedDeleted(makes, true)];
       else if (step !== undefined) {
         if (weight + cost > SLICE_WEIGHT && slice.length > 0 && !completesTheOneBefore(step)) {
@@ -226,7 +236,7 @@ export class Changes implements ChangeWriter, Part {
     return { first: [...opening, ...(JSON.parse(first) as Step[])], later };
   }
 
-  /** The rows with the keys `done` go in the same batch. */
+  /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
   private async writeSlice(account: string, done: readonly string[], steps: readonly Step[], shift: number) {
     const { view } = await this.deps.log.append(account, (now) => ({
       drafts: draftsOf(now, steps, shift),
@@ -239,13 +249,13 @@ export class Changes implements ChangeWriter, Part {
     const { clock, logger } = this.deps;
     const [account = ''] = change.split('/');
     this.background.run(FINISHING, async (signal) => {
-      for (let waitMs = afterMs; ; waitMs = AGAIN_MS) {
+      for (let waitMs = afterMs; ; waitMs = RETRY_DELAY_MS) {
         await sleep(clock, waitMs, signal);
         try {
           return await this.finish(account, change, signal).finally(this.begin(account));
         } catch (error) {
           signal.throwIfAborted();
-          logger.warn({ account, reason: describeError(error) }, 'a large change is not finished yet; tried again');
+          logger.warn({ account, reason: describeError(error) }, 'failed to finish a bulk change; will retry');
         }
       }
     });
@@ -254,7 +264,7 @@ export class Changes implements ChangeWriter, Part {
   private async finish(account: string, change: string, signal: AbortSignal): Promise<void> {
     const { store, leases, logger } = this.deps;
     const slices = new Slices(FINISHING);
-    // Only after a write that succeeded does the store know what became of one that failed.
+    // Commit a no-op first: the store only learns the outcome of a failed write after a later write succeeds.
     await store.commit([removal(change)]);
     const head = keyOf(change, 0);
     const keys: string[] = [];
@@ -273,18 +283,21 @@ export class Changes implements ChangeWriter, Part {
         if (leases.current(account)?.epoch !== epoch) throw logErrors('not-home', { account });
         await this.writeSlice(account, key === keys.at(-1) ? [key, head] : [key], steps, shift);
       } catch (error) {
-        if (!FINAL.some((code) => isDomainError(error, code))) throw error;
+        if (!PERMANENT_ERRORS.some((code) => isDomainError(error, code))) throw error;
         await store.commit([head, ...keys.slice(index)].map(removal));
-        return logger.warn({ account, reason: describeError(error) }, 'the rest of a large change was dropped');
+        return logger.warn(
+          { account, reason: describeError(error) },
+          'dropped the remainder of an interrupted bulk change',
+        );
       }
     }
-    logger.info({ account }, 'a large change that was cut short is finished');
+    logger.info({ account }, 'finished an interrupted bulk change');
   }
 }
 
 const FINISHING = 'finishing a large change';
-/** Trying again would not help. */
-const FINAL = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
+/** Error codes for which a retry would not help. */
+const PERMANENT_ERRORS = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
 
 function keyOf(change: string, index: number): string {
   return `${change}/${numberKey(index)}`;
@@ -298,8 +311,8 @@ function nextHid(view: AccountView, { numbersIn }: Plan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);
 }
 
-/** As many steps as one turn has time for. */
-function firstOf(steps: Iterator<Step | undefined>): { taken: Step[]; isAll: boolean } {
+/** Takes as many steps as fit in one slice and one event-loop turn. `isAll` is true if no steps remain. */
+function takeFirstSlice(steps: Iterator<Step | undefined>): { taken: Step[]; isAll: boolean } {
   const taken: Step[] = [];
   for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_TURN && weight <= SLICE_WEIGHT; looked++) {
     const { done, value } = steps.next();

@@ -1,37 +1,43 @@
-/** A change of many things as steps, and how they are cut into slices. Pure. */
+/** Describes a bulk change as a sequence of steps, and defines how the steps are split into slices. No I/O. */
 import { z } from 'zod';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 
 const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) });
 
-/** Tags are the one field that a step works out from what is there, so it does that again when its slice is written. */
+/**
+ * One log entry of a bulk change. New tags depend on the item's current tags, so `retag` is only applied when the slice
+ * is written.
+ */
 export interface Step extends Draft {
   retag?: z.output<typeof retag> | undefined;
 }
 
 export interface Plan {
-  /** A fixed text for the log. */
+  /** Constant label of the operation, for log messages. */
   name: string;
   /**
-   * Called once. It throws to refuse the whole change. It yields `undefined` for each thing that it has looked at without
-   * changing it, because others get their turn only between two values.
+   * Generates the steps of the change. Called once; throws to reject the whole change. Yields `undefined` for each item
+   * that is inspected but not changed, because other requests can only run between two values.
    */
   steps(view: AccountView): Iterable<Step | undefined>;
-  /** What the steps make. While it is half made it counts as deleted, so that nobody builds on it. */
+  /** The history or collection that the steps create. It is marked deleted while incomplete, so that it is not used. */
   makes?: { kind: 'history' | 'collection'; id: string };
-  /** The history in which the steps number new items from its `nextHid` on. What they make has the highest number. */
+  /**
+   * Id of the history in which the steps number new items, starting at its `nextHid`. The item in `makes` gets the
+   * highest number.
+   */
   numbersIn?: string;
 }
 
-/** The row that says that a change has begun. */
+/** Schema of the store row which records that a bulk change has started. */
 export const storedHead = z.object({
   epoch: z.number(),
-  /** So many numbers were given to other items while the plan was made. */
+  /** Offset to add to the planned hids: the number of hids assigned to other items during planning. */
   shift: z.number(),
 });
 
-/** A slice that is still to be written, as the store has it. */
+/** Schema of a stored slice that has not yet been written to the account log. */
 export const storedSlice = z.array(
   z.object({
     type: z.string(),
@@ -40,26 +46,32 @@ export const storedSlice = z.array(
   }),
 );
 
-/** Writing so many entries takes some 5 to 10 ms. A request of another user takes several turns. */
+/**
+ * Maximum weight of a slice, in small entries. Writing this many takes about 5 to 10 ms, and another user's request
+ * needs several event-loop turns.
+ */
 export const SLICE_WEIGHT = 64;
-/** So many bytes of an entry cost as much as one more entry. */
+/** Number of bytes in an entry that cost as much to write as one additional entry. */
 const BYTES_PER_WEIGHT = 512;
 
 export function weightOf(bytes: number): number {
   return 1 + Math.floor(bytes / BYTES_PER_WEIGHT);
 }
 
-/** No slice begins with such a step. An imported job without its outcome would be run, and a dataset would lack files. */
+/**
+ * Whether the step must be in the same slice as the previous step. Otherwise an imported job without its outcome would
+ * be run, or a dataset would lack files.
+ */
 export function completesTheOneBefore({ type }: Step): boolean {
   return type === 'job.outcome' || type === 'dataset.files';
 }
 
-export function isCreationOf(made: Plan['makes'], { type, payload }: Step): boolean {
-  return made !== undefined && type === `${made.kind}.created` && payload.id === made.id;
+export function isCreationOf(created: Plan['makes'], { type, payload }: Step): boolean {
+  return created !== undefined && type === `${created.kind}.created` && payload.id === created.id;
 }
 
-export function markedDeleted(made: Plan['makes'], deleted: boolean): Step[] {
-  return made === undefined ? [] : [{ type: `${made.kind}.updated`, payload: { id: made.id, deleted } }];
+export function markedDeleted(created: Plan['makes'], deleted: boolean): Step[] {
+  return created === undefined ? [] : [{ type: `${created.kind}.updated`, payload: { id: created.id, deleted } }];
 }
 
 export function draftsOf(now: AccountView, steps: readonly Step[], shift = 0): Draft[] {

@@ -1,4 +1,4 @@
-/** The entries that say what is in a collection, however deep: one that a user or a job makes, and a copy. Pure. */
+/** Builds the log entries for the elements of a new or copied collection, at any nesting depth. No I/O. */
 
 import { draftOf, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -8,10 +8,10 @@ import { jsonBytes } from '../datasets/outcome-size.js';
 import { ENTRY_BYTES, portions } from '../datasets/portions.js';
 import { NESTING_MAX, placesIn } from './places.js';
 
-/** As many as the schemas of entries.ts take. */
+/** Maximum number of elements in one log entry, as allowed by the schemas in entries.ts. */
 const ELEMENTS_PER_PART = 1000;
 const ROWS_PER_PART = 1000;
-/** Elements that are known when their collection is made: whatever a job says later stands above them. */
+/** Lowest precedence, for elements known when the collection is created: a job's later elements override them. */
 const AT_CREATION = { epoch: 0, attempt: 0 };
 
 interface Item {
@@ -19,22 +19,25 @@ interface Item {
   id: string;
 }
 
-/** `inner`: a collection that is made with this one; it may be empty. `fields` are added to its entry. */
+/**
+ * The elements at one nesting level of a collection. `inner` is a nested collection, possibly empty, that is created
+ * along with it; `fields` are added to the nested collection's entry.
+ */
 export type Level = ({ identifier: string } & (Item | { inner: Level; fields?: JsonObject }))[];
 
-/** A thing by its names from the outermost list to its own. */
+/** A collection element with its path of identifiers, from the outermost list down to the element. */
 export interface Member extends Item {
   identifiers: readonly string[];
 }
 
 const EMPTY_LIST = 'empty list';
 
-/** The member for an inner list without elements. */
+/** Returns the placeholder element for an empty nested list. */
 export function emptyList({ identifiers }: Pick<Member, 'identifiers'>): Member {
   return { identifiers, kind: 'collection', id: EMPTY_LIST };
 }
 
-/** What a collection and those in it have in common, but for their own part of the type. */
+/** Fields shared by a collection and its nested collections. `collectionType` is shortened at each level. */
 export interface LevelBase {
   history: string;
   hid: number;
@@ -43,7 +46,7 @@ export interface LevelBase {
   collectionType: string;
 }
 
-/** The `collection.created` entry, followed by the rows of a sample sheet that is too large for it. */
+/** Builds the `collection.created` entry, followed by separate row entries if the sample sheet is too large for it. */
 export function creationDrafts(created: EntryPayload<'collection.created'>): Draft[] {
   const { id, sheet } = created;
   if (sheet === undefined || jsonBytes(sheet) <= ENTRY_BYTES) return [draftOf('collection.created', created)];
@@ -54,23 +57,23 @@ export function creationDrafts(created: EntryPayload<'collection.created'>): Dra
   ];
 }
 
-/** The rows of a sample sheet, in entries small enough for the log. */
+/** Splits the rows of a sample sheet into entries small enough for the account log. */
 export function rowDrafts(id: string, byIdentifier: SampleSheet['rows']): Draft[] {
   const rows = Object.entries(byIdentifier).map(([identifier, values]) => ({ identifier, values }));
   return portions(rows, ROWS_PER_PART).map((portion, part) => draftOf('collection.rows', { id, part, rows: portion }));
 }
 
-/** The elements, in entries small enough for the log, and the collections among them. */
-export function levelDrafts(id: string, level: Level, base: LevelBase, made: JsonObject = AT_CREATION): Draft[] {
-  return [...levelSteps(id, level, base, made)];
+/** Builds the entries for a collection's elements and nested collections, each small enough for the account log. */
+export function levelDrafts(id: string, level: Level, base: LevelBase, precedence: JsonObject = AT_CREATION): Draft[] {
+  return [...levelSteps(id, level, base, precedence)];
 }
 
-/** The same, each made when it is asked for. */
+/** Lazily generates the log entries for a collection's elements and nested collections. */
 export function* levelSteps(
   id: string,
   level: Level,
   base: LevelBase,
-  made: JsonObject = AT_CREATION,
+  precedence: JsonObject = AT_CREATION,
 ): Iterable<Draft> {
   const inner = { ...base, collectionType: base.collectionType.split(':').slice(1).join(':') || 'list' };
   const elements: JsonValue[] = [];
@@ -85,26 +88,29 @@ export function* levelSteps(
       type: 'collection.created',
       payload: { ...inner, ...one.fields, id: innerId, name: identifier, elements: [], parent: id },
     };
-    yield* levelSteps(innerId, one.inner, inner, made);
+    yield* levelSteps(innerId, one.inner, inner, precedence);
     elements.push({ identifier, kind: 'collection', id: innerId });
   }
-  yield* elementDrafts(id, elements, made);
+  yield* elementDrafts(id, elements, precedence);
 }
 
 export function innerCollectionId(parent: string, identifier: string): string {
   return derivedId(parent, `inner/${identifier}`);
 }
 
-/** At least one part, so that "there is nothing in it" is said too. */
-export function elementDrafts(id: string, elements: readonly JsonValue[], made: JsonObject): Draft[] {
+/** Splits elements into `collection.elements` entries. Returns at least one, so an empty collection is recorded too. */
+export function elementDrafts(id: string, elements: readonly JsonValue[], precedence: JsonObject): Draft[] {
   const parts = portions(elements, ELEMENTS_PER_PART);
   return (parts.length > 0 ? parts : [[]]).map((portion, part) => ({
     type: 'collection.elements',
-    payload: { id, part, ...made, elements: portion },
+    payload: { id, part, ...precedence, elements: portion },
   }));
 }
 
-/** Lists come first, each where the first of its members stands; of two with the same names the last stays. */
+/**
+ * Builds the nested element tree from identifier paths. Nested lists come first, in order of first appearance. If two
+ * elements have the same path, the last one wins.
+ */
 export function levelFrom(members: readonly Member[]): Level {
   const lists = new Map<string, Member[]>();
   const items = new Map<string, Item>();
@@ -128,17 +134,17 @@ export function levelFrom(members: readonly Member[]): Level {
   ];
 }
 
-/** What is in a collection, with other datasets in its places; undefined when one of them has none. */
+/** Returns a collection's element tree with each dataset replaced, or undefined if one has no replacement. */
 export function levelOf(
   view: AccountView,
   record: CollectionRecord,
-  instead: (dataset: string) => string | undefined,
+  replace: (dataset: string) => string | undefined,
   depth = 0,
 ): Level | undefined {
   const level: Level = [];
   for (const { identifier, dataset, collection } of placesIn(view, record)) {
-    const other = dataset && instead(dataset.id);
-    const inner = collection && depth < NESTING_MAX ? levelOf(view, collection, instead, depth + 1) : undefined;
+    const other = dataset && replace(dataset.id);
+    const inner = collection && depth < NESTING_MAX ? levelOf(view, collection, replace, depth + 1) : undefined;
     if (other !== undefined) level.push({ identifier, kind: 'dataset', id: other });
     else if (inner) level.push({ identifier, inner });
     else return undefined;

@@ -1,4 +1,7 @@
-/** Lists and pairs of datasets, and such of lists and pairs. An inner one is a record of its own, with the hid of the outer. */
+/**
+ * This folder implements dataset collections: lists, pairs and sample sheets, possibly nested. This file is the service
+ * that reads, creates and changes them. A nested collection is a separate record with the hid of the outer one.
+ */
 
 import type { EntryPayload, SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -52,14 +55,14 @@ export interface NewCollection {
   name: string;
   type: string;
   elements: readonly NewElement[];
-  /** Galaxy copies the elements, so that deleting an original does not empty the collection. */
+  /** Whether to copy the datasets, as Galaxy does, so that deleting an original does not empty the collection. */
   copyElements: boolean;
   hideSource: boolean;
   tags?: readonly string[];
   sheet?: SampleSheet | undefined;
 }
 
-/** The account from which a collection is copied, and what the user who copies may read there. */
+/** The account from which a collection is copied, and the copying user's read permissions in it. */
 export interface CollectionSource {
   view: AccountView;
   mayRead?: MayRead;
@@ -68,42 +71,45 @@ export interface CollectionSource {
 export interface ElementFacts {
   identifier: string;
   index: number;
-  /** Names this place in this collection; derived, since an element is no record of its own. */
+  /** Id of this element of this collection. It is derived, because elements are not separate records. */
   id: string;
   dataset?: DatasetFacts;
   collection?: CollectionFacts;
-  /** The inner collection's, when they were asked for. */
+  /** Elements of the nested collection, if they were requested. */
   elements?: ElementFacts[];
 }
 
 export class Collections {
   constructor(private readonly deps: CollectionsDeps) {}
 
-  /** The same service on a stand-in for the log, such as a library's. */
+  /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
   through(log: CollectionsDeps['log']): Collections {
     return new Collections({ ...this.deps, log, changes: undefined });
   }
 
-  /** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
+  /**
+   * Returns a collection with its computed state.
+   * @throws `datasets/collection-not-found`, `datasets/not-in-history`
+   */
   get(view: AccountView | undefined, id: string, history?: string): CollectionFacts {
-    return collectionFacts(view as AccountView, existing(view, id, history), this.deps.activity);
+    return collectionFacts(view as AccountView, requireCollection(view, id, history), this.deps.activity);
   }
 
-  /** As `get`, for who needs nothing of its elements: none is read. */
+  /** Like `get`, but returns only the collection's record, without reading its elements. */
   record(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
-    return existing(view, id, history);
+    return requireCollection(view, id, history);
   }
 
-  /** As `get`, and the records of a large one are read in slices. */
+  /** Like `get`, but loads the elements of a large collection in batches that yield to the event loop. */
   async read(view: AccountView, id: string, history?: string): Promise<CollectionFacts> {
-    await readElements(view, existing(view, id, history), new Slices('reading a collection'));
+    await readElements(view, requireCollection(view, id, history), new Slices('reading a collection'));
     return this.get(view, id);
   }
 
-  /** Those of which the dataset is an element. */
+  /** Returns the collections that directly contain the dataset. */
   async holding(view: AccountView, dataset: string): Promise<CollectionFacts[]> {
     const ids: string[] = [];
-    await new Slices('looking through collections').each(view.list('collection'), ({ id, elements }) => {
+    await new Slices('searching collections').each(view.list('collection'), ({ id, elements }) => {
       if (elements.some((element) => element.id === dataset)) ids.push(id);
     });
     const found: CollectionFacts[] = [];
@@ -111,21 +117,24 @@ export class Collections {
     return found;
   }
 
-  /** The collection itself, or one that is in it at any depth. Errors: `datasets/collection-not-found`. */
+  /**
+   * Returns the collection `id`, which must be `outer` or nested in it at any depth.
+   * @throws `datasets/collection-not-found`
+   */
   within(view: AccountView | undefined, outer: string, id: string): CollectionFacts {
-    const record = existing(view, outer);
+    const record = requireCollection(view, outer);
     for (const one of collectionsIn(view as AccountView, record)) {
       if (one.id === id) return collectionFacts(view as AccountView, one, this.deps.activity);
     }
     throw datasetErrors('collection-not-found', { id });
   }
 
-  /** `depth`: how many levels of inner collections are opened; all unless told. */
+  /** Returns a collection's elements, expanding `depth` levels of nested collections (all by default). */
   elements(view: AccountView, { record }: Pick<CollectionFacts, 'record'>, depth = NESTING_MAX): ElementFacts[] {
     return placesIn(view, record).map((place) => this.describe(view, place, depth));
   }
 
-  /** As `elements`, one by one and without opening inner collections; from the place `from` up to and without `to`. */
+  /** Iterates over the elements from index `from` to `to` (exclusive), without expanding nested collections. */
   eachElement(
     view: AccountView,
     { record }: Pick<CollectionFacts, 'record'>,
@@ -140,7 +149,10 @@ export class Collections {
     };
   }
 
-  /** A place in some collection; `outer` is the one in the history. Errors: `datasets/element-not-found`. */
+  /**
+   * Finds a collection element by id. `outer` is the id of its top-level collection.
+   * @throws `datasets/element-not-found`
+   */
   element(view: AccountView, id: string): { element: ElementFacts; outer: string } {
     const found = findPlace(view, id);
     if (found === undefined) throw datasetErrors('element-not-found', { id });
@@ -162,20 +174,26 @@ export class Collections {
       : { ...place, collection: facts };
   }
 
-  /** Errors: those of `plainElements`, `datasets/not-found`, `datasets/purged`, `datasets/not-ready`. */
-  create(account: string, wanted: NewCollection): Promise<CollectionFacts> {
-    return this.make(account, wanted.history, (now, id) => this.steps(now, id, wanted));
+  /**
+   * Creates a collection in a history.
+   * @throws `datasets/not-found`, `datasets/purged`, `datasets/not-ready`, and the errors of `plainElements`
+   */
+  create(account: string, request: NewCollection): Promise<CollectionFacts> {
+    return this.writeCollection(account, request.history, (now, id) => this.steps(now, id, request));
   }
 
-  /** With copies of its datasets unless they are to be shared within the account. Errors: as `create`, `datasets/not-accessible`. */
+  /**
+   * Copies a collection. Its datasets are copied too if `copyElements` is set or the source is another account.
+   * @throws `datasets/not-accessible`, and the errors of `create`
+   */
   copy(
     account: string,
     source: string,
     options: { history: string; copyElements: boolean; from?: CollectionSource },
   ): Promise<CollectionFacts> {
-    return this.make(account, options.history, (now, id) => {
+    return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
-      const record = existing(from.view, source);
+      const record = requireCollection(from.view, source);
       if (missingRows(record) > 0) {
         throw datasetErrors('bad-collection', { reason: 'some rows of the original have not reached this node yet' });
       }
@@ -199,14 +217,14 @@ export class Collections {
     });
   }
 
-  private async make(
+  private async writeCollection(
     account: string,
     history: string,
     steps: (now: AccountView, id: string) => Iterable<Step | undefined>,
   ): Promise<CollectionFacts> {
     const id = this.deps.ids.next();
     const view = await writerOf(this.deps).write(account, {
-      name: 'making a collection',
+      name: 'creating a collection',
       makes: { kind: 'collection', id },
       numbersIn: history,
       steps: (now) => steps(now, id),
@@ -217,10 +235,10 @@ export class Collections {
   private *steps(
     now: AccountView,
     id: string,
-    wanted: NewCollection,
+    request: NewCollection,
     { view: source, mayRead, original }: CollectionSource & { original?: CollectionRecord } = { view: now },
   ): Iterable<Step | undefined> {
-    const { history, name, type } = wanted;
+    const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
     let hid = now.nextHid(history);
@@ -236,9 +254,9 @@ export class Collections {
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (!sharesJob && !mayRead?.('dataset', dataset)) throw datasetErrors('not-accessible');
       if (record.purged) throw datasetErrors('purged', { name: record.name });
-      yield wanted.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
+      yield request.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
       const tagged = tags && { tags: [...new Set([...(record.tags ?? []), ...tags])] };
-      if (!wanted.copyElements) {
+      if (!request.copyElements) {
         if (tagged) yield { type: 'dataset.updated', payload: { id: dataset, ...tagged } };
         return dataset;
       }
@@ -259,7 +277,7 @@ export class Collections {
       }
       return level;
     }
-    const members = yield* levelOf(plainElements(source, type, wanted.elements));
+    const members = yield* levelOf(plainElements(source, type, request.elements));
     const copied = original && links.collection(original, id, members);
     yield* creationDrafts({
       ...copied?.fields,
@@ -270,8 +288,8 @@ export class Collections {
       collectionType: type,
       elements: [],
       createdAt: at,
-      ...(wanted.tags ? { tags: [...wanted.tags] } : {}),
-      ...(wanted.sheet ? { sheet: wanted.sheet } : {}),
+      ...(request.tags ? { tags: [...request.tags] } : {}),
+      ...(request.sheet ? { sheet: request.sheet } : {}),
     });
     yield* levelSteps(id, copied?.level ?? members, { history, hid, createdAt: at, collectionType: type });
     yield* links.jobDrafts(now);
@@ -283,7 +301,7 @@ export class Collections {
     change: Omit<EntryPayload<'collection.updated'>, 'id'>,
   ): Promise<CollectionFacts> {
     const { view } = await this.deps.log.append(account, (now) => {
-      requireMutableHistory(now, existing(now, id).history);
+      requireMutableHistory(now, requireCollection(now, id).history);
       const fields: JsonObject = {};
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
@@ -291,12 +309,12 @@ export class Collections {
     return this.read(view, id);
   }
 
-  /** `recursive` deletes the datasets in it too; `purge` purges them. */
+  /** Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. */
   async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionFacts> {
     const view = await writerOf(this.deps).write(account, {
       name: 'deleting a collection',
       *steps(now): Iterable<Step> {
-        const record = existing(now, id);
+        const record = requireCollection(now, id);
         requireMutableHistory(now, record.history);
         yield { type: 'collection.updated', payload: { id, deleted: true } };
         if (!options.recursive && !options.purge) return;
@@ -311,8 +329,11 @@ export class Collections {
   }
 }
 
-/** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
-function existing(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
+/**
+ * Returns a collection's record, optionally checking that it is in `history`.
+ * @throws `datasets/collection-not-found`, `datasets/not-in-history`
+ */
+function requireCollection(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
   const record = view?.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
   if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });

@@ -1,4 +1,4 @@
-/** What a collection may be made of, checked before anything is written. Pure. */
+/** Validates the type and elements of a new collection before anything is written. No I/O. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { isSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
@@ -6,48 +6,57 @@ import { placesIn } from './places.js';
 
 export type NewElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
   | { dataset: string; tags?: readonly string[] }
-  /** What is in a collection that is there; that collection itself stays as it is. */
+  /** Id of an existing collection whose elements are reused. That collection is not changed. */
   | { collection: string }
-  /** `type`: what the request calls it, when it says so. */
+  /** A new nested collection. `type` is its collection type, if the request specifies one. */
   | { elements: readonly NewElement[]; type?: string | undefined }
 );
 
-/** With the elements of collections that were named in their places. */
+/** An element of a new collection, with references to existing collections replaced by their elements. */
 export type PlainElement = { identifier: string } & (
   | { dataset: string; tags?: readonly string[] }
   | { elements: PlainElement[] }
 );
 
 export const ELEMENTS_MAX = 10_000;
-/** Levels of a collection. */
+/** Maximum number of nesting levels in a collection type. */
 export const RANKS_MAX = 4;
 const RANKS = ['list', 'paired', 'paired_or_unpaired'] as const;
 
-/** Errors: `datasets/collection-type`, `datasets/bad-collection`, `datasets/collection-not-found`. */
+/**
+ * Validates the requested elements against the collection type, and expands references to existing collections.
+ * @throws `datasets/collection-type`, `datasets/bad-collection`, `datasets/collection-not-found`
+ */
 export function plainElements(view: AccountView, type: string, elements: readonly NewElement[]): PlainElement[] {
-  return new Reader(view).group(elements, ranksOf(type));
+  return new ElementResolver(view).group(elements, ranksOf(type));
 }
 
-/** From the outermost to the innermost. Error: `datasets/collection-type`. */
+/**
+ * Splits a collection type such as `list:paired` into its levels, outermost first.
+ * @throws `datasets/collection-type`
+ */
 export function ranksOf(type: string): string[] {
   const ranks = type.split(':');
   const plain = isSheetType(type) ? ranks.slice(1) : ranks;
   if (ranks.length > RANKS_MAX || !plain.every((rank) => (RANKS as readonly string[]).includes(rank))) {
-    throw datasetErrors('collection-type', { type, ranks: [...RANKS, 'and first sample_sheet'].join(', ') });
+    throw datasetErrors('collection-type', {
+      type,
+      ranks: [...RANKS, 'and sample_sheet (outermost level only)'].join(', '),
+    });
   }
   return ranks;
 }
 
 /**
- * Why datasets in these places, each named from the outermost list to itself, are no collection of that type; undefined:
- * they are one.
+ * Returns the reason why datasets with these identifier paths do not form a collection of the type, or undefined if
+ * they do.
  */
 export function misfitOf(type: string, places: readonly (readonly string[])[]): string | undefined {
   const ranks = type.split(':');
   const wrong = places.find((place) => place.length !== ranks.length);
   if (wrong !== undefined) {
     const levels = `${wrong.length} ${wrong.length === 1 ? 'level' : 'levels'}`;
-    return `"${wrong.join('/')}" has ${levels}, and a ${type} has ${ranks.length}`;
+    return `"${wrong.join('/')}" has ${levels}, but a ${type} collection has ${ranks.length}`;
   }
   const groups = new Map<string, { rank: string; names: Set<string> }>([
     ['[]', { rank: ranks[0] ?? '', names: new Set() }],
@@ -71,14 +80,14 @@ export function misfitOf(type: string, places: readonly (readonly string[])[]): 
   return undefined;
 }
 
-class Reader {
+class ElementResolver {
   private count = 0;
 
   constructor(private readonly view: AccountView) {}
 
   group(elements: readonly NewElement[], ranks: readonly string[]): PlainElement[] {
     this.count += elements.length;
-    if (this.count > ELEMENTS_MAX) throw refuse(`it would have more than ${ELEMENTS_MAX} elements`);
+    if (this.count > ELEMENTS_MAX) throw badCollection(`it would have more than ${ELEMENTS_MAX} elements`);
     checkNames(
       elements.map(({ identifier }) => identifier),
       ranks[0] ?? '',
@@ -92,13 +101,13 @@ class Reader {
     const { identifier } = element;
     const type = inner.join(':');
     if ('dataset' in element) {
-      if (inner.length > 0) throw refuse(`its element "${identifier}" must be a collection of type ${type}`);
+      if (inner.length > 0) throw badCollection(`its element "${identifier}" must be a collection of type ${type}`);
       return element;
     }
-    const said = 'collection' in element ? this.typeOf(element.collection) : element.type;
-    if (inner.length === 0) throw refuse(`its element "${identifier}" must be a dataset`);
-    if (said !== undefined && said !== type) {
-      throw refuse(`its element "${identifier}" must be a collection of type ${type}, and is a ${said}`);
+    const actualType = 'collection' in element ? this.typeOf(element.collection) : element.type;
+    if (inner.length === 0) throw badCollection(`its element "${identifier}" must be a dataset`);
+    if (actualType !== undefined && actualType !== type) {
+      throw badCollection(`its element "${identifier}" must be a collection of type ${type}, not ${actualType}`);
     }
     const elements = 'collection' in element ? elementsOf(this.view, element.collection) : element.elements;
     return { identifier, elements: this.group(elements, inner) };
@@ -111,7 +120,10 @@ class Reader {
   }
 }
 
-/** What is in a collection, as a request would name it. Errors: `datasets/collection-not-found`. */
+/**
+ * Returns an existing collection's elements in the form used by a creation request.
+ * @throws `datasets/collection-not-found`
+ */
 export function elementsOf(view: AccountView, id: string): NewElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
@@ -123,7 +135,7 @@ export function elementsOf(view: AccountView, id: string): NewElement[] {
 
 function checkNames(identifiers: readonly string[], rank: string): void {
   const problem = namesProblem(identifiers, rank);
-  if (problem !== undefined) throw refuse(problem);
+  if (problem !== undefined) throw badCollection(problem);
 }
 
 function namesProblem(identifiers: readonly string[], rank: string): string | undefined {
@@ -131,13 +143,13 @@ function namesProblem(identifiers: readonly string[], rank: string): string | un
   if (identifiers.some((identifier) => identifier.trim() === '')) return 'an element has no identifier';
   const names = identifiers.slice().sort().join();
   const isPair = names === 'forward,reverse';
-  if (rank === 'paired' && !isPair) return 'a pair has exactly the elements "forward" and "reverse"';
+  if (rank === 'paired' && !isPair) return 'a pair must have exactly the elements "forward" and "reverse"';
   if (rank === 'paired_or_unpaired' && !isPair && names !== 'unpaired') {
-    return 'it has the elements "forward" and "reverse", or one element "unpaired"';
+    return 'it must have either the elements "forward" and "reverse", or the single element "unpaired"';
   }
   return undefined;
 }
 
-function refuse(reason: string) {
+function badCollection(reason: string) {
   return datasetErrors('bad-collection', { reason });
 }

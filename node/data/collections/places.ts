@@ -1,34 +1,36 @@
 /**
- * Places in collections: what stands where, however deep, and the id by which Galaxy's clients name a place (`dce`). A
- * place is no record of its own; its id follows from the collection's and its number, so it is the same on every node.
+ * Traverses the elements of nested collections, and derives the ids by which Galaxy's clients refer to elements
+ * (`dce`). An element is not a separate record: its id is derived from the collection id and its index, so it is the
+ * same on every node.
  */
 import { createHash } from 'node:crypto';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 
+/** One position in a collection, with the dataset or nested collection at that position. */
 export interface Place {
-  /** A hash: made when it is read, which few do. */
+  /** The element's id. It is a hash, computed on access because few callers need it. */
   readonly id: string;
   index: number;
   identifier: string;
-  /** Undefined, both: its record has not arrived. */
+  /** The element's dataset. If `collection` is undefined too, the element's record has not reached this node. */
   dataset?: DatasetRecord;
   collection?: CollectionRecord;
 }
 
-/** Lists in lists, as deep as collections are made; what goes deeper is not followed. */
+/** Maximum depth to which nested collections are traversed. */
 export const NESTING_MAX = 8;
 
 export function placesIn(view: AccountView, record: CollectionRecord): Place[] {
   return [...eachPlace(view, record)];
 }
 
-/** From the place `from` up to and without `to`. Each is read when it is asked for. */
+/** Lazily iterates over a collection's elements from index `from` to `to` (exclusive). */
 export function* eachPlace(view: AccountView, record: CollectionRecord, from = 0, to?: number): Iterable<Place> {
   for (const [at, { identifier, kind, id }] of record.elements.slice(from, to).entries()) {
     const index = from + at;
     const place: Place = {
       get id() {
-        return known.get(record)?.[index] ?? placeId(record.id, index);
+        return elementIdCache.get(record)?.[index] ?? deriveElementId(record.id, index);
       },
       index,
       identifier,
@@ -44,7 +46,7 @@ export function* eachPlace(view: AccountView, record: CollectionRecord, from = 0
   }
 }
 
-/** Every dataset of a collection in order, those of inner collections included; one that stands in two places twice. */
+/** Iterates over all datasets of a collection in order, including nested ones. Duplicates are not removed. */
 export function* datasetsIn(view: AccountView, record: CollectionRecord, depth = 0): Iterable<DatasetRecord> {
   for (const { kind, id } of record.elements) {
     if (kind === 'dataset') {
@@ -57,7 +59,7 @@ export function* datasetsIn(view: AccountView, record: CollectionRecord, depth =
   }
 }
 
-/** The collection itself, then those in it. */
+/** Yields the collection itself, then all its nested collections. */
 export function* collectionsIn(view: AccountView, record: CollectionRecord, depth = 0): Iterable<CollectionRecord> {
   yield record;
   if (depth >= NESTING_MAX) return;
@@ -67,7 +69,7 @@ export function* collectionsIn(view: AccountView, record: CollectionRecord, dept
   }
 }
 
-/** A place by its id, in whichever collection of the account it is, and the one in the history that it is part of. */
+/** Finds an element by id in any collection of the account, along with its top-level collection. */
 export function findPlace(view: AccountView, id: string): { place: Place; outer: CollectionRecord } | undefined {
   for (const record of view.list('collection')) {
     const index = idsOf(record).indexOf(id);
@@ -87,12 +89,18 @@ function outermost(view: AccountView, record: CollectionRecord): CollectionRecor
   return outer;
 }
 
-/** The jobs that make it: of an implicit one those of its elements, of a tool's output that one, of a user's own none. */
+/**
+ * Returns the ids of the jobs that produce a collection: the elements' jobs for an implicit collection, one job for a
+ * tool output, and none for a user-built collection.
+ */
 export function jobsMaking(view: AccountView, record: CollectionRecord): Set<string> {
   return new Set(Array.from(madeParts(view, record), ({ job }) => job as string));
 }
 
-/** The outermost parts of a collection that have a job. The datasets inside such a part may be copies from earlier jobs. */
+/**
+ * Yields the outermost parts of a collection that a job produced. Datasets inside such a part may be copies from
+ * earlier jobs.
+ */
 export function* madeParts(
   view: AccountView,
   record: CollectionRecord,
@@ -114,8 +122,9 @@ export function* madeParts(
 export type Population = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: string };
 
 /**
- * Whether it is known what is in a collection: of one that a job discovers, when the job has ended. Elements without a
- * record may still arrive while a job that makes others goes on; then they were never made.
+ * Returns Galaxy's populated state: whether the collection's elements are known. Discovered elements are known once
+ * their job has finished. Missing element records may still arrive while any of the collection's jobs is unfinished;
+ * afterwards they count as a failure.
  */
 export function populationOf(view: AccountView, record: CollectionRecord): Population {
   let failed: Population | undefined;
@@ -126,58 +135,59 @@ export function populationOf(view: AccountView, record: CollectionRecord): Popul
     };
   }
   for (const one of collectionsIn(view, record)) {
-    const missing = missingIn(view, one);
+    const missing = countMissingElements(view, one);
     if (missing > 0) {
-      const isUnderWay = [...jobsMaking(view, record)].some((id) => {
+      const isInProgress = [...jobsMaking(view, record)].some((id) => {
         const job = view.get('job', id);
         return job === undefined || (job.outcome === undefined && !job.cancelled);
       });
-      if (isUnderWay) return { is: 'new' };
-      const reason = `${missing} of its ${one.elements.length} elements are missing: their jobs were not accepted, or are not known here yet.`;
+      if (isInProgress) return { is: 'new' };
+      const reason = `${missing} of its ${one.elements.length} elements are missing: their jobs were not accepted, or have not reached this node yet.`;
       failed ??= { is: 'failed', reason };
     }
     if (!one.discovered || one.job === undefined) continue;
     const job = view.get('job', one.job);
-    // Elements without the outcome are those of a run of which not everything has arrived.
+    // Elements without a job outcome come from a run whose entries have only partly arrived.
     if (job !== undefined && job.outcome === undefined && !job.cancelled) return { is: 'new' };
     if (one.elements.length > 0) continue;
     if (job === undefined) return { is: 'new' };
     if (job.outcome?.state === 'ok' || job.outcome?.state === 'skipped') continue;
     failed ??= {
       is: 'failed',
-      reason: job.outcome?.message || 'The job that was to make its elements did not succeed.',
+      reason:
+        job.outcome?.message || 'The job that should have created the elements of this collection did not succeed.',
     };
   }
   return failed ?? { is: 'ok' };
 }
 
-/** How many rows of a large sample sheet are in entries that have not arrived. */
+/** Counts the rows of a large sample sheet whose log entries have not reached this node. */
 export function missingRows({ rowCount = 0, rows = [] }: CollectionRecord): number {
   return Math.max(0, rowCount - rows.length);
 }
 
-/** Collections all of whose elements have records: those stay. */
-const whole = new WeakSet<CollectionRecord>();
+/** Cache of the collections whose elements all have records. Records never disappear, so it stays valid. */
+const completeCollections = new WeakSet<CollectionRecord>();
 
-function missingIn(view: AccountView, record: CollectionRecord): number {
-  if (whole.has(record)) return 0;
+function countMissingElements(view: AccountView, record: CollectionRecord): number {
+  if (completeCollections.has(record)) return 0;
   const missing = record.elements.filter(({ kind, id }) => view.get(kind, id) === undefined).length;
-  if (missing === 0) whole.add(record);
+  if (missing === 0) completeCollections.add(record);
   return missing;
 }
 
-/** Records are frozen and replaced when they change: what was made of one stays true of it. */
-const known = new WeakMap<CollectionRecord, readonly string[]>();
+/** Cached element ids of each collection record. Records are immutable, so the ids never become stale. */
+const elementIdCache = new WeakMap<CollectionRecord, readonly string[]>();
 
 function idsOf(record: CollectionRecord): readonly string[] {
-  let ids = known.get(record);
+  let ids = elementIdCache.get(record);
   if (ids === undefined) {
-    ids = record.elements.map((_, index) => placeId(record.id, index));
-    known.set(record, ids);
+    ids = record.elements.map((_, index) => deriveElementId(record.id, index));
+    elementIdCache.set(record, ids);
   }
   return ids;
 }
 
-function placeId(collection: string, index: number): string {
+function deriveElementId(collection: string, index: number): string {
   return createHash('sha256').update(`element:${collection}:${index}`).digest('hex').slice(0, 16);
 }

@@ -1,7 +1,7 @@
 /**
- * The columns of a sample sheet: how a request describes them, and what the values in them must be. Validators are those
- * that Galaxy takes from users: a pattern, a range, a length. They run on the machine that checks the parameters of tools,
- * so a pattern has a number of steps and not the node's time.
+ * Schemas for the column definitions of a sample sheet, and validation of cell values. The validators are those that
+ * Galaxy accepts from users: regex, range and length. They use the same engine as tool parameters, so a regex has a
+ * step limit and cannot block the node.
  */
 
 import { z } from 'zod';
@@ -15,7 +15,7 @@ export type SheetColumn = SampleSheet['columns'][number];
 export type SheetCell = SampleSheet['rows'][string][number];
 
 const PATTERN_CHARS_MAX = 2000;
-/** For all values of a sheet. */
+/** Regex step budget for validating all values of one sample sheet. */
 const STEPS = { base: 500_000, perRow: 150, max: 2_000_000 };
 
 const common = {
@@ -54,16 +54,16 @@ const column = sampleSheet.shape.columns.element
     context.addIssue({ code: 'custom', path: ['default_value'], message: `must be of the column's type, ${type}` });
   });
 
-/** What a request says; what the log holds is read more generously. */
+/** Strict schema of the column definitions in a request. Definitions in the account log are parsed more leniently. */
 export const columnDefinitions = z.preprocess((columns) => {
   checkPatterns(columns, 'The list of columns');
   return columns;
 }, z.array(column).max(100));
 
-/** What is wrong with a value of that column, to stand after its name; undefined: nothing is. */
+/** Validates a cell. Returns the problem as a phrase to follow the column name, or undefined if the cell is valid. */
 export type CheckCell = (value: SheetCell) => string | undefined;
 
-/** `identifiers`: of the elements. `effort` is used up by the columns together. */
+/** Creates the validator for a column. `identifiers` are the element names; all columns share the `effort` budget. */
 export function columnCheck(
   { type, optional, restrictions, validators }: SheetColumn,
   identifiers: ReadonlySet<string>,
@@ -74,12 +74,12 @@ export function columnCheck(
   return (value) => {
     if (value === null) return optional ? undefined : 'is missing';
     if (type === 'element_identifier') {
-      if (typeof value !== 'string' || !identifiers.has(value)) return 'names no element';
+      if (typeof value !== 'string' || !identifiers.has(value)) return 'is not the name of an element';
     } else if (!isOfType(value, type)) return `must be of type ${type}`;
-    if (allowed && !allowed.has(value)) return 'is none of the values that are allowed';
+    if (allowed && !allowed.has(value)) return 'is not one of the allowed values';
     for (const rule of rules) {
       const problem = rule(value);
-      if (problem !== undefined) return `is refused: ${problem.replace(/\.$/, '')}`;
+      if (problem !== undefined) return `is invalid: ${problem.replace(/\.$/, '')}`;
     }
     return undefined;
   };
@@ -94,10 +94,10 @@ function isOfType(value: SheetCell, type: Exclude<SheetColumn['type'], 'element_
   return typeof value === { string: 'string', float: 'number', boolean: 'boolean' }[type];
 }
 
-function ruleOf({ type, ...said }: ColumnValidator, effort: Effort): CheckCell[] {
+function ruleOf({ type, ...options }: ColumnValidator, effort: Effort): CheckCell[] {
   const spot = { file: 'column_definitions', line: 1 };
-  const text = 'expression' in said ? said.expression : '';
-  const attributes = Object.entries(said).flatMap(([name, value]) =>
+  const text = 'expression' in options ? options.expression : '';
+  const attributes = Object.entries(options).flatMap(([name, value]) =>
     value == null || name === 'expression' ? [] : [[name, String(value)]],
   );
   const element: XmlElement = {
@@ -108,9 +108,11 @@ function ruleOf({ type, ...said }: ColumnValidator, effort: Effort): CheckCell[]
   };
   const rule = parseValidator(element);
   if (rule.on !== 'value') return [];
-  // Galaxy asks a range of numbers only, and a length of texts.
-  const asked = { regex: undefined, in_range: 'number', length: 'string' }[type];
-  return [(value) => (asked && typeof value !== asked ? undefined : rule.check(value, undefined, effort))];
+  // Galaxy applies range validators only to numbers, and length validators only to strings.
+  const applicableType = { regex: undefined, in_range: 'number', length: 'string' }[type];
+  return [
+    (value) => (applicableType && typeof value !== applicableType ? undefined : rule.check(value, undefined, effort)),
+  ];
 }
 
 function isPattern(source: string, context: z.RefinementCtx): void {
@@ -118,6 +120,6 @@ function isPattern(source: string, context: z.RefinementCtx): void {
     new BoundedPattern(source);
   } catch (error) {
     if (!(error instanceof PatternRefused)) throw error;
-    context.addIssue({ code: 'custom', message: `is no regular expression that can be used here: ${error.message}` });
+    context.addIssue({ code: 'custom', message: `is not a supported regular expression: ${error.message}` });
   }
 }

@@ -1,15 +1,17 @@
 /**
- * When this node last did something to a job that is not in the log (queued, waiting, paused). Without it an open page
- * would not learn that a dataset is paused before something else in the history changes.
+ * Tracks the time of job state changes that are not in the account log (queued, waiting, paused). Without this, an open
+ * page would not see that a dataset is paused until something else in the history changed.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { JobActivity, JobFollower } from './facts.js';
 import { type JobStateSource, type LocalJobState, TERMINAL } from './job-state.js';
 
 export class LocalJobActivity implements JobActivity {
-  /** Job → milliseconds. Holds only jobs that have not ended, so the queue's bound is its bound. */
+  /**
+   * Time of the last state change, by job id. Holds only unfinished jobs, so the queue's limit also limits this map.
+   */
   private readonly touched = new Map<string, number>();
-  /** By account. They are held weakly, because each holds a view, which must be free to leave the memory. */
+  /** Job listeners by account. Held weakly, because each references an account view that must remain collectable. */
   private readonly followers = new Map<string, WeakRef<JobFollower>[]>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     const left = this.followers.get(account)?.filter((follower) => follower.deref() !== undefined) ?? [];
@@ -25,9 +27,9 @@ export class LocalJobActivity implements JobActivity {
     deps.jobs.onChange(({ account, job, state }) => {
       if (TERMINAL.has(state)) this.touched.delete(job);
       else this.touched.set(job, this.deps.clock.now());
-      this.tell(account, job);
+      this.notify(account, job);
     });
-    deps.jobs.onForgotten?.(({ account, job }) => this.tell(account, job));
+    deps.jobs.onForgotten?.(({ account, job }) => this.notify(account, job));
   }
 
   local(job: string): LocalJobState | undefined {
@@ -45,7 +47,7 @@ export class LocalJobActivity implements JobActivity {
     this.collected.register(follower, account);
   }
 
-  private tell(account: string, job: string): void {
+  private notify(account: string, job: string): void {
     for (const follower of this.followers.get(account) ?? []) follower.deref()?.jobMoved(job);
   }
 }

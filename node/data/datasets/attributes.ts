@@ -1,6 +1,6 @@
 /**
- * The attributes of a dataset that her user may set by hand, besides those that every dataset has: which there are depends
- * on the datatype. Names and labels are Galaxy's, because its client shows them and its tools read them.
+ * The datatype-specific metadata attributes that a user can edit on a dataset. Names and labels match Galaxy's, because
+ * its client shows them and its tools read them.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -9,11 +9,11 @@ import type { DatasetFacts } from './facts.js';
 export interface Attribute {
   name: string;
   label: string;
-  /** A column's number, counted from 1; or a count of lines. */
+  /** Whether the value is a 1-based column number or a line count. */
   kind: 'column' | 'count';
-  /** May have no value. */
+  /** Whether the attribute may be left empty. */
   optional: boolean;
-  /** What holds while neither the bytes nor her user said anything. */
+  /** Default value, used if none was detected from the content or set by the user. */
   usual?: number;
 }
 
@@ -27,7 +27,7 @@ const INTERVAL: readonly Attribute[] = [
 const TABLE: readonly Attribute[] = [
   { name: 'comment_lines', label: 'Number of comment lines', kind: 'count', optional: true },
 ];
-/** When nobody knows how many there are. */
+/** Highest accepted column number when the dataset's column count is unknown. */
 const COLUMNS_MAX = 10_000;
 
 export function attributesOf(extension: string, datatypes: Pick<Datatypes, 'get'>): readonly Attribute[] {
@@ -46,17 +46,20 @@ export type AttributeChange =
   | { change: JsonObject; problem?: undefined }
   | { change?: undefined; problem: { name: string; reason: string } };
 
-/** What of `wanted` is new and may be set: an entry's `metadata`, where an empty text says that there is none. Names that are no attribute of the datatype are nobody's. */
+/**
+ * Validates the requested attribute values and returns the changed ones as an entry's `metadata`, in which an empty
+ * string means unset. Names that are not attributes of the datatype are ignored.
+ */
 export function attributeChange(
   facts: Pick<DatasetFacts, 'metadata'>,
   attributes: readonly Attribute[],
-  wanted: Readonly<Record<string, unknown>>,
+  requested: Readonly<Record<string, unknown>>,
 ): AttributeChange {
   const change: JsonObject = {};
   for (const attribute of attributes) {
     const { name, optional } = attribute;
-    if (!Object.hasOwn(wanted, name)) continue;
-    const read = readAttribute(attribute, wanted[name], columnsOf(facts) ?? COLUMNS_MAX);
+    if (!Object.hasOwn(requested, name)) continue;
+    const read = readAttribute(attribute, requested[name], columnsOf(facts) ?? COLUMNS_MAX);
     if (read.reason !== undefined) return { problem: { name, reason: read.reason } };
     if (read.value === null && !optional) return { problem: { name, reason: 'must be set' } };
     if (read.value !== (facts.metadata[name] ?? null)) change[name] = read.value ?? '';

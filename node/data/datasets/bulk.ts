@@ -1,4 +1,4 @@
-/** Changes of many items at once: for each the entries that make it, or why it cannot be made. Pure. */
+/** Bulk operations on history items: builds the log entries for each item, or the reason why it fails. No I/O. */
 
 import type { Inspected } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -30,11 +30,11 @@ export function deletion(record: DatasetRecord, purge: boolean): Draft[] {
   return drafts;
 }
 
-/** The steps of a plan. `errors` gets the items that fail. */
+/** Generates the steps of a bulk operation on history items. Items that fail are appended to `errors`. */
 export function* bulkSteps(
   view: AccountView,
   { history, items, action }: { history: string; items: readonly ItemRef[]; action: BulkOperation },
-  seen: ReadonlyMap<string, Inspected | string>,
+  inspected: ReadonlyMap<string, Inspected | string>,
   errors: BulkResult['errors'],
 ): Iterable<Step | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
@@ -42,26 +42,26 @@ export function* bulkSteps(
   const isDeep = ['purge', 'change_datatype', 'change_dbkey'].includes(action.operation);
   for (const item of items) {
     const collection = isDeep && item.kind === 'collection' ? view.get('collection', item.id) : undefined;
-    // Its elements are read one by one here, and found in memory below.
+    // Load the collection's elements one at a time, yielding in between, so that they are cached for the call below.
     if (collection) for (const _ of datasetsIn(view, collection)) yield;
-    const outcome = bulkDrafts(view, history, item, action, seen);
+    const outcome = bulkDrafts(view, history, item, action, inspected);
     if (typeof outcome === 'string') errors.push({ item, message: outcome });
     if (typeof outcome === 'string' || outcome.length === 0) yield;
     else for (const draft of outcome) yield { ...draft, retag };
   }
 }
 
-/** The entries, or why not. */
+/** Returns the log entries that apply the operation to one item, or an error message. */
 export function bulkDrafts(
   view: AccountView,
   history: string,
   item: ItemRef,
   action: BulkOperation,
-  /** What looking at the bytes of each dataset gave; a text: why it cannot be changed. */
-  seen: ReadonlyMap<string, Inspected | string>,
+  /** Result of inspecting each dataset's content, or a message explaining why its datatype cannot be changed. */
+  inspected: ReadonlyMap<string, Inspected | string>,
 ): Draft[] | string {
   const record = view.get(item.kind, item.id);
-  if (record === undefined || record.history !== history) return 'It is not in this history.';
+  if (record === undefined || record.history !== history) return 'The item is not in this history.';
   const change = (fields: JsonObject): Draft[] => [
     { type: item.kind === 'dataset' ? 'dataset.updated' : 'collection.updated', payload: { id: item.id, ...fields } },
   ];
@@ -74,7 +74,7 @@ export function bulkDrafts(
     case 'delete':
       return change({ deleted: true });
     case 'undelete':
-      return purged ? 'It was purged and cannot be undeleted.' : change({ deleted: false });
+      return purged ? 'The dataset was purged and cannot be undeleted.' : change({ deleted: false });
     case 'purge':
       if (item.kind === 'dataset') return deletion(record as DatasetRecord, true);
       return [
@@ -82,12 +82,13 @@ export function bulkDrafts(
         ...('elements' in record ? [...datasetsIn(view, record)] : []).flatMap((dataset) => deletion(dataset, true)),
       ];
     case 'change_datatype':
-      if ('elements' in record) return ofElements(view, record, (dataset) => asDatatype(dataset, action, seen));
-      return asDatatype(record, action, seen);
+      if ('elements' in record)
+        return changeAllElements(view, record, (dataset) => changeDatatype(dataset, action, inspected));
+      return changeDatatype(record, action, inspected);
     case 'change_dbkey': {
       const asBuild = ({ id, purged }: DatasetRecord): Draft[] | string =>
-        purged ? 'It was purged.' : [{ type: 'dataset.updated', payload: { id, genomeBuild: action.dbkey } }];
-      return 'elements' in record ? ofElements(view, record, asBuild) : asBuild(record);
+        purged ? 'The dataset was purged.' : [{ type: 'dataset.updated', payload: { id, genomeBuild: action.dbkey } }];
+      return 'elements' in record ? changeAllElements(view, record, asBuild) : asBuild(record);
     }
     case 'add_tags':
       return change({ tags: [...new Set([...(record.tags ?? []), ...action.tags])] });
@@ -96,23 +97,23 @@ export function bulkDrafts(
   }
 }
 
-function asDatatype(
+function changeDatatype(
   record: DatasetRecord,
   { datatype }: { datatype: string },
-  looks: ReadonlyMap<string, Inspected | string>,
+  inspections: ReadonlyMap<string, Inspected | string>,
 ): Draft[] | string {
-  const seen = looks.get(record.id);
-  if (typeof seen === 'string') return seen;
-  if (record.purged) return 'It was purged.';
-  if (datatype === 'auto' && seen === undefined) {
-    return 'Its bytes are not here now, or there was no time to look at them. Try again with this one alone.';
+  const inspected = inspections.get(record.id);
+  if (typeof inspected === 'string') return inspected;
+  if (record.purged) return 'The dataset was purged.';
+  if (datatype === 'auto' && inspected === undefined) {
+    return 'The datatype could not be detected: the content is not on this node yet, or the request ran out of time. Try again with only this dataset.';
   }
-  const extension = seen?.extension ?? datatype;
-  return [{ type: 'dataset.updated', payload: { ...seenFields(record, seen), extension, id: record.id } }];
+  const extension = inspected?.extension ?? datatype;
+  return [{ type: 'dataset.updated', payload: { ...seenFields(record, inspected), extension, id: record.id } }];
 }
 
-/** All of them or none: a collection of two datatypes is of use to no tool. */
-function ofElements(
+/** Applies a change to all datasets of a collection or to none, because tools cannot use mixed datatypes. */
+function changeAllElements(
   view: AccountView,
   record: CollectionRecord,
   change: (dataset: DatasetRecord) => Draft[] | string,
@@ -120,7 +121,7 @@ function ofElements(
   const drafts: Draft[] = [];
   for (const dataset of new Set(datasetsIn(view, record))) {
     const one = change(dataset);
-    if (typeof one === 'string') return `Its element "${dataset.name}": ${one}`;
+    if (typeof one === 'string') return `Element "${dataset.name}": ${one}`;
     drafts.push(...one);
   }
   return drafts;

@@ -1,7 +1,7 @@
 /**
- * Checksums of a dataset's files by the functions that other programs know; the network itself names bytes by a CID. Each
- * is worked out when somebody asks for it, one after the other, and written into the owner's log beside the name of the
- * bytes that it is of: it holds for those, whatever becomes of the dataset.
+ * Computes standard checksums of a dataset's files (the network itself identifies content by CID). Checksums are
+ * computed on request, one at a time, and saved in the owner's account log under the blob id, so they stay valid when
+ * the dataset changes.
  */
 import { createHash } from 'node:crypto';
 import { type FileHash, HASH_NAMES, mainFile } from '../../../protocol/account/entries.js';
@@ -22,21 +22,21 @@ export type HashFunction = FileHash['algorithm'];
 export interface Checksum {
   algorithm: HashFunction;
   value: string;
-  /** One of its extra files; undefined: the dataset itself. */
+  /** Path of the extra file that was hashed; undefined for the dataset's primary file. */
   path?: string;
 }
 
 export interface ChecksumTask {
   id: string;
-  /** Who may read it may know how far this is. */
+  /** Id of the dataset. Any user who can read the dataset may query this task. */
   dataset: string;
   state: 'STARTED' | 'SUCCESS' | 'FAILURE';
-  /** The checksum, or why there is none. */
+  /** The checksum, or the error message if the task failed. */
   result: string;
 }
 
-/** The datasets. */
-interface Contents {
+/** The part of the dataset service that is needed to read content. */
+interface ContentReader {
   open(
     view: AccountView,
     id: string,
@@ -46,30 +46,30 @@ interface Contents {
 
 export interface ChecksumsDeps {
   log: Pick<AccountLog, 'append'>;
-  datasets: Contents;
+  datasets: ContentReader;
   clock: Clock;
   logger: Logger;
 }
 
-interface Wish {
+interface ChecksumRequest {
   algorithm: HashFunction;
   path?: string | undefined;
 }
 
-interface Running {
+interface RunningTask {
   task: ChecksumTask;
   done: Promise<void>;
 }
 
 const WAITING_MAX = 1000;
-/** Tasks that have ended, for who still asks after them. */
-const ENDED_MAX = 1000;
+/** Maximum number of finished tasks retained for clients that are still polling. */
+const FINISHED_MAX = 1000;
 
 export class Checksums implements Part {
-  private readonly running = new Map<string, Running>();
-  private readonly ended = new Map<string, ChecksumTask>();
+  private readonly running = new Map<string, RunningTask>();
+  private readonly finished = new Map<string, ChecksumTask>();
   private readonly background: Background;
-  private readonly turns = new Limit(1);
+  private readonly semaphore = new Limit(1);
 
   constructor(private readonly deps: ChecksumsDeps) {
     this.background = new Background({ log: deps.logger });
@@ -80,40 +80,40 @@ export class Checksums implements Part {
   }
 
   /**
-   * Begins, or joins who has begun, and waits no longer than `ms` for the end. `view`: the owner's.
-   * Errors: `datasets/too-many-checksums`, and within that time those of `Datasets.open`.
+   * Starts a checksum task, or joins an identical one, and waits up to `ms` for it. `view` is the owner's account.
+   * @throws `datasets/too-many-checksums`, and errors of `Datasets.open` that occur during the wait
    */
-  async ask(view: AccountView, facts: DatasetFacts, wish: Wish, ms: number): Promise<ChecksumTask> {
-    const { algorithm, path } = wish;
+  async ask(view: AccountView, facts: DatasetFacts, request: ChecksumRequest, ms: number): Promise<ChecksumTask> {
+    const { algorithm, path } = request;
     const id = derivedId(view.account, 'checksum', facts.id, algorithm, path ?? '');
     const known = checksumsOf(facts).find((one) => one.algorithm === algorithm && one.path === path);
     if (known) return this.end({ id, dataset: facts.id, state: 'SUCCESS', result: known.value });
-    const running = this.running.get(id) ?? this.begin(id, view, facts, wish);
+    const running = this.running.get(id) ?? this.begin(id, view, facts, request);
     await waitAtMost(this.deps.clock, ms, running.done);
     return running.task;
   }
 
   task(id: string): ChecksumTask | undefined {
-    return this.running.get(id)?.task ?? this.ended.get(id);
+    return this.running.get(id)?.task ?? this.finished.get(id);
   }
 
-  private begin(id: string, view: AccountView, { id: dataset }: DatasetFacts, wish: Wish): Running {
+  private begin(id: string, view: AccountView, { id: dataset }: DatasetFacts, request: ChecksumRequest): RunningTask {
     if (this.running.size >= WAITING_MAX) throw datasetErrors('too-many-checksums', { max: WAITING_MAX });
     const task: ChecksumTask = { id, dataset, state: 'STARTED', result: '' };
-    const done = this.turns.run(async () => {
+    const done = this.semaphore.run(async () => {
       try {
-        task.result = await this.workOut(view, dataset, wish, this.background.signal);
+        task.result = await this.compute(view, dataset, request, this.background.signal);
         task.state = 'SUCCESS';
       } catch (error) {
         task.state = 'FAILURE';
-        task.result = isDomainError(error) ? describeError(error) : 'It could not be worked out.';
+        task.result = isDomainError(error) ? describeError(error) : 'The checksum could not be computed.';
         throw error;
       } finally {
         this.running.delete(id);
         this.end(task);
       }
     });
-    this.background.run('a checksum', () =>
+    this.background.run('computing a checksum', () =>
       done.catch((error: unknown) => {
         if (!isDomainError(error)) throw error;
       }),
@@ -123,10 +123,10 @@ export class Checksums implements Part {
     return running;
   }
 
-  private async workOut(
+  private async compute(
     view: AccountView,
     id: string,
-    { algorithm, path }: Wish,
+    { algorithm, path }: ChecksumRequest,
     signal: AbortSignal,
   ): Promise<string> {
     const { account } = view;
@@ -141,22 +141,22 @@ export class Checksums implements Part {
     await this.deps.log
       .append(account, () => [{ type: 'dataset.hashed', payload }])
       .catch((error: unknown) => {
-        // Another node is the home of its owner, and this one only has a copy: who asked is told all the same.
+        // The append fails if this node is not the owner's home node. The caller still receives the checksum.
         if (!isDomainError(error)) throw error;
       });
     return value;
   }
 
   private end(task: ChecksumTask): ChecksumTask {
-    this.ended.delete(task.id);
-    this.ended.set(task.id, task);
-    const [oldest] = this.ended.keys();
-    if (this.ended.size > ENDED_MAX && oldest !== undefined) this.ended.delete(oldest);
+    this.finished.delete(task.id);
+    this.finished.set(task.id, task);
+    const [oldest] = this.finished.keys();
+    if (this.finished.size > FINISHED_MAX && oldest !== undefined) this.finished.delete(oldest);
     return task;
   }
 }
 
-/** Those that are known: what an upload was compared with, and what was worked out since. */
+/** Returns a dataset's known checksums: those verified at upload, and those computed since. */
 export function checksumsOf({ content, record }: Pick<DatasetFacts, 'content' | 'record'>): Checksum[] {
   const uploaded: Checksum[] = (content?.origin?.hashes ?? []).map(({ algorithm, value }) => ({ algorithm, value }));
   const { hashes } = record;
@@ -166,7 +166,7 @@ export function checksumsOf({ content, record }: Pick<DatasetFacts, 'content' | 
     ...(main ? [{ blob: main.id }] : []),
     ...content.files.filter(({ role }) => role !== 'primary').map(({ blob, path }) => ({ blob, path })),
   ];
-  const worked = files.flatMap(({ blob, ...file }) =>
+  const computed = files.flatMap(({ blob, ...file }) =>
     HASH_FUNCTIONS.flatMap((algorithm): Checksum[] => {
       const value = hashes[keyOf(algorithm, blob)];
       return typeof value === 'string' ? [{ algorithm, value, ...file }] : [];
@@ -174,7 +174,7 @@ export function checksumsOf({ content, record }: Pick<DatasetFacts, 'content' | 
   );
   const isNew = (one: Checksum) =>
     !uploaded.some(({ algorithm }) => one.path === undefined && algorithm === one.algorithm);
-  return [...uploaded, ...worked.filter(isNew)];
+  return [...uploaded, ...computed.filter(isNew)];
 }
 
 const HASH_FUNCTIONS = Object.keys(HASH_NAMES) as HashFunction[];

@@ -1,20 +1,20 @@
 /**
- * The files of a dataset as entries small enough for the log: the first stand with its content, the rest in entries of
- * their own. Pure.
+ * Splits a dataset's file list into log entries. The first files are stored inline with the content, and the rest in
+ * separate entries. No I/O.
  */
 import { type ContentFile, draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 import { portions } from './portions.js';
 
-/** As many as the schemas of entries.ts take. */
+/** Maximum number of files in one log entry, as allowed by the schemas in entries.ts. */
 const FILES_PER_PART = 1000;
-/** One content says so much of its files. */
+/** Maximum number of files listed inline in a dataset's content. */
 const FILES_INLINE = 50;
 export const FILES_INLINE_BYTES = 16 * 1024;
-/** Files that are known when their dataset is made: whatever a run says later stands above them. */
+/** Lowest precedence, for files known when the dataset is created: files reported later by a job override them. */
 const AT_CREATION = { epoch: 0, attempt: 0 };
 
-/** The same drafts; datasets that are new with more files than an entry has room for tell of these after it. */
+/** Splits each `dataset.created` draft that lists too many files, moving the excess to `dataset.files` drafts. */
 export function withFileDrafts(drafts: readonly Draft[]): Draft[] {
   return drafts.flatMap((draft) => {
     if (draft.type !== 'dataset.created') return [draft];

@@ -1,13 +1,12 @@
-/** Lists of items: what the contents of a history and the list of all datasets can be filtered and ordered by. */
+/** Filtering and ordering of history contents and of the list of all datasets. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { compileFilters, compileOrder, type Fields, page } from '../histories/query.js';
 import { DATASET_STATES, type ItemFacts } from './facts.js';
 import { type DatasetRow, type ItemRow, rowOf } from './item-row.js';
 
 /**
- * Bounds of `update_time-ge` and `-gt` are taken this much earlier. The client asks for what changed since its last
- * answer by its own clock; what arrives by replication or is settled after a merge would else never appear in an open
- * page.
+ * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
+ * its own clock; without the margin, changes from replication or a merge would never appear in an open page.
  */
 export const UPDATE_TIME_SLACK_MS = 60_000;
 
@@ -17,7 +16,7 @@ export interface ContentsQuery {
   order?: string;
   limit?: number;
   offset?: number;
-  /** Galaxy's older filters. */
+  /** Item ids to include. This and the following fields are Galaxy's legacy filters. */
   ids?: readonly string[];
   types?: readonly ('dataset' | 'dataset_collection')[];
   deleted?: boolean;
@@ -26,9 +25,9 @@ export interface ContentsQuery {
 
 export interface ContentsPage {
   items: ItemFacts[];
-  /** Before limit and offset. */
+  /** Number of matching items, before limit and offset are applied. */
   total: number;
-  /** Bytes of all matches. */
+  /** Total size of all matching items, in bytes. */
   size: number;
 }
 
@@ -36,15 +35,17 @@ export interface RowPage extends Omit<ContentsPage, 'items'> {
   rows: ItemRow[];
 }
 
-/** A query, with what lets many rows be judged at once. */
+/** A compiled contents query, with hints that allow whole blocks of rows to be matched or skipped. */
 export interface RowQuery {
   fits(row: ItemRow): boolean;
-  /** Those of its filters that hold from some number or time on, or up to one. */
+  /** The query's range filters: lower or upper limits on the hid or the update time. */
   bounds: { of: 'hid' | 'updatedAt'; holds(row: ItemRow): boolean }[];
-  /** All its other filters, when they ask for nothing but a row's kind and marks. */
+  /**
+   * All non-range filters combined. Only set if they depend solely on a row's kind and deleted/purged/visible flags.
+   */
   fitsMarks: ((row: ItemRow) => boolean) | undefined;
   order(a: ItemRow, b: ItemRow): number;
-  /** The direction, when the order begins with the number. */
+  /** The sort direction, if the primary sort key is the hid. */
   byHid: 'asc' | 'dsc' | undefined;
   offset: number | undefined;
   limit: number | undefined;
@@ -98,31 +99,34 @@ const FIELDS: Fields<ItemRow> = {
   update_time: { kind: 'time', of: (row) => row.updatedAt, slackMs: UPDATE_TIME_SLACK_MS, order: 'dsc' },
 };
 
-const BOUND = /^(hid|update_time)-(ge|gt|le|lt)$/;
-const MARK = /^(deleted|purged|visible|type|history_content_type)(-|$)/;
+const RANGE_FILTER = /^(hid|update_time)-(ge|gt|le|lt)$/;
+const FLAG_FILTER = /^(deleted|purged|visible|type|history_content_type)(-|$)/;
 const RELATED = /^related(-eq)?$/;
 
-/** Errors: `histories/bad-filter`, `histories/bad-order`. */
+/**
+ * Compiles a contents query into filter and comparison functions.
+ * @throws `histories/bad-filter`, `histories/bad-order`
+ */
 export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
   const { q = [], qv = [], types, deleted, visible, offset, limit, order: keys = 'hid-asc' } = query;
   const fitsFilters = compileFilters(fields, q, qv);
   const filters = q.map((name, index) => ({ name, holds: compileFilters(fields, [name], qv.slice(index, index + 1)) }));
-  const others = filters.filter(({ name }) => !BOUND.test(name));
+  const others = filters.filter(({ name }) => !RANGE_FILTER.test(name));
   const ids = query.ids ? new Set(query.ids) : undefined;
-  const fitsOlder = (row: ItemRow) =>
+  const matchesLegacy = (row: ItemRow) =>
     (types === undefined || types.includes(typeOf(row))) &&
     (deleted === undefined || row.deleted === deleted) &&
     (visible === undefined || row.visible === visible);
-  const asksForMarks = ids === undefined && others.every(({ name }) => MARK.test(name));
+  const usesOnlyFlags = ids === undefined && others.every(({ name }) => FLAG_FILTER.test(name));
   const order = compileOrder(FIELDS, keys);
   const byHid = /^hid(-asc|-dsc|-desc)?(,|$)/.exec(keys);
   return {
-    fits: (row) => (ids === undefined || ids.has(row.id)) && fitsOlder(row) && fitsFilters(row),
+    fits: (row) => (ids === undefined || ids.has(row.id)) && matchesLegacy(row) && fitsFilters(row),
     bounds: filters
-      .filter(({ name }) => BOUND.test(name))
+      .filter(({ name }) => RANGE_FILTER.test(name))
       .map(({ name, holds }) => ({ of: name.startsWith('hid') ? 'hid' : 'updatedAt', holds })),
-    fitsMarks: asksForMarks ? (row) => fitsOlder(row) && others.every(({ holds }) => holds(row)) : undefined,
-    // Ids rise with time: they settle what the order leaves open, so that pages never overlap.
+    fitsMarks: usesOnlyFlags ? (row) => matchesLegacy(row) && others.every(({ holds }) => holds(row)) : undefined,
+    // Break ties by id (ids increase with time), so that pages never overlap.
     order: (a, b) => order(a, b) || (a.id < b.id ? -1 : 1),
     byHid: byHid === null ? undefined : byHid[1] === '-asc' ? 'asc' : 'dsc',
     offset,
@@ -130,10 +134,10 @@ export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
   };
 }
 
-/** Sorts the rows, which are all that fit. */
-export function pageOfRows(kept: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
-  const size = kept.reduce((sum, row) => sum + row.size, 0);
-  return { rows: page(kept.sort(order), offset, limit), total: kept.length, size };
+/** Sorts the matching rows and returns the requested page, with totals. */
+export function pageOfRows(matching: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
+  const size = matching.reduce((sum, row) => sum + row.size, 0);
+  return { rows: page(matching.sort(order), offset, limit), total: matching.length, size };
 }
 
 export function selectItems(items: readonly ItemFacts[], query: ContentsQuery, view?: AccountView): ContentsPage {
@@ -145,7 +149,7 @@ export function selectItems(items: readonly ItemFacts[], query: ContentsQuery, v
   return { items: rows.map((row) => byRow.get(row) as ItemFacts), total, size };
 }
 
-/** `related-eq=HID` asks for what an item was made from and what was made of it; it needs the jobs. */
+/** Returns the value of the `related-eq=HID` filter, which selects an item's inputs and the items derived from it. */
 export function relatedHid({ q = [], qv = [] }: ContentsQuery): string | undefined {
   const wanted = q.findIndex((name) => RELATED.test(name));
   return wanted < 0 ? undefined : (qv[wanted] ?? '');
@@ -155,7 +159,9 @@ export function withRelated(hid: string, related: ReadonlySet<string>): Fields<I
   return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
 }
 
-/** For each item the ids that it shows to be related, so that the walk can be cut in slices. */
+/**
+ * Yields the ids related to the item `hid` (its inputs and outputs), one array per item so that the caller can pause.
+ */
 export function* relatedTo(items: readonly ItemFacts[], hid: string): Iterable<string[]> {
   const number = Number(hid);
   const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));

@@ -1,4 +1,4 @@
-/** The entry that copies a dataset: pure, used by single copies and by copies of whole histories. */
+/** Builds the log entry that copies a dataset, for single copies and for copies of whole histories. No I/O. */
 
 import { type Content, draftOf } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -9,8 +9,8 @@ import { restrictionOf } from '../sharing/restrictions.js';
 import { checksumsOf } from './checksums.js';
 
 /**
- * Undefined when there is nothing to copy: an unfinished dataset of another account, whose outcome will stand in a log
- * that is not ours.
+ * Builds the `dataset.created` entry for a copy. Returns undefined for an unfinished dataset of another account,
+ * because its job's outcome will be written to that account's log.
  */
 export function copyDraft(
   source: AccountView,
@@ -41,7 +41,7 @@ export function copyDraft(
   });
 }
 
-/** With the checksums that were worked out since: a copy has the same bytes. */
+/** Returns the content's origin, including checksums computed later; they are valid for a copy too. */
 function originOf(content: Content, record: DatasetRecord): Pick<Content, 'origin'> {
   const hashes = checksumsOf({ content, record }).flatMap(({ path, ...hash }) => (path === undefined ? [hash] : []));
   return hashes.length > 0 ? { origin: { ...content.origin, hashes } } : {};

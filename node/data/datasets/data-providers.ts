@@ -1,7 +1,7 @@
 /**
- * The ways in which Galaxy gives out rows of a dataset (its *data providers*), as visualisations and scripts ask for them:
- * lines, columns, columns by name, places on a genome. Values come as the types that their columns have; what does not
- * read as its type is null. Filters by regular expression are not offered: a bad one would hold up everybody.
+ * Galaxy's *data providers*, through which visualisations and scripts read a dataset's rows as lines, columns, named
+ * columns or genomic regions. Values are parsed to their column's type, or are null if that fails. Regex filters are
+ * not supported, because a slow pattern would block the node.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
@@ -22,21 +22,21 @@ export const PROVIDERS = [
 export type Provider = (typeof PROVIDERS)[number];
 
 export interface ColumnsWanted {
-  /** From 0. */
+  /** Zero-based indices of the columns to return. */
   indices?: readonly number[] | undefined;
   count?: number | undefined;
   types?: readonly string[] | undefined;
   names?: readonly string[] | undefined;
   delimiter?: string | undefined;
-  /** False: everything stays text. */
+  /** Whether to parse values to their column's type. If false, all values are strings. */
   parsed: boolean;
 }
 
-/** `isHeader`: the first row of a whole table, whose words are no numbers and are to be read all the same. */
+/** Converts a line to a response row. In a header row, values that do not parse as numbers are kept as text. */
 export type RowShape = (line: string, isHeader: boolean) => JsonValue;
 
-/** Metadata fields that tell where on a genome something is: the first three must be there. */
-const PLACES = [
+/** Genomic interval columns and the metadata fields that locate them. The first three are required. */
+const INTERVAL_COLUMNS = [
   ['chrom', 'chromCol'],
   ['start', 'startCol'],
   ['end', 'endCol'],
@@ -44,24 +44,24 @@ const PLACES = [
   ['name', 'nameCol'],
 ] as const;
 
-/** What makes the answer of a line; undefined when the dataset has no such columns. */
-export function rowShaper(provider: Provider, metadata: JsonObject, wanted: ColumnsWanted): RowShape | undefined {
+/** Creates a provider's line-to-row converter. Returns undefined if the dataset lacks the required columns. */
+export function rowShaper(provider: Provider, metadata: JsonObject, selection: ColumnsWanted): RowShape | undefined {
   if (provider === 'base' || provider === 'line') return (line) => line.trim();
-  const delimiter = wanted.delimiter ?? (typeof metadata.delimiter === 'string' ? metadata.delimiter : '\t');
-  const place = provider.startsWith('genomic-region') ? placeColumns(metadata, 3) : undefined;
-  const interval = provider.startsWith('interval') ? placeColumns(metadata, PLACES.length) : undefined;
-  const columns = place ?? interval;
+  const delimiter = selection.delimiter ?? (typeof metadata.delimiter === 'string' ? metadata.delimiter : '\t');
+  const region = provider.startsWith('genomic-region') ? getIntervalColumns(metadata, 3) : undefined;
+  const interval = provider.startsWith('interval') ? getIntervalColumns(metadata, INTERVAL_COLUMNS.length) : undefined;
+  const columns = region ?? interval;
   if (/^(genomic-region|interval)/.test(provider) && columns === undefined) return undefined;
   const known = textsOf(metadata.column_types);
-  const names = columns?.map(([name]) => name) ?? wanted.names ?? namesOf(metadata, wanted.indices);
-  const indices = columns?.map(([, index]) => index) ?? indicesOf(wanted, metadata, provider);
-  const types = wanted.types ?? (indices === undefined ? known : indices.map((index) => known[index] ?? 'str'));
+  const names = columns?.map(([name]) => name) ?? selection.names ?? namesOf(metadata, selection.indices);
+  const indices = columns?.map(([, index]) => index) ?? indicesOf(selection, metadata, provider);
+  const types = selection.types ?? (indices === undefined ? known : indices.map((index) => known[index] ?? 'str'));
   const values = (line: string, isHeader: boolean): JsonValue[] => {
     const fields = splitFields(line.replace(/\r$/, ''), delimiter);
     const chosen = indices ?? fields.map((_, index) => index);
     return chosen.map((index, at) => {
       const field = fields[index];
-      return valueOfField(field, wanted.parsed ? types[at] : 'str') ?? (isHeader ? (field ?? null) : null);
+      return valueOfField(field, selection.parsed ? types[at] : 'str') ?? (isHeader ? (field ?? null) : null);
     });
   };
   if (!provider.endsWith('dict')) return values;
@@ -93,8 +93,8 @@ function namesOf(metadata: JsonObject, indices: readonly number[] | undefined): 
   return indices === undefined ? known : indices.map((index) => known[index] ?? String(index));
 }
 
-function placeColumns(metadata: JsonObject, count: number): [name: string, index: number][] | undefined {
-  const found = PLACES.slice(0, count).flatMap(([name, field]): [string, number][] => {
+function getIntervalColumns(metadata: JsonObject, count: number): [name: string, index: number][] | undefined {
+  const found = INTERVAL_COLUMNS.slice(0, count).flatMap(([name, field]): [string, number][] => {
     const column = metadata[field];
     return typeof column === 'number' && column > 0 ? [[name, column - 1]] : [];
   });

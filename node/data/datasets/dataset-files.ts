@@ -1,6 +1,6 @@
 /**
- * The bytes of datasets as this node reads them: blobs, which come from another holder when they are not here yet, and
- * files that were linked, which stay at their node.
+ * Reads dataset content: blobs, which are fetched from another holder if this node lacks them, and linked files, which
+ * only exist on their own node.
  */
 import type { MainFile } from '../../../protocol/account/entries.js';
 import type { BlobStore, OnComing } from '../../../protocol/blobs/blob.js';
@@ -15,17 +15,19 @@ import type { SeenFile } from './looks.js';
 export interface DatasetFilesDeps {
   clock: Clock;
   blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'verify'>;
-  /** Brings a blob of the account from another holder; absent on a stand-alone node. Resolves when it is here. */
+  /**
+   * Fetches an account's blob from another holder, and resolves once it is stored locally. Absent on a standalone node.
+   */
   bringBlob?:
     | ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing, size?: number) => Promise<void>)
     | undefined;
-  /** Absent where nothing is linked. */
+  /** Reader for linked files. Absent if linked files are not in use. */
   links?: LinkedFiles | undefined;
 }
 
 export interface Awaited {
   account: string;
-  /** The dataset's, for what is said when its bytes cannot be had. */
+  /** Name of the dataset, for error messages. */
   name: string;
   ms: number;
   signal?: AbortSignal | undefined;
@@ -40,7 +42,9 @@ export class DatasetFiles {
     this.through = new ReadThrough(deps);
   }
 
-  /** What can be read at once; undefined: it is not here, or not as it was linked. */
+  /**
+   * Returns the file's local path without fetching. Undefined if it is not on this node, or a linked file has changed.
+   */
   async here(file: MainFile | undefined, name: string): Promise<SeenFile | undefined> {
     if (file === undefined) return undefined;
     const { id, linked } = file;
@@ -49,7 +53,10 @@ export class DatasetFiles {
     return path === undefined ? undefined : { id, path };
   }
 
-  /** Waits for bytes that are only elsewhere. Errors: `datasets/elsewhere`, `file-sources/linked-elsewhere`, `file-sources/linked-changed`. */
+  /**
+   * Returns the file's local path, first fetching it from another holder if necessary.
+   * @throws `datasets/elsewhere`, `file-sources/linked-elsewhere`, `file-sources/linked-changed`
+   */
   async bring({ id, linked }: MainFile, { account, name, ms, signal }: Awaited): Promise<SeenFile> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
@@ -66,16 +73,16 @@ export class DatasetFiles {
   }
 
   /**
-   * Gives what reads the file, as soon as a holder has begun to send it. `ms` is the wait for each piece, not for the whole.
-   * Errors: those of `bring`.
+   * Returns a function that streams the file, as soon as a holder starts sending it. `ms` is the timeout per chunk.
+   * @throws The same errors as `bring`
    */
-  async open(file: MainFile, awaited: Awaited): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
+  async open(file: MainFile, options: Awaited): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
     const { bringBlob } = this.deps;
     const { id, size, linked } = file;
-    const { account, name, ms: waitMs, signal } = awaited;
-    const isHere = linked === undefined && this.deps.blobs.has(id) && (await this.isIntact(id));
-    if (isHere || linked !== undefined || bringBlob === undefined) {
-      if (!isHere) await this.bring(file, awaited);
+    const { account, name, ms: waitMs, signal } = options;
+    const isLocal = linked === undefined && this.deps.blobs.has(id) && (await this.isIntact(id));
+    if (isLocal || linked !== undefined || bringBlob === undefined) {
+      if (!isLocal) await this.bring(file, options);
       return (range) => this.read(file, name, range);
     }
     const { through } = this;
@@ -85,20 +92,20 @@ export class DatasetFiles {
       signal,
       fetch: (limit, onComing) => bringBlob(account, id, limit, onComing, size),
     };
-    const elsewhere = (cause: unknown) => datasetErrors('elsewhere', { name }, { cause });
-    await through.open(reading).catch((cause: unknown) => Promise.reject(elsewhere(cause)));
+    const unavailable = (cause: unknown) => datasetErrors('elsewhere', { name }, { cause });
+    await through.open(reading).catch((cause: unknown) => Promise.reject(unavailable(cause)));
     return async function* (range = { start: 0, end: size }) {
       try {
         yield* through.read(reading, range);
       } catch (cause) {
-        throw elsewhere(cause);
+        throw unavailable(cause);
       }
     };
   }
 
-  /** The bytes from `start` up to and without `end` of a file that `bring` has found here. */
+  /** Streams bytes `start` to `end` (exclusive) of a file that is already on this node; see `bring`. */
   read({ id, size, linked }: MainFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
-    if (size === 0) return nothing();
+    if (size === 0) return emptyStream();
     return linked ? this.linksFor(linked, name).read(linked, name, range) : this.deps.blobs.read(id, range);
   }
 
@@ -113,4 +120,4 @@ export class DatasetFiles {
   }
 }
 
-async function* nothing(): AsyncIterable<Uint8Array> {}
+async function* emptyStream(): AsyncIterable<Uint8Array> {}

@@ -1,6 +1,7 @@
 /**
- * A user's datasets: reading, listing, changing, and opening their content. Every change is an entry of her log; the
- * content is opened from the blob store, and fetched from another holder first when this node does not have it yet.
+ * This folder implements datasets: their state, content, listing and changes. This file is the service that the API
+ * calls. Every change is an entry in the user's account log. Content is read from the blob store, and is fetched from
+ * another holder if this node lacks it.
  */
 
 import { type ContentFile, type EntryPayload, type Inspected, mainFile } from '../../../protocol/account/entries.js';
@@ -45,14 +46,14 @@ export interface DatasetsDeps extends DatasetFilesDeps {
 
 export type DatasetChange = Omit<EntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
 
-/** Content ready to be sent. */
+/** A dataset whose content has been opened for streaming. */
 export interface OpenDataset {
   facts: DatasetFacts;
-  /** `blob` names the bytes, also those of a linked file, which is no blob. */
+  /** The opened file. For a linked file, `blob` identifies the content but is not in the blob store. */
   file: ContentFile;
   size: number;
   mimetype: string;
-  /** From `start` up to and without `end`. */
+  /** Streams the content, or only bytes `start` to `end` (exclusive). */
   stream(range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
 }
 
@@ -63,15 +64,15 @@ export interface ArchiveMember {
   file?: string | undefined;
 }
 
-/** Items one request may change. */
+/** Maximum number of items that one request may change. */
 export const BULK_ITEMS_MAX = 10_000;
-/** How long a download waits for bytes that are only elsewhere. */
+/** How long a download waits for content that must be fetched from another holder. */
 const FETCH_DEADLINE_MS = 60_000;
-/** A change of datatype waits for them this long, if they are no more than so many: it works without them, too. */
-const LOOK_FETCH_DEADLINE_MS = 10_000;
-const LOOK_FETCH_BYTES_MAX = 64 * 1024 ** 2;
-/** What a change of many datatypes may spend on looking at the bytes; the rest keeps what was seen before. */
-const BULK_LOOK_MS = 20_000;
+/** How long a datatype change waits for remote content of limited size. The change also works without the content. */
+const INSPECT_FETCH_DEADLINE_MS = 10_000;
+const INSPECT_FETCH_BYTES_MAX = 64 * 1024 ** 2;
+/** Time budget for inspecting content in a bulk datatype change. Remaining datasets keep their previous metadata. */
+const BULK_INSPECT_MS = 20_000;
 
 export class Datasets {
   private readonly files: DatasetFiles;
@@ -80,7 +81,7 @@ export class Datasets {
     this.files = new DatasetFiles(deps);
   }
 
-  /** The same service on a stand-in for the log, such as a library's. */
+  /** Returns a copy of this service that writes to a substitute log, such as a data library's. */
   through(log: DatasetsDeps['log']): Datasets {
     return new Datasets({ ...this.deps, log, changes: undefined });
   }
@@ -89,7 +90,10 @@ export class Datasets {
     return datasetFacts(view, record, this.deps.activity);
   }
 
-  /** Errors: `datasets/not-found`, `datasets/not-in-history`. */
+  /**
+   * Returns a dataset with its computed state.
+   * @throws `datasets/not-found`, `datasets/not-in-history`
+   */
   get(view: AccountView | undefined, id: string, history?: string): DatasetFacts {
     const record = view?.get('dataset', id);
     if (view === undefined || record === undefined) throw datasetErrors('not-found', { id });
@@ -97,7 +101,10 @@ export class Datasets {
     return this.facts(view, record);
   }
 
-  /** The view itself, when the dataset is in it. Errors: `datasets/not-found`. */
+  /**
+   * Checks that the account view contains the dataset, and returns the view.
+   * @throws `datasets/not-found`
+   */
   held(view: AccountView | undefined, id: string): AccountView {
     if (view?.get('dataset', id) === undefined) throw datasetErrors('not-found', { id });
     return view;
@@ -116,18 +123,18 @@ export class Datasets {
     return listItems(view, [history], query, this.deps.activity);
   }
 
-  /** As `items`, in slices. */
+  /** Returns all items of a history, loading them in batches that yield to the event loop. */
   allItems(view: AccountView, history: string): Promise<ItemFacts[]> {
     return allItems(view, [history], this.deps.activity);
   }
 
-  /** As `list`, for a page of any length; without a history as `listAll`. */
+  /** Returns a lazily loaded page of items, of any length. Searches all histories if `history` is undefined. */
   longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LongPage> {
     const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
     return longPage(view, histories, query, this.deps.activity);
   }
 
-  /** Datasets and collections of every history. */
+  /** Lists the matching datasets and collections across all of the account's histories. */
   listAll(view: AccountView, query: ContentsQuery): ContentsPage {
     const histories = Array.from(view.list('history'), ({ id }) => id);
     return listItems(view, histories, query, this.deps.activity);
@@ -135,34 +142,37 @@ export class Datasets {
 
   async update(account: string, id: string, change: DatasetChange): Promise<DatasetFacts> {
     if (change.extension === undefined) return this.write(account, id, change, undefined);
-    this.knownDatatype(change.extension);
+    this.requireKnownDatatype(change.extension);
     const facts = this.get(await this.deps.log.view(account), id);
-    const file = await this.soonHere(account, facts);
-    const seen = file && (await look(this.deps, file, change.extension));
+    const file = await this.fetchIfQuick(account, facts);
+    const inspected = file && (await look(this.deps, file, change.extension));
     const wrong = await wronglyPacked(this.deps, facts.record.name, facts.content, file, change.extension);
     if (wrong) throw wrong;
-    return this.write(account, id, { ...change, extension: seen?.extension ?? change.extension }, seen);
+    return this.write(account, id, { ...change, extension: inspected?.extension ?? change.extension }, inspected);
   }
 
   /**
-   * Gives it the datatype that its bytes speak for.
-   * Errors: `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`.
+   * Detects the dataset's datatype from its content, and saves it.
+   * @throws `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`
    */
   async detectDatatype(account: string, id: string): Promise<DatasetFacts> {
-    const { file } = await this.looked(account, id);
+    const { file } = await this.getWithLocalContent(account, id);
     const extension = await this.deps.datatypes.sniff(file.path);
     return this.write(account, id, { extension }, await look(this.deps, file, extension));
   }
 
-  /** Forgets what was said of its metadata by hand: its bytes say it. Errors: as `detectDatatype`. */
+  /**
+   * Detects the dataset's metadata from its content, discarding manual edits.
+   * @throws The same errors as `detectDatatype`
+   */
   async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<DatasetFacts> {
-    const { file, facts } = await this.looked(account, id);
+    const { file, facts } = await this.getWithLocalContent(account, id);
     return this.write(account, id, {}, await look(this.deps, file, facts.extension, validates));
   }
 
   /**
-   * A file of the account's that belongs to no dataset is here then: the long log of a job, the lengths of a custom build.
-   * Errors: `datasets/elsewhere`.
+   * Fetches a blob that belongs to no dataset, such as a long job log or a custom build's chromosome lengths.
+   * @throws `datasets/elsewhere`
    */
   async bring(account: string, blob: string, name: string, signal: AbortSignal): Promise<void> {
     await this.files.bring({ id: blob, size: 0 }, { account, name, ms: FETCH_DEADLINE_MS, signal });
@@ -172,15 +182,15 @@ export class Datasets {
     account: string,
     id: string,
     change: DatasetChange,
-    seen: Inspected | undefined,
+    inspected: Inspected | undefined,
   ): Promise<DatasetFacts> {
     const { view } = await this.deps.log.append(account, (now) => {
-      const record = changeable(now, id);
+      const record = requireMutableDataset(now, id);
       if (record.purged && (change.deleted === false || change.visible !== undefined)) {
         throw datasetErrors('is-purged', { name: record.name });
       }
       const fields: JsonObject = {};
-      for (const [field, value] of Object.entries({ ...seenFields(record, seen), ...change })) {
+      for (const [field, value] of Object.entries({ ...seenFields(record, inspected), ...change })) {
         if (value !== undefined) fields[field] = value as JsonObject;
       }
       return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
@@ -188,18 +198,18 @@ export class Datasets {
     return this.get(view, id);
   }
 
-  /** Its bytes, when they can be had soon. */
-  private async soonHere(account: string, facts: DatasetFacts): Promise<SeenFile | undefined> {
+  /** Returns the dataset's primary file if it is on this node or can be fetched quickly. */
+  private async fetchIfQuick(account: string, facts: DatasetFacts): Promise<SeenFile | undefined> {
     const main = mainFile(facts.content);
     const { name } = facts.record;
     if (main === undefined || facts.purged) return undefined;
-    const here = await this.files.here(main, name);
-    if (here !== undefined || facts.size > LOOK_FETCH_BYTES_MAX) return here;
-    return this.files.bring(main, { account, name, ms: LOOK_FETCH_DEADLINE_MS }).catch(() => undefined);
+    const local = await this.files.here(main, name);
+    if (local !== undefined || facts.size > INSPECT_FETCH_BYTES_MAX) return local;
+    return this.files.bring(main, { account, name, ms: INSPECT_FETCH_DEADLINE_MS }).catch(() => undefined);
   }
 
-  /** With its bytes here. */
-  private async looked(account: string, id: string): Promise<{ facts: DatasetFacts; file: SeenFile }> {
+  /** Returns the dataset and the local path of its content, fetching the content if necessary. */
+  private async getWithLocalContent(account: string, id: string): Promise<{ facts: DatasetFacts; file: SeenFile }> {
     const facts = this.get(await this.deps.log.view(account), id);
     const { name } = facts.record;
     if (facts.purged) throw datasetErrors('is-purged', { name });
@@ -209,18 +219,20 @@ export class Datasets {
     return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
   }
 
-  /** `stopsJob` false: what is being made of it goes on, as long as the dataset can be had back. */
+  /** Deletes or purges a dataset. If `stopsJob` is false, the job that produces the dataset is not cancelled. */
   async delete(
     account: string,
     id: string,
     options: { purge: boolean; stopsJob?: boolean | undefined },
   ): Promise<DatasetFacts> {
-    const { view } = await this.deps.log.append(account, (now) => deletion(changeable(now, id), options.purge));
+    const { view } = await this.deps.log.append(account, (now) =>
+      deletion(requireMutableDataset(now, id), options.purge),
+    );
     if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
     return this.get(view, id);
   }
 
-  /** They may be of any history; each succeeds or fails for itself. */
+  /** Deletes datasets from any of the account's histories. Each succeeds or fails independently. */
   async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
     if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const errors: BulkResult['errors'] = [];
@@ -231,7 +243,9 @@ export class Datasets {
           yield;
           const record = now.get('dataset', id);
           const history = record && now.get('history', record.history);
-          const message = record ? 'Its history cannot be changed any more.' : 'There is no such dataset.';
+          const message = record
+            ? 'The history of this dataset is archived or purged, and cannot be changed.'
+            : 'There is no such dataset.';
           if (record && !history?.purged && !history?.archived) yield* deletion(record, options.purge);
           else errors.push({ item: { kind: 'dataset', id }, message });
         }
@@ -244,12 +258,18 @@ export class Datasets {
     return { successes: ids.length - errors.length, errors };
   }
 
-  /** Errors: `datasets/is-purged`. */
+  /**
+   * Restores a deleted dataset.
+   * @throws `datasets/is-purged`
+   */
   undelete(account: string, id: string): Promise<DatasetFacts> {
     return this.update(account, id, { deleted: false });
   }
 
-  /** Into one of the account's histories; `source` is the view that holds the original. See `CopyTarget` for `mayRead`. */
+  /**
+   * Copies a dataset from the account view `source` into one of the account's histories. See `CopyTarget` for
+   * `mayRead`.
+   */
   async copy(
     account: string,
     source: AccountView,
@@ -258,7 +278,7 @@ export class Datasets {
     mayRead?: MayRead,
   ): Promise<DatasetFacts> {
     const holder = asHolderOf(source, id);
-    const original = existing(source, id);
+    const original = requireDataset(source, id);
     if (original.purged) throw datasetErrors('purged', { name: original.name });
     const copy = this.deps.ids.next();
     const { view } = await this.deps.log.append(account, (now) => {
@@ -279,20 +299,23 @@ export class Datasets {
     return this.get(view, copy);
   }
 
-  /** Each item succeeds or fails for itself; after a crash the node finishes what it began (decision 051). */
+  /**
+   * Applies an operation to many items. Each succeeds or fails independently, and the node resumes the operation after
+   * a crash (decision 051).
+   */
   async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
-    const seen = new Map<string, Inspected | string>();
+    const inspected = new Map<string, Inspected | string>();
     if (action.operation === 'change_datatype') {
-      this.knownDatatype(action.datatype);
-      await this.lookAtAll(account, items, action.datatype, seen);
+      this.requireKnownDatatype(action.datatype);
+      await this.inspectAll(account, items, action.datatype, inspected);
     }
     const errors: BulkResult['errors'] = [];
     await writerOf(this.deps).write(account, {
       name: 'changing many items',
       steps(now) {
         requireMutableHistory(now, history);
-        return bulkSteps(now, { history, items, action }, seen, errors);
+        return bulkSteps(now, { history, items, action }, inspected, errors);
       },
     });
     if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
@@ -300,8 +323,9 @@ export class Datasets {
   }
 
   /**
-   * The content, or one of its extra files. Bytes that are only elsewhere are read while they come.
-   * Errors: `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`, `datasets/elsewhere`.
+   * Opens a dataset's content or one of its extra files. Remote content is streamed while it is being fetched.
+   * @throws `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`,
+   * `datasets/elsewhere`
    */
   async open(
     view: AccountView,
@@ -318,8 +342,8 @@ export class Datasets {
       throw datasetErrors('no-such-file', { name, file: options.file });
     }
     if (main === undefined) throw noContent(facts);
-    const awaited = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
-    const stream = await this.files.open(main, awaited);
+    const fetchOptions = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
+    const stream = await this.files.open(main, fetchOptions);
     const { id: blob, size } = main;
     return {
       facts,
@@ -330,7 +354,7 @@ export class Datasets {
     };
   }
 
-  /** Fetches ahead of a reader who opens these in order; see `fetchAhead`. Members without a dataset are skipped. */
+  /** Prefetches archive members that will be read in order; see `fetchAhead`. Members without a dataset are skipped. */
   fetchAhead(members: readonly ArchiveMember[], signal: AbortSignal): (index: number) => void {
     const { blobs, bringBlob } = this.deps;
     const missing = ({ view, dataset, file }: ArchiveMember) => {
@@ -348,7 +372,7 @@ export class Datasets {
     );
   }
 
-  /** The first bytes as text, cut at a line where there is one. */
+  /** Returns the start of a dataset's content as text, truncated at a line break if possible. */
   async text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
     const open = await this.open(view, id);
     if (open.size === 0) return { text: '', truncated: false };
@@ -361,33 +385,36 @@ export class Datasets {
     return { text: lastLine > 0 ? text.slice(0, lastLine + 1) : text, truncated };
   }
 
-  /** Those whose bytes are here, one after the other, as long as there is time; a text is why one cannot be changed. */
-  private async lookAtAll(
+  /**
+   * Inspects the datasets with local content, one at a time, until the time budget runs out. Stores each result, or a
+   * message explaining why the datatype cannot be changed, in the map.
+   */
+  private async inspectAll(
     account: string,
     items: readonly ItemRef[],
     extension: string,
-    seen: Map<string, Inspected | string>,
+    inspected: Map<string, Inspected | string>,
   ): Promise<void> {
     const view = await this.deps.log.view(account);
-    const until = this.deps.clock.monotonic() + BULK_LOOK_MS;
-    const slices = new Slices('looking at many datasets');
+    const until = this.deps.clock.monotonic() + BULK_INSPECT_MS;
+    const slices = new Slices('inspecting datasets');
     for (const record of datasetsAmong(view, items)) {
       if (slices.isDue()) await slices.pause();
       const { id } = record;
-      if (record.purged || seen.has(id)) continue;
+      if (record.purged || inspected.has(id)) continue;
       const content = contentOf(view, record);
       const file = await this.files.here(mainFile(content), record.name);
       const wrong = await wronglyPacked(this.deps, record.name, content, file, extension);
-      if (wrong) seen.set(id, describeError(wrong));
+      if (wrong) inspected.set(id, describeError(wrong));
       else if (file !== undefined && this.deps.clock.monotonic() <= until) {
-        // One that cannot be looked at leaves the others alone; `bulkDrafts` says what becomes of it.
+        // A failed inspection does not affect other datasets; `bulkDrafts` handles the missing result.
         const one = await look(this.deps, file, extension).catch(() => undefined);
-        if (one !== undefined) seen.set(id, one);
+        if (one !== undefined) inspected.set(id, one);
       }
     }
   }
 
-  private knownDatatype(extension: string): void {
+  private requireKnownDatatype(extension: string): void {
     if (extension !== 'auto' && this.deps.datatypes.get(extension) === undefined) {
       throw datasetErrors('unknown-datatype', { extension });
     }
@@ -409,23 +436,26 @@ function withoutContent({ record: { name }, info, state }: DatasetFacts) {
 
 function noContent({ record: { name }, info, state, content }: DatasetFacts) {
   if (state === 'deferred') return datasetErrors('deferred', { name, uri: content?.origin?.uri ?? 'its source' });
-  return datasetErrors('no-content', { name, reason: info || 'its job wrote nothing' });
+  return datasetErrors('no-content', { name, reason: info || 'its job produced no output' });
 }
 
-function existing(view: AccountView, id: string): DatasetRecord {
+function requireDataset(view: AccountView, id: string): DatasetRecord {
   const record = view.get('dataset', id);
   if (record === undefined) throw datasetErrors('not-found', { id });
   return record;
 }
 
-/** Errors: `datasets/not-found`, `histories/immutable`. */
-function changeable(view: AccountView, id: string): DatasetRecord {
-  const record = existing(view, id);
+/**
+ * Returns a dataset's record, checking that its history can be changed.
+ * @throws `datasets/not-found`, `histories/immutable`
+ */
+function requireMutableDataset(view: AccountView, id: string): DatasetRecord {
+  const record = requireDataset(view, id);
   requireMutableHistory(view, record.history);
   return record;
 }
 
-/** The extra file with this path, or without a path the primary file. */
+/** Finds the extra file with the given path, or the primary file if no path is given. */
 function storedFile(files: readonly ContentFile[], extra: string | undefined): ContentFile | undefined {
   return files.find(({ role, path }) =>
     extra === undefined ? role === 'primary' : role !== 'primary' && path === extra,

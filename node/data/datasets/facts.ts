@@ -1,6 +1,7 @@
 /**
- * What can be said of a dataset now. Nothing of it is stored: state, size and content come from the outcome of its job
- * (or from itself, when it is a copy), so a merge of two logs can never leave a state that contradicts the content.
+ * Computes the current state of datasets and collections. None of it is stored: state, size and content are derived
+ * from the job's outcome (or from the record, for a copy), so merging two logs cannot leave a state that contradicts
+ * the content.
  */
 import type { Content } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -34,7 +35,7 @@ export const DATASET_STATES = [
 
 export type DatasetState = (typeof DATASET_STATES)[number];
 
-/** States after which a dataset changes no more by itself. */
+/** Terminal dataset states, which only change through a user action. */
 export const SETTLED: ReadonlySet<DatasetState> = new Set([
   'ok',
   'empty',
@@ -44,22 +45,22 @@ export const SETTLED: ReadonlySet<DatasetState> = new Set([
   'discarded',
 ]);
 
-/** What this node knows of the jobs it works on. */
+/** In-memory state of the jobs that this node is processing. */
 export interface JobActivity {
-  /** PeerId of this node; undefined: what is linked is taken to be here. */
+  /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
   readonly node?: string | undefined;
   local(job: string): LocalJobState | undefined;
-  /** When the local state last changed, milliseconds; 0 when it has not. */
+  /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
-  /** The follower is told of the account's jobs for as long as somebody else holds it. */
+  /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
   follow?(account: string, follower: JobFollower): void;
 }
 
-/** For those who ask nothing about jobs under way. */
+/** An empty `JobActivity`, for callers that do not need the state of unfinished jobs. */
 export const NO_ACTIVITY: JobActivity = { local: () => undefined, touchedAt: () => 0 };
 
 export interface JobFollower {
-  /** `local` or `touchedAt` may say something else of it than before. */
+  /** Called when `JobActivity.local` or `JobActivity.touchedAt` may have changed for the job. */
   jobMoved(job: string): void;
 }
 
@@ -74,7 +75,7 @@ export interface DatasetFacts {
   genomeBuild: string;
   size: number;
   info: string;
-  /** What people call the only node that has its data, when that is another. */
+  /** Display name of the node that has the dataset's linked file, if that is not this node. */
   staysAt: string | undefined;
   metadata: JsonObject;
   job: JobRecord | undefined;
@@ -90,9 +91,9 @@ export interface CollectionFacts {
   record: CollectionRecord;
   id: string;
   hid: number;
-  /** How many of the datasets in it, however deep, are in which state. */
+  /** Number of datasets in each state, including those in nested collections. */
   states: Partial<Record<DatasetState, number>>;
-  /** How many of the jobs that make it are in which state. */
+  /** Number of jobs in each state, among the jobs that produce the collection. */
   jobs: Partial<Record<JobState, number>>;
   population: Population;
   state: DatasetState;
@@ -109,14 +110,14 @@ export type ItemFacts = DatasetFacts | CollectionFacts;
 
 export function datasetState(view: AccountView, dataset: DatasetRecord, activity: JobActivity): DatasetState {
   const content = contentOf(view, dataset);
-  // The log marks a file without bytes as `empty`. Galaxy calls it `ok`, and its clients refuse any other state.
+  // The account log marks a zero-byte file as `empty`. Galaxy calls it `ok`, and its clients reject any other state.
   if (content) return content.deferred ? 'deferred' : content.state === 'empty' ? 'ok' : content.state;
   const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
   if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
   return stateWithoutContent(jobState(job, activity.local(job.id)));
 }
 
-/** The state of what a job is to make, and has said nothing of. */
+/** Maps a job's state to the state of an output for which the job has reported no content. */
 function stateWithoutContent(state: JobState): DatasetState {
   switch (state) {
     case 'new':
@@ -130,7 +131,7 @@ function stateWithoutContent(state: JobState): DatasetState {
     case 'stopped':
     case 'skipped':
       return 'discarded';
-    // The job has ended and said nothing of this output.
+    // The job finished without reporting this output.
     case 'ok':
     case 'error':
     case 'failed':
@@ -142,13 +143,13 @@ const UNDECIDED = new Set(['auto', '_sniff_', '']);
 
 export function datasetFacts(view: AccountView, record: DatasetRecord, activity: JobActivity): DatasetFacts {
   const content = contentOf(view, record);
-  const maker = makerOf(view, record);
-  const job = maker && view.get('job', maker.job);
+  const producer = makerOf(view, record);
+  const job = producer && view.get('job', producer.job);
   // A finished copy may be shared without its original, so it does not quote the job's messages.
   const reporting = record.copiedFrom !== undefined && record.content ? undefined : job;
   const linked = content?.linked;
-  const isHere = linked === undefined || activity.node === undefined || linked.node === activity.node;
-  const staysAt = isHere ? undefined : linked.nodeName;
+  const isLocal = linked === undefined || activity.node === undefined || linked.node === activity.node;
+  const staysAt = isLocal ? undefined : linked.nodeName;
   return {
     kind: 'dataset',
     record,
@@ -159,7 +160,7 @@ export function datasetFacts(view: AccountView, record: DatasetRecord, activity:
     extension: UNDECIDED.has(record.extension) ? (content?.extension ?? record.extension) : record.extension,
     genomeBuild: record.genomeBuild ?? '?',
     size: content?.size ?? 0,
-    info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || whyWaiting(reporting, activity)),
+    info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || getWaitReason(reporting, activity)),
     staysAt,
     metadata: metadataOf(content, record),
     job,
@@ -173,37 +174,37 @@ export function datasetFacts(view: AccountView, record: DatasetRecord, activity:
 
 function withLink(content: Content | undefined, staysAt: string | undefined, info: string): string {
   if (content?.linked === undefined) return info;
-  const words =
+  const text =
     staysAt === undefined
-      ? `Linked to ${content.linked.uri}, not copied: there is no other copy.`
-      : `The data stays at ${staysAt}: it is a file there that was linked, not copied.`;
-  return [words, info].filter(Boolean).join('\n');
+      ? `Linked to ${content.linked.uri}. The file was not copied, so there is no other copy.`
+      : `The data is only available at ${staysAt}, because the file there was linked instead of copied.`;
+  return [text, info].filter(Boolean).join('\n');
 }
 
-/** The word of a tool is for all that it made; of an upload each file has its own. */
+/** Returns a dataset's info text. A tool job's message applies to all outputs, but each uploaded file has its own. */
 function infoOf(content: Content | undefined, job: JobRecord | undefined): string {
   if (content && job && isUpload(job)) return content.info;
   return failureOf(job) || content?.info || '';
 }
 
-/** It goes on when something has been done, and that its user can only see to when she knows what it waits for. */
-function whyWaiting(job: JobRecord | undefined, activity: JobActivity): string {
+/** Returns the reason why a job is blocked or paused, so that the user can resolve it; otherwise an empty string. */
+function getWaitReason(job: JobRecord | undefined, activity: JobActivity): string {
   const local = job && activity.local(job.id);
   if (!job || local === undefined || job.outcome) return '';
   return local.notice ?? (jobState(job, local) === 'paused' ? local.reason : '');
 }
 
-/** Lines of what a failed tool wrote that are shown beside its dataset, from the end: there the reason stands. */
+/** Number of trailing stderr lines shown with a failed dataset. The cause is usually in the last lines. */
 const REASON_LINES = 5;
 const REASON_CHARS = 500;
 
-/** What a job's end says of its datasets: of a failure the tool's own last words too, not the exit code alone. */
+/** Returns a finished job's message for its datasets. For a failed job, this includes the end of the tool's stderr. */
 export function failureOf(job: JobRecord | undefined): string {
   const { state, message = '', stderr = '' } = job?.outcome ?? {};
   if (state !== 'error') return message;
   const lines = stderr.split('\n').filter((line) => line.trim() !== '' && !message.includes(line.trim()));
-  const words = lines.slice(-REASON_LINES).join('\n').slice(-REASON_CHARS);
-  return [message, words].filter(Boolean).join('\n');
+  const text = lines.slice(-REASON_LINES).join('\n').slice(-REASON_CHARS);
+  return [message, text].filter(Boolean).join('\n');
 }
 
 export function collectionFacts(view: AccountView, record: CollectionRecord, activity: JobActivity): CollectionFacts {
@@ -237,7 +238,7 @@ export function collectionFacts(view: AccountView, record: CollectionRecord, act
     states,
     jobs: jobStates,
     population,
-    state: worst(population.is === 'ok' ? states : { ...states, ...stillWithout(jobStates) }),
+    state: worst(population.is === 'ok' ? states : { ...states, ...predictElementStates(jobStates) }),
     extensions: [...extensions].sort(),
     genomeBuilds: [...genomeBuilds].sort(),
     elementsDeleted,
@@ -248,15 +249,15 @@ export function collectionFacts(view: AccountView, record: CollectionRecord, act
   };
 }
 
-/** What the datasets will be in that nobody knows of yet. */
-function stillWithout(jobs: Partial<Record<JobState, number>>): Partial<Record<DatasetState, number>> {
+/** Derives dataset states from job states, for collection elements that have not been discovered yet. */
+function predictElementStates(jobs: Partial<Record<JobState, number>>): Partial<Record<DatasetState, number>> {
   return Object.fromEntries(
     (Object.keys(jobs) as JobState[]).filter((state) => state !== 'ok').map((state) => [stateWithoutContent(state), 1]),
   );
 }
 
-/** What a set of datasets is in together: what still moves first, then what failed. */
-const RANK: readonly DatasetState[] = [
+/** Precedence of states when summarising several datasets: errors first, then unfinished states. */
+const STATE_PRECEDENCE: readonly DatasetState[] = [
   'error',
   'failed_metadata',
   'paused',
@@ -270,10 +271,10 @@ const RANK: readonly DatasetState[] = [
 ];
 
 function worst(states: Partial<Record<DatasetState, number>>): DatasetState {
-  return RANK.find((state) => (states[state] ?? 0) > 0) ?? 'ok';
+  return STATE_PRECEDENCE.find((state) => (states[state] ?? 0) > 0) ?? 'ok';
 }
 
-/** Every item of a history, with what can be said of it. */
+/** Returns all datasets and collections of a history, with their computed state. */
 export function historyItems(view: AccountView, history: string, activity: JobActivity): ItemFacts[] {
   const { datasets, collections } = view.items(history);
   return [

@@ -3,17 +3,17 @@ import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 
-/** These bound what a stalled or abandoned download fetches in vain. The last file that starts may be of any size. */
+/** Prefetch window, which limits what a stalled or abandoned download wastes. The last file started may exceed it. */
 export const AHEAD_BYTES_MAX = 64 * 2 ** 20;
 export const AHEAD_FILES_MAX = 1024;
 
 export interface FetchAheadDeps<T> {
-  /** The member's blob, if this node lacks it. */
+  /** Returns the archive member's blob if this node lacks it. */
   missing(member: T): BlobRef | undefined;
   fetch(member: T, file: BlobRef, signal: AbortSignal): Promise<void>;
 }
 
-/** Call the result with a member's index when its turn comes. Nothing is fetched before the first call. */
+/** Creates a prefetcher. Call it with each member's index as reading reaches that member; the first call starts it. */
 export function fetchAhead<T>(
   deps: FetchAheadDeps<T>,
   members: readonly T[],
@@ -23,7 +23,7 @@ export function fetchAhead<T>(
   let position = -1;
 
   async function* due(): AsyncGenerator<BlobRef & { member: T }> {
-    /** The bytes that were missing before each member. */
+    /** Cumulative size of the missing files before each member. */
     const offsets: number[] = [];
     let bytes = 0;
     for (const [index, member] of members.entries()) {
@@ -38,7 +38,7 @@ export function fetchAhead<T>(
     }
   }
 
-  // The reader fetches each missing file itself too, and reports the failure when it gets there.
+  // Prefetch errors are ignored: the reader also fetches each missing file, and reports the failure then.
   const ignore = () => {};
   return (index) => {
     const isFirst = position < 0;

@@ -1,6 +1,6 @@
 /**
- * Custom builds: genomes that a user named herself. Tools read the lengths of their chromosomes as those of a genome that the
- * operator put on the node; a dataset that is marked with one keeps the mark when the build is deleted.
+ * Custom builds: genomes defined by a user. Tools read their chromosome lengths like those of a genome installed by the
+ * operator. A dataset keeps its build key when the custom build is deleted.
  */
 import type { AccountView, GenomeBuildRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -26,7 +26,7 @@ export interface Chromosome {
 }
 
 const BUILDS_MAX = 1000;
-/** An assembly in many pieces has some hundred thousand. */
+/** Maximum number of chromosomes in a build. A fragmented assembly has a few hundred thousand sequences. */
 const CHROMOSOMES_MAX = 2_000_000;
 const NAME_CHARS_MAX = 1024;
 
@@ -34,7 +34,9 @@ export class GenomeBuilds {
   constructor(private readonly deps: GenomeBuildsDeps) {}
 
   /**
-   * Errors: `datasets/build-taken`, `datasets/too-many-builds`, `datasets/no-chromosomes`, those of `Datasets.open`.
+   * Creates a custom build from a list of chromosome lengths or from a FASTA dataset.
+   * @throws `datasets/build-taken`, `datasets/too-many-builds`, `datasets/no-chromosomes`, and the errors of
+   * `Datasets.open`
    */
   async add(
     view: AccountView,
@@ -42,7 +44,7 @@ export class GenomeBuilds {
     source: LengthsSource,
   ): Promise<GenomeBuildRecord> {
     const { ids, log, clock, blobs } = this.deps;
-    refuseTaken(view, key);
+    checkCanAddBuild(view, key);
     const found =
       'text' in source
         ? chromosomesIn(source.text)
@@ -51,7 +53,7 @@ export class GenomeBuilds {
     const lengths = await blobs.put(linesOf(found));
     const id = ids.next();
     const { view: after } = await log.append(view.account, (now) => {
-      refuseTaken(now, key);
+      checkCanAddBuild(now, key);
       const payload = {
         id,
         createdAt: clock.now(),
@@ -66,7 +68,10 @@ export class GenomeBuilds {
     return after.get('genomeBuild', id) as GenomeBuildRecord;
   }
 
-  /** Errors: `datasets/no-build`. */
+  /**
+   * Deletes the custom build with the given key.
+   * @throws `datasets/no-build`
+   */
   async remove(account: string, key: string): Promise<void> {
     await this.deps.log.append(account, (now) => {
       const found = buildsOf(now).filter((build) => build.key === key);
@@ -75,7 +80,10 @@ export class GenomeBuilds {
     });
   }
 
-  /** Errors: `datasets/elsewhere`. */
+  /**
+   * Reads a custom build's chromosome lengths, fetching the file if necessary.
+   * @throws `datasets/elsewhere`
+   */
   async chromosomes(account: string, { name, lengths }: GenomeBuildRecord, signal: AbortSignal): Promise<Chromosome[]> {
     const { blobs, datasets } = this.deps;
     await datasets.bring(account, lengths.blob, name, signal);
@@ -85,12 +93,14 @@ export class GenomeBuilds {
   }
 }
 
-/** Those that are offered, in order of creation. */
+/** Returns the account's non-deleted custom builds, in order of creation. */
 export function buildsOf(view: AccountView): GenomeBuildRecord[] {
   return [...view.list('genomeBuild')].filter(({ deleted }) => !deleted);
 }
 
-/** By the key of a build: the blob with the lengths of its chromosomes. Read once, when it is first asked. */
+/**
+ * Returns a function that maps a custom build's key to its chromosome-lengths blob. The builds are loaded on first use.
+ */
 export function ownLengths(view: AccountView): (key: string) => string | undefined {
   let known: Map<string, string> | undefined;
   return (key) => {
@@ -100,7 +110,7 @@ export function ownLengths(view: AccountView): (key: string) => string | undefin
   };
 }
 
-/** The file with the lengths of a build's chromosomes; undefined when there is no such build, or it is not here. */
+/** Returns the path of a custom build's chromosome-lengths file, or undefined if it is unknown or not on this node. */
 export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStore, 'path'>): string | undefined {
   const build = buildsOf(view).find((one) => one.key === key);
   try {
@@ -111,13 +121,13 @@ export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStor
   }
 }
 
-/** Lines of a name and a length, as people write them: what is no such line is left out. Pure. */
+/** Parses lines of the form `name length`. Other lines are ignored. */
 export function chromosomesIn(text: string): Chromosome[] {
   const found: Chromosome[] = [];
   for (const line of text.split('\n')) {
     const [, chrom = '', length = ''] =
       /^\s*(\S.*?)(?<=\S)\s+(\d{1,15})\s*$/.exec(line.slice(0, 2 * NAME_CHARS_MAX)) ?? [];
-    // Names stand in pages of many programs.
+    // Skip names with HTML special characters, because many programs insert chromosome names into web pages.
     if (chrom === '' || chrom.length > NAME_CHARS_MAX || /[<>&"']/.test(chrom)) continue;
     if (found.length >= CHROMOSOMES_MAX) throw datasetErrors('too-many-chromosomes', { max: CHROMOSOMES_MAX });
     found.push({ chrom, len: Number(length) });
@@ -125,7 +135,7 @@ export function chromosomesIn(text: string): Chromosome[] {
   return found;
 }
 
-/** Lengths of the sequences of a FASTA file. Any other file has none. */
+/** Returns the name and length of each sequence in a FASTA file, or an empty list for other formats. */
 export async function sequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<Chromosome[]> {
   const found: Chromosome[] = [];
   let header: string | undefined;
@@ -165,7 +175,7 @@ async function* linesOf(found: readonly Chromosome[]): AsyncIterable<Uint8Array>
   }
 }
 
-function refuseTaken(view: AccountView, key: string): void {
+function checkCanAddBuild(view: AccountView, key: string): void {
   const known = buildsOf(view);
   if (known.some((build) => build.key === key)) throw datasetErrors('build-taken', { key });
   if (known.length >= BUILDS_MAX) throw datasetErrors('too-many-builds', { max: BUILDS_MAX });

@@ -1,4 +1,7 @@
-/** What lists filter and order an item by. A row is small and holds no dataset's record, so one can be kept for every item. */
+/**
+ * Index rows, with the fields by which history items are filtered and sorted. A row is small and does not reference the
+ * dataset's record, so one can be cached for every item.
+ */
 import type { ContentFile } from '../../../protocol/account/entries.js';
 import { type CollectionRecord, hidOf } from '../../../protocol/account/records.js';
 import type { CollectionFacts, DatasetFacts, DatasetState, ItemFacts } from './facts.js';
@@ -25,14 +28,16 @@ export interface DatasetRow extends Row {
   annotation: string | null | undefined;
   tool: string | undefined;
   copiedFrom: string | undefined;
-  /** None when it is purged. */
+  /** The dataset's files; empty if the dataset is purged. */
   files: readonly ContentFile[];
 }
 
 export interface CollectionRow extends Row {
   kind: 'collection';
   collectionType: string;
-  /** They take a walk over all elements, which totals and most filters do without. */
+  /**
+   * Computes the collection's state. Lazy, because it visits all elements and totals and most filters do not need it.
+   */
   facts(): CollectionFacts;
 }
 
@@ -69,11 +74,11 @@ export function datasetRow(facts: DatasetFacts): DatasetRow {
   };
 }
 
-/** `factsOf` is called once at most. */
+/** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
 export function collectionRow(
   record: CollectionRecord,
   updatedAt: number,
-  factsOf: () => CollectionFacts,
+  computeInfo: () => CollectionFacts,
 ): CollectionRow {
   let facts: CollectionFacts | undefined;
   return {
@@ -91,7 +96,7 @@ export function collectionRow(
     updatedAt,
     collectionType: record.collectionType,
     facts: () => {
-      facts ??= factsOf();
+      facts ??= computeInfo();
       return facts;
     },
   };

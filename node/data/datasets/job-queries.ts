@@ -1,4 +1,4 @@
-/** Lists of a user's jobs. */
+/** Filters, sorts and pages a user's jobs. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
@@ -12,16 +12,16 @@ import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
 export interface JobQuery {
   states?: readonly string[] | undefined;
   tools?: readonly string[] | undefined;
-  /** Substrings of the tool's id, as Galaxy's `tool_ids_like` with `%`. */
+  /** Substrings of the tool id to match, like Galaxy's `tool_ids_like` with `%`. */
   toolsLike?: readonly string[] | undefined;
   history?: string | undefined;
-  /** Only these. */
+  /** Restricts the result to these job ids. */
   among?: ReadonlySet<string> | undefined;
-  /** As Galaxy's search field takes them: `tool:cat1`, `user:'ann@example.org'`, or a part of the tool's id. */
+  /** Search text in Galaxy's syntax: `tool:cat1`, `user:'ann@example.org'`, or part of a tool id. */
   words?: string | undefined;
-  /** The owner's, where words may speak of her. */
+  /** The job owner's e-mail address, if search terms may match it. */
   email?: string | undefined;
-  /** Milliseconds; bounds of the last change, both inclusive. */
+  /** Earliest update time to include, in milliseconds. `from` and `to` are both inclusive. */
   from?: number | undefined;
   to?: number | undefined;
   orderBy: 'update_time' | 'create_time';
@@ -29,12 +29,12 @@ export interface JobQuery {
   offset?: number | undefined;
 }
 
-/** Newest first. `state` is asked only of jobs without an outcome. */
+/** Returns the matching jobs, newest first. `state` is only called for jobs without an outcome. */
 export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobRecord) => JobState): JobRecord[] {
   const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
-  const fitsWords = jobWords(query.words, query.email);
+  const matchesSearch = jobWords(query.words, query.email);
   const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
-  // Importing and exporting a history are not part of its analysis, so it lists these jobs only by their tool id.
+  // Import and export jobs are not part of a history's analysis, so they are only listed when filtering by tool id.
   const isListed = ({ tool }: JobRow) => query.tools !== undefined || (tool !== IMPORT_TOOL && tool !== EXPORT_TOOL);
   const fits = (job: JobRow) =>
     (query.history === undefined || (job.history === query.history && isListed(job))) &&
@@ -43,7 +43,7 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
     (query.from === undefined || job.update_time >= query.from) &&
     (query.to === undefined || job.update_time <= query.to) &&
     (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
-    fitsWords(job);
+    matchesSearch(job);
   const rows = rowsFor(view, query);
   const kept: JobRow[] = [];
   for (let index = rows.length - 1; index >= 0 && kept.length < offset + limit; index--) {
@@ -53,12 +53,16 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
   return kept.slice(offset).map(recordOf);
 }
 
-/** To be awaited before `selectJobs`: what that would have to read at once is read in slices. */
+/**
+ * Updates the job index in batches that yield. Await this before `selectJobs`, which would otherwise block to do so.
+ */
 export async function catchUpJobs(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
   if (among === undefined) await jobRowsOf(view)?.backlog.shorten();
 }
 
-/** The jobs of some tools that `isWanted`, the newest first. No other job is read, and these in slices. */
+/**
+ * Returns the jobs of the given tools that satisfy `isWanted`, newest first. Loads only those tools' jobs, in batches.
+ */
 export async function jobsOfTools(
   view: AccountView,
   tools: readonly string[],
@@ -67,7 +71,7 @@ export async function jobsOfTools(
   await catchUpJobs(view);
   const rows = rowsFor(view, { orderBy: 'create_time' }).filter(({ tool }) => tools.includes(tool));
   const wanted: JobRecord[] = [];
-  await new Slices('looking through jobs').each(rows.reverse(), ({ id }) => {
+  await new Slices('searching jobs').each(rows.reverse(), ({ id }) => {
     const job = view.get('job', id);
     if (job !== undefined && isWanted(job)) wanted.push(job);
   });
@@ -98,16 +102,16 @@ const FIELDS = new Map([
   ['u', 'user'],
 ]);
 
-/** All words must fit; a text in quotes must be the whole value. */
+/** Compiles search text into a job filter. All terms must match; a quoted field value must match exactly. */
 export function jobWords(
-  words: string | undefined,
+  search: string | undefined,
   email: string | undefined,
 ): (job: Pick<JobRecord, 'tool'>) => boolean {
-  const terms = [...(words ?? '').matchAll(/(?:(\w+):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g)].map(
+  const terms = [...(search ?? '').matchAll(/(?:(\w+):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g)].map(
     ([whole, name = '', single, double, plain]) => {
       const field = FIELDS.get(name.toLowerCase());
       const exact = single ?? double;
-      // What looks like a field and is none is a word like others.
+      // A term with an unknown field prefix is treated as ordinary text.
       const text = (field === undefined ? (exact ?? whole) : (exact ?? plain ?? '')).toLowerCase();
       return { field, text, isWhole: field !== undefined && exact !== undefined };
     },
@@ -122,7 +126,7 @@ export function jobWords(
     });
 }
 
-/** By the ids alone: a copy of a dataset is another one. */
+/** Whether the job ran with the given inputs, comparing ids only: a copy of a dataset does not match. */
 export function ranWith(job: Pick<JobRecord, 'params'>, inputs: JsonObject): boolean {
   const nothing = new FoldedView('');
   return ranWithIn(nothing, job, wantedInputs(nothing, inputs));

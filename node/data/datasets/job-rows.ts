@@ -1,10 +1,10 @@
-/** A user's jobs in both orders that lists have, kept up to date from what the view says has changed. */
+/** An index of a user's jobs, sorted by creation and by update time, and updated from the view's change tracking. */
 
 import type { ViewChanges } from '../../../protocol/account/changes.js';
 import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import { Backlog } from '../histories/backlog.js';
 
-/** What a list asks of a job before it reads the record. */
+/** The fields by which jobs are filtered and sorted without loading their records. */
 export interface JobRow {
   id: string;
   history: string;
@@ -30,14 +30,14 @@ export function oldestFirst(order: JobOrder): (a: JobRow, b: JobRow) => number {
 export class JobRows {
   readonly backlog: Backlog;
   private readonly rows = new Map<string, JobRow>();
-  /** The oldest first: most changes are then near the end, where little has to move. */
+  /** Rows in each order, oldest first, so that most insertions are near the end and move few rows. */
   private readonly sorted: Record<JobOrder, JobRow[]> = { create_time: [], update_time: [] };
 
   constructor(view: AccountView, changed: Set<string>) {
     this.backlog = new Backlog([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
   }
 
-  /** The oldest first; true until the view changes. */
+  /** Returns the rows in the given order, oldest first. The array is valid until the account view changes. */
   by(order: JobOrder): readonly JobRow[] {
     this.backlog.clear();
     return this.sorted[order];
@@ -50,17 +50,17 @@ export class JobRows {
     for (const order of ORDERS) {
       const rows = this.sorted[order];
       if (before?.[order] === row[order]) {
-        rows[placeOf(rows, before, order)] = row;
+        rows[findPosition(rows, before, order)] = row;
         continue;
       }
-      if (before !== undefined) rows.splice(placeOf(rows, before, order), 1);
-      rows.splice(placeOf(rows, row, order), 0, row);
+      if (before !== undefined) rows.splice(findPosition(rows, before, order), 1);
+      rows.splice(findPosition(rows, row, order), 0, row);
     }
   }
 }
 
-/** Where it is, or belongs. */
-function placeOf(rows: readonly JobRow[], row: JobRow, order: JobOrder): number {
+/** Finds the row's index, or its insertion point, by binary search. */
+function findPosition(rows: readonly JobRow[], row: JobRow, order: JobOrder): number {
   const compare = oldestFirst(order);
   let [from, to] = [0, rows.length];
   while (from < to) {
@@ -71,12 +71,12 @@ function placeOf(rows: readonly JobRow[], row: JobRow, order: JobOrder): number 
   return from;
 }
 
-const known = new WeakMap<ViewChanges, JobRows>();
+const indexCache = new WeakMap<ViewChanges, JobRows>();
 
-/** Undefined: the view does not tell what changes. */
+/** Returns the cached job index of an account view, or undefined if the view does not track changes. */
 export function jobRowsOf(view: AccountView): JobRows | undefined {
   const { changes } = view;
   if (changes === undefined) return undefined;
-  if (!known.has(changes)) known.set(changes, new JobRows(view, changes.followJobs()));
-  return known.get(changes);
+  if (!indexCache.has(changes)) indexCache.set(changes, new JobRows(view, changes.followJobs()));
+  return indexCache.get(changes);
 }

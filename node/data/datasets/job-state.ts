@@ -16,10 +16,10 @@ export type JobState =
 
 export const TERMINAL: ReadonlySet<JobState> = new Set(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
 
-/** What this node knows of a job that it works on; gone after the outcome and after a restart. */
+/** In-memory state of a job that this node is processing. Discarded when the job finishes or the node restarts. */
 export interface LocalJobState {
   state: 'new' | 'waiting' | 'queued' | 'running' | 'paused';
-  /** For people: "waiting for dataset 3", "second in the queue". */
+  /** Human-readable reason for the state, such as "waiting for dataset 3". */
   reason: string;
   /** Explains why the job is blocked; shown beside the job's datasets. */
   notice?: string;
@@ -40,6 +40,6 @@ export function isUpload({ tool }: { tool: string }): boolean {
 export interface JobStateSource {
   local(job: string): LocalJobState | undefined;
   onChange(listener: (change: { account: string; job: string; state: JobState }) => void): () => void;
-  /** Calls the listener when `local` stops knowing a job, with or without an outcome. */
+  /** Calls the listener when this node stops tracking a job, with or without an outcome. */
   onForgotten?(listener: (gone: { account: string; job: string }) => void): () => void;
 }

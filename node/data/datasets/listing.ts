@@ -1,4 +1,4 @@
-/** Pages of items, from the tallies of their histories: only the records on the page are read. */
+/** Lists history items using the history indexes, so that only the records on the requested page are loaded. */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { talliesOf } from '../histories/tallies.js';
 import {
@@ -12,29 +12,32 @@ import {
 import { datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
 import type { ItemRow } from './item-row.js';
 
-/** Errors: `histories/bad-filter`, `histories/bad-order`. */
+/**
+ * Returns one page of the matching items in the given histories.
+ * @throws `histories/bad-filter`, `histories/bad-order`
+ */
 export function listItems(
   view: AccountView,
   histories: readonly string[],
   query: ContentsQuery,
   activity: JobActivity,
 ): ContentsPage {
-  const tallies = relatedHid(query) === undefined ? talliesOf(view, activity) : undefined;
-  if (tallies === undefined) {
+  const indexes = relatedHid(query) === undefined ? talliesOf(view, activity) : undefined;
+  if (indexes === undefined) {
     const items = histories.flatMap((history) => historyItems(view, history, activity));
     return selectItems(items, query, view);
   }
-  const wanted = compileQuery(query);
-  const all = histories.map((history) => tallies.of(history).now().blocks);
-  const only = all.length === 1 && wanted.byHid !== undefined ? all[0] : undefined;
-  const matching = () => all.flatMap((blocks) => blocks.matching(wanted));
-  const { rows, total, size } = only?.select(wanted) ?? pageOfRows(matching(), wanted);
+  const compiled = compileQuery(query);
+  const all = histories.map((history) => indexes.of(history).now().blocks);
+  const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
+  const matching = () => all.flatMap((blocks) => blocks.matching(compiled));
+  const { rows, total, size } = only?.select(compiled) ?? pageOfRows(matching(), compiled);
   return { items: rows.map((row) => factsOf(view, row, activity)), total, size };
 }
 
 export function factsOf(view: AccountView, row: ItemRow, activity: JobActivity): ItemFacts {
   if (row.kind === 'collection') return row.facts();
   const record = view.get('dataset', row.id);
-  if (record === undefined) throw new Error(`dataset ${row.id} has a row and no record`);
+  if (record === undefined) throw new Error(`dataset ${row.id} is in the history index but has no record`);
   return datasetFacts(view, record, activity);
 }

@@ -1,4 +1,4 @@
-/** Lists of items of any length, read in slices so that others have their turn. */
+/** Lists any number of history items, in batches that yield to other requests. */
 
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -21,36 +21,39 @@ import { collectionFacts, datasetFacts, type ItemFacts, type JobActivity } from 
 import type { ItemRow } from './item-row.js';
 import { factsOf } from './listing.js';
 
-/** Which items it has, and their order, are settled. What each one says is read when its turn comes. */
+/** A page whose items and order are fixed, but whose item details are loaded during iteration. */
 export interface LongPage extends Omit<ContentsPage, 'items'> {
   items: Iterable<ItemFacts>;
-  /** It reads no record. */
+  /** Returns the kind and id of each item, without loading any record. */
   refs(): ItemRef[];
 }
 
-/** As `listItems`, once the tallies have caught up. Errors: `histories/bad-filter`, `histories/bad-order`. */
+/**
+ * Like `listItems`, but sorts in batches and loads items lazily. Call it once the history indexes are up to date.
+ * @throws `histories/bad-filter`, `histories/bad-order`
+ */
 export async function longPage(
   view: AccountView,
   histories: readonly string[],
   query: ContentsQuery,
   activity: JobActivity,
 ): Promise<LongPage> {
-  const tallies = talliesOf(view, activity);
-  if (tallies === undefined) {
+  const indexes = talliesOf(view, activity);
+  if (indexes === undefined) {
     const found = selectItems(await allItems(view, histories, activity), query, view);
     return { ...found, refs: () => found.items.map(refOf) };
   }
   const hid = relatedHid(query);
   const fields = hid === undefined ? undefined : await relatedFields(await allItems(view, histories, activity), hid);
-  const wanted = compileQuery(query, fields);
-  const all = histories.map((history) => tallies.of(history).now().blocks);
-  const only = all.length === 1 && wanted.byHid !== undefined ? all[0] : undefined;
-  const sorted = async (kept: ItemRow[]) => ({
-    rows: page(await new Slices(LISTING).sorted(kept, wanted.order), wanted.offset, wanted.limit),
-    total: kept.length,
-    size: kept.reduce((sum, row) => sum + row.size, 0),
+  const compiled = compileQuery(query, fields);
+  const all = histories.map((history) => indexes.of(history).now().blocks);
+  const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
+  const sorted = async (matching: ItemRow[]) => ({
+    rows: page(await new Slices(LISTING).sorted(matching, compiled.order), compiled.offset, compiled.limit),
+    total: matching.length,
+    size: matching.reduce((sum, row) => sum + row.size, 0),
   });
-  const { rows, total, size } = only?.select(wanted) ?? (await sorted(all.flatMap((one) => one.matching(wanted))));
+  const { rows, total, size } = only?.select(compiled) ?? (await sorted(all.flatMap((one) => one.matching(compiled))));
   if (rows.length > ROWS_PER_TURN) await new Slices(LISTING).pause();
   const items = {
     *[Symbol.iterator]() {
@@ -61,7 +64,7 @@ export async function longPage(
 }
 
 const LISTING = 'listing items';
-/** Choosing more rows than these has used a turn up. */
+/** Number of selected rows above which the listing yields to the event loop before returning. */
 const ROWS_PER_TURN = 5000;
 
 async function relatedFields(items: readonly ItemFacts[], hid: string) {
@@ -76,7 +79,7 @@ function refOf({ kind, id }: ItemRef): ItemRef {
   return { kind, id };
 }
 
-/** As `historyItems`. */
+/** Returns all datasets and collections of the histories, loading them in batches that yield to the event loop. */
 export async function allItems(
   view: AccountView,
   histories: readonly string[],
@@ -94,10 +97,10 @@ export async function allItems(
   return items;
 }
 
-/** Reads the datasets of a collection and their jobs, so that what needs them all at once finds them in memory. */
+/** Loads a collection's datasets and their jobs in batches, so that later synchronous code finds them cached. */
 export function readElements(view: AccountView, record: CollectionRecord, slices: Slices): Promise<void> {
   return slices.each(datasetsIn(view, record), (dataset) => {
-    const maker = makerOf(view, dataset);
-    return maker && view.get('job', maker.job);
+    const producer = makerOf(view, dataset);
+    return producer && view.get('job', producer.job);
   });
 }

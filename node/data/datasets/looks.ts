@@ -1,10 +1,8 @@
 /**
- * A second look at a dataset's bytes: when it is given another datatype, or her user asks what it is. What is seen then
- * (peek, counts, columns) goes into the log beside the new datatype; the content itself stays as its job left it.
- *
- * A request waits for it, so large files are not counted: their size stands for the counts. The node hands in datatypes
- * that do not hold up its other requests (look-thread.ts).
- * Rejected: a job for each look, as Galaxy queues one; she would see the old columns until it ran.
+ * Re-inspects a dataset's content when the user changes its datatype or requests auto-detection. The result (peek,
+ * counts, columns) is logged with the new datatype; the content record is unchanged. The request waits for the
+ * inspection, so large files report their size instead of counts. The node supplies a `datatypes` implementation that
+ * runs on a worker thread. Queueing a job, as Galaxy does, would show the old columns until the job ran.
  */
 import { type Content, type Inspected, mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -19,42 +17,41 @@ export interface LooksDeps {
   datatypes: Pick<Datatypes, 'inspect'>;
 }
 
-type Packing = 'gzip' | 'bzip2' | 'xz' | 'none';
-const SUFFIXES: Readonly<Record<Packing, string>> = { gzip: '.gz', bzip2: '.bz2', xz: '.xz', none: '' };
+type Compression = 'gzip' | 'bzip2' | 'xz' | 'none';
+const SUFFIXES: Readonly<Record<Compression, string>> = { gzip: '.gz', bzip2: '.bz2', xz: '.xz', none: '' };
 
 const LIMITS: InspectLimits = { countedBytesMax: 256 * 1024 ** 2, decompressedBytesMax: 256 * 1024 ** 2 };
-/** What a log entry has room for. */
+/** Maximum length of a peek that fits in a log entry. */
 const PEEK_CHARS_MAX = 8192;
 const BLURB_CHARS_MAX = 1024;
 
-/** A main file that can be read here. */
+/** A dataset's primary file, readable at a path on this node. */
 export interface SeenFile {
   id: string;
   path: string;
 }
 
-/** `auto`: as the datatype that the bytes speak for. */
+/** Computes a file's peek, blurb and metadata for a datatype. The extension `auto` detects the datatype. */
 export async function look(
   { datatypes }: LooksDeps,
   file: SeenFile,
   extension: string,
   validates = false,
 ): Promise<Inspected> {
-  const seen = await datatypes.inspect(file.path, extension, validates ? { ...LIMITS, validates } : LIMITS);
+  const inspected = await datatypes.inspect(file.path, extension, validates ? { ...LIMITS, validates } : LIMITS);
   return {
-    extension: extension === 'auto' ? seen.extension : extension,
+    extension: extension === 'auto' ? inspected.extension : extension,
     blob: file.id,
-    peek: seen.peek.slice(0, PEEK_CHARS_MAX),
-    blurb: seen.blurb.slice(0, BLURB_CHARS_MAX),
-    metadata: seen.metadata,
-    ...(seen.validation ? { validation: seen.validation } : {}),
+    peek: inspected.peek.slice(0, PEEK_CHARS_MAX),
+    blurb: inspected.blurb.slice(0, BLURB_CHARS_MAX),
+    metadata: inspected.metadata,
+    ...(inspected.validation ? { validation: inspected.validation } : {}),
   };
 }
 
 /**
- * What keeps a dataset from being of that datatype: it is compressed and the datatype is plain text, or the reverse. Its
- * tools would read noise, and many end well with that. Where the bytes are elsewhere, the datatype that they were found
- * to have speaks for them.
+ * Returns an error if the content's compression does not match the datatype. Tools would read garbage, often without
+ * failing. If the content is not on this node, its originally detected datatype determines the compression.
  */
 export async function wronglyPacked(
   { datatypes }: { datatypes: Pick<Datatypes, 'get'> },
@@ -63,11 +60,11 @@ export async function wronglyPacked(
   file: SeenFile | undefined,
   extension: string,
 ) {
-  const wanted = packingOf(datatypes, extension);
+  const wanted = getDatatypeCompression(datatypes, extension);
   if (wanted === undefined || mainFile(content) === undefined || content?.size === 0) return undefined;
   const found = file
     ? (compressionOf((await readPrefix(file.path, COMPRESSION_HEAD_BYTES)).bytes) ?? 'none')
-    : packingOf(datatypes, content?.extension ?? '');
+    : getDatatypeCompression(datatypes, content?.extension ?? '');
   if (found === undefined || found === wanted) return undefined;
   const fitting = unpackedType(extension) + SUFFIXES[found];
   return datasetErrors('wrongly-packed', {
@@ -78,8 +75,8 @@ export async function wronglyPacked(
   });
 }
 
-/** Undefined: the datatype does not say. */
-function packingOf(datatypes: Pick<Datatypes, 'get'>, extension: string): Packing | undefined {
+/** Returns the compression that a datatype implies, or undefined if that is unspecified. */
+function getDatatypeCompression(datatypes: Pick<Datatypes, 'get'>, extension: string): Compression | undefined {
   const name = extension.toLowerCase();
   if (/(?:^|\.)(?:t?gz)$|bgzip$/.test(name)) return 'gzip';
   if (/(?:^|\.)bz2$/.test(name)) return 'bzip2';
@@ -87,15 +84,15 @@ function packingOf(datatypes: Pick<Datatypes, 'get'>, extension: string): Packin
   return name === 'txt' || datatypes.get(name)?.parents.includes('txt') ? 'none' : undefined;
 }
 
-/** What an entry says of a look: what was seen, and that every word of hers about metadata gives way to it. */
-export function seenFields(record: Pick<DatasetRecord, 'metadata'>, seen: Inspected | undefined): JsonObject {
-  if (seen === undefined) return {};
-  // Null removes in the log.
-  const said = Object.keys(record.metadata).map((field) => [field, null]);
-  return { inspected: seen, ...(said.length > 0 ? { metadata: Object.fromEntries(said) } : {}) };
+/** Returns the entry fields that record an inspection and clear all metadata that the user set manually. */
+export function seenFields(record: Pick<DatasetRecord, 'metadata'>, inspected: Inspected | undefined): JsonObject {
+  if (inspected === undefined) return {};
+  // In a log entry, null removes a field.
+  const cleared = Object.keys(record.metadata).map((field) => [field, null]);
+  return { inspected, ...(cleared.length > 0 ? { metadata: Object.fromEntries(cleared) } : {}) };
 }
 
-/** The datatype that the bytes speak for. They must be here. */
+/** Detects the datatype of a blob, which must be stored on this node. */
 export function sniff(
   { blobs, datatypes }: { blobs: Pick<BlobStore, 'path'>; datatypes: Pick<Datatypes, 'sniff'> },
   blob: string,

@@ -1,14 +1,14 @@
-/** Shrinks the outcome of a job, run here or imported, until it fits into one log entry. */
+/** Shrinks the outcome of a local or imported job until it fits into one log entry. */
 import type { Content, JobOutcome } from '../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
-/** Allows for the bytes that the log adds around a payload. */
+/** Maximum JSON size of a job outcome, leaving space for the overhead that the log adds to a payload. */
 export const OUTCOME_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
 
 /**
- * Gives up what a person misses least until the entry fits: logs and command line beyond a few KiB first (escapes may
- * have made them six times as long), then peeks, metadata and words, the blobs of the inputs last. What the outputs are
- * is never given up; how many there can be is bounded when a job is submitted (`leastOutcomeBytes`).
+ * Drops the least useful data until the outcome fits: first logs and command line beyond a few KiB (JSON escapes can
+ * make them six times longer), then peeks, metadata and messages, and finally the input blob ids. Outputs are never
+ * dropped; their number is limited at submission (`leastOutcomeBytes`).
  */
 export function fitOutcome(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): JobOutcome {
   const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
@@ -42,7 +42,7 @@ export function jsonBytes(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));
 }
 
-/** At most `chars` UTF-16 units, never ending in half a character. */
+/** Truncates text to at most `chars` UTF-16 code units, without splitting a surrogate pair. */
 export function clip(text: string, chars: number): string {
   if (text.length <= chars) return text;
   const cut = text.slice(0, chars);

@@ -1,8 +1,8 @@
-/** Long lists in the log: told in parts, each small enough for an entry. */
+/** Splits long lists into parts that each fit in one log entry. */
 
 export const ENTRY_BYTES = 48 * 1024;
 
-/** In order, at most `itemsMax` each and small enough for an entry, or for `bytesMax` of it. */
+/** Splits items, in order, into parts of at most `itemsMax` items and `bytesMax` bytes of JSON. */
 export function portions<T>(items: readonly T[], itemsMax: number, bytesMax = ENTRY_BYTES): T[][] {
   const parts: T[][] = [];
   let bytes = 0;

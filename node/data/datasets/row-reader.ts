@@ -1,6 +1,6 @@
 /**
- * Rows of a text dataset from any row on, as programs ask for them that show a table piece by piece. Where the rows of a
- * later piece begin is remembered, so that scrolling through a long table reads it once and not once for each piece.
+ * Reads rows of a text dataset from any row number, for clients that page through a table. Byte offsets of earlier
+ * reads are cached, so scrolling through a long table reads it only once.
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
@@ -9,66 +9,69 @@ import type { OpenDataset } from './datasets.js';
 export const rowErrors = defineErrors('rows', {
   'too-many': {
     kind: 'too-large',
-    say: 'These rows of "{name}" are more than one answer holds ({mebibytes} MiB).',
-    mend: 'Ask for a part of them with limit and offset, or for fewer columns.',
+    say: 'The requested rows of "{name}" exceed the response size limit of {mebibytes} MiB.',
+    mend: 'Request fewer rows with limit and offset.',
   },
   'too-far': {
     kind: 'too-large',
     say: 'Row {row} of "{name}" is too far from the beginning to be looked up.',
-    mend: 'Read the rows before it first, or take the part that you need with a tool.',
+    mend: 'Read the preceding rows first, or extract the rows that you need with a tool.',
   },
   'no-text': {
     kind: 'bad-request',
     say: 'The dataset "{name}" ({extension}) has no rows of text.',
-    mend: 'Choose a dataset with a table.',
+    mend: 'Choose a tabular dataset.',
   },
 });
 
 export interface RowsWanted {
-  /** Rows to leave out first. */
+  /** Number of rows to skip. */
   offset: number;
-  /** Undefined: all that there are. */
+  /** Maximum number of rows to return; undefined for no limit. */
   limit: number | undefined;
-  /** A line that begins so is no row; '' counts all. */
+  /** Prefix of comment lines, which are skipped. An empty string skips none. */
   comment: string;
   blankLines: boolean;
 }
 
-const ANSWER_BYTES_MAX = 32 * 2 ** 20;
-/** What a row takes besides its text: a table may have nothing but empty ones. */
+const RESPONSE_BYTES_MAX = 32 * 2 ** 20;
+/** Overhead counted for each row, so that the size limit also applies to a table of empty rows. */
 const ROW_BYTES = 64;
 const SKIPPED_BYTES_MAX = 2 ** 30;
 const TABLES_MAX = 64;
-const MARKS_MAX = 64;
+const CHECKPOINTS_MAX = 64;
 const LINE_END = 0x0a;
 
-interface Mark {
+interface Checkpoint {
   row: number;
   at: number;
 }
 
 export class RowReader {
-  /** The one used last is the last. */
-  private readonly marks = new Map<string, Mark[]>();
+  /** Cached row offsets for each table, least recently used first. */
+  private readonly checkpoints = new Map<string, Checkpoint[]>();
 
-  /** Errors: `rows/too-many`, `rows/too-far`. */
-  async read(open: OpenDataset, wanted: RowsWanted): Promise<string[]> {
+  /**
+   * Reads the requested range of rows from an open dataset.
+   * @throws `rows/too-many`, `rows/too-far`
+   */
+  async read(open: OpenDataset, request: RowsWanted): Promise<string[]> {
     const { name } = open.facts.record;
-    const key = `${open.file.blob} ${wanted.blankLines} ${wanted.comment}`;
-    const from = this.nearest(key, wanted.offset);
+    const key = `${open.file.blob} ${request.blankLines} ${request.comment}`;
+    const from = this.nearest(key, request.offset);
     const rows: string[] = [];
-    const end = wanted.offset + (wanted.limit ?? Number.POSITIVE_INFINITY);
+    const end = request.offset + (request.limit ?? Number.POSITIVE_INFINITY);
     let { row, at } = from;
     let held = 0;
     if (row >= end) return rows;
     for await (const { line, next } of linesFrom(open, at)) {
       at = next;
-      if (!isRow(line, wanted)) continue;
-      if (row >= wanted.offset) {
+      if (!isRow(line, request)) continue;
+      if (row >= request.offset) {
         held += line.length + ROW_BYTES;
-        if (held > ANSWER_BYTES_MAX) throw rowErrors('too-many', { name, mebibytes: ANSWER_BYTES_MAX / 2 ** 20 });
+        if (held > RESPONSE_BYTES_MAX) throw rowErrors('too-many', { name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
         rows.push(decodeText(line));
-      } else if (at - from.at > SKIPPED_BYTES_MAX) throw rowErrors('too-far', { name, row: wanted.offset });
+      } else if (at - from.at > SKIPPED_BYTES_MAX) throw rowErrors('too-far', { name, row: request.offset });
       row += 1;
       if (row >= end) break;
     }
@@ -76,19 +79,20 @@ export class RowReader {
     return rows;
   }
 
-  private nearest(key: string, row: number): Mark {
-    let best: Mark = { row: 0, at: 0 };
-    for (const mark of this.marks.get(key) ?? []) if (mark.row <= row && mark.row > best.row) best = mark;
+  private nearest(key: string, row: number): Checkpoint {
+    let best: Checkpoint = { row: 0, at: 0 };
+    for (const checkpoint of this.checkpoints.get(key) ?? [])
+      if (checkpoint.row <= row && checkpoint.row > best.row) best = checkpoint;
     return best;
   }
 
-  private remember(key: string, mark: Mark): void {
-    const marks = (this.marks.get(key) ?? []).filter(({ row }) => row !== mark.row);
-    marks.push(mark);
-    this.marks.delete(key);
-    this.marks.set(key, marks.slice(-MARKS_MAX));
-    const [oldest] = this.marks.keys();
-    if (this.marks.size > TABLES_MAX && oldest !== undefined) this.marks.delete(oldest);
+  private remember(key: string, checkpoint: Checkpoint): void {
+    const marks = (this.checkpoints.get(key) ?? []).filter(({ row }) => row !== checkpoint.row);
+    marks.push(checkpoint);
+    this.checkpoints.delete(key);
+    this.checkpoints.set(key, marks.slice(-CHECKPOINTS_MAX));
+    const [oldest] = this.checkpoints.keys();
+    if (this.checkpoints.size > TABLES_MAX && oldest !== undefined) this.checkpoints.delete(oldest);
   }
 }
 
@@ -110,11 +114,11 @@ async function* linesFrom(open: OpenDataset, start: number): AsyncGenerator<{ li
       from = found + 1;
     }
     if (from === bytes.length) continue;
-    // Kept beyond this turn, and the stream may use its memory again.
+    // Copy the partial line, because the stream may reuse its buffer.
     parts.push(Buffer.from(bytes.subarray(from)));
     held += bytes.length - from;
-    if (held > ANSWER_BYTES_MAX) {
-      throw rowErrors('too-many', { name: open.facts.record.name, mebibytes: ANSWER_BYTES_MAX / 2 ** 20 });
+    if (held > RESPONSE_BYTES_MAX) {
+      throw rowErrors('too-many', { name: open.facts.record.name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
     }
   }
   if (held > 0) yield { line: Buffer.concat(parts), next: open.size };

@@ -1,7 +1,7 @@
 /**
- * Whether a job was run with the inputs that somebody asks for: nested or flat (`seed_source|seed`), and what is not given
- * may be anything. A dataset is the same as its copies, and a collection the same as what is in it, because a job of many
- * datasets remembers these and a client may copy a collection before it asks. Pure.
+ * Compares a job's inputs with requested inputs, which may be nested or flat (`seed_source|seed`); omitted inputs match
+ * anything. A dataset equals its copies, and a collection equals its elements, because a multi-dataset job records only
+ * the datasets and a client may copy a collection before searching. No I/O.
  */
 
 import { hash } from 'node:crypto';
@@ -16,14 +16,14 @@ import {
 } from '../../../protocol/account/records.js';
 import { findPlace, NESTING_MAX, type Place, placesIn } from '../collections/places.js';
 
-export type Wanted = readonly { path: string; value: Held }[];
+export type Wanted = readonly { path: string; value: InputValue }[];
 
-/** A plain value as text, or datasets in order. */
-type Held = string | Leaf[] | Batch;
+/** A normalised input value: a scalar as text, an ordered list of datasets, or a batch. */
+type InputValue = string | Leaf[] | Batch;
 
 interface Leaf {
   dataset: string;
-  /** What it is called in its collection, where that is known. */
+  /** The dataset's element identifier in its collection, if known. */
   identifier: string | undefined;
   /** The dataset that was given, which may be a copy of `dataset`. */
   record?: DatasetRecord | undefined;
@@ -33,66 +33,66 @@ interface Leaf {
   isDeleted?: boolean | undefined;
 }
 
-/** Each of these was given to a job of its own. */
+/** A batch input. Each part is the input of a separate job. */
 interface Batch {
   parts: Leaf[][];
 }
 
 const DEPTH_MAX = 20;
 
-/** What was asked for, read once for all jobs that it is compared with. */
+/** Normalises the requested inputs once, for comparison with many jobs. */
 export function wantedInputs(view: AccountView, inputs: JsonObject): Wanted {
   return Array.from(flatten(view, inputs), ([path, value]) => ({ path, value }));
 }
 
-export function ranWith(view: AccountView, job: Pick<JobRecord, 'params'>, wanted: Wanted): boolean {
-  if (wanted.length === 0) return true;
+export function ranWith(view: AccountView, job: Pick<JobRecord, 'params'>, requested: Wanted): boolean {
+  if (requested.length === 0) return true;
   const state = flatten(view, job.params);
-  return wanted.every(({ path, value }) => isSame(value, state.get(path)));
+  return requested.every(({ path, value }) => isSame(value, state.get(path)));
 }
 
-/** A digest of everything that a tool can read of its input datasets, most of which their owner can change later. */
+/** Hashes all properties of the input datasets that a tool can read. The owner can change most of them later. */
 export function inputsDigest(view: AccountView, params: JsonObject): string {
   return digestOf(view, flatten(view, params));
 }
 
 /**
- * As `ranWith`, but the wanted datasets must not be deleted, and must have the properties that the job's inputs had when it
- * ran. A job without a digest, such as one that has not ended, is compared by the present properties of its inputs.
+ * Like `ranWith`, but the requested datasets must not be deleted, and must have the properties that the job's inputs
+ * had when it ran. A job without a digest, such as an unfinished one, is compared by its inputs' current properties.
  */
 export function ranWithUnchanged(
   view: AccountView,
   job: Pick<JobRecord, 'params' | 'outcome'>,
-  wanted: Wanted,
+  requested: Wanted,
 ): boolean {
   const state = flatten(view, job.params);
-  if (!wanted.every(({ path, value }) => isSame(value, state.get(path)))) return false;
-  if (wanted.every(({ value }) => typeof value === 'string')) return true;
+  if (!requested.every(({ path, value }) => isSame(value, state.get(path)))) return false;
+  if (requested.every(({ value }) => typeof value === 'string')) return true;
   const recorded = job.outcome?.digests?.inputs ?? digestOf(view, state);
-  for (const { path, value } of wanted) {
-    const held = state.get(path);
-    if (typeof value === 'string' || !Array.isArray(held)) continue;
-    const leaves = 'parts' in value ? (value.parts.find((part) => areSame(part, held)) ?? []) : value;
+  for (const { path, value } of requested) {
+    const actual = state.get(path);
+    if (typeof value === 'string' || !Array.isArray(actual)) continue;
+    const leaves = 'parts' in value ? (value.parts.find((part) => areSame(part, actual)) ?? []) : value;
     if (leaves.some(({ isDeleted }) => isDeleted)) return false;
     state.set(
       path,
-      leaves.map((leaf, index) => completed(leaf, held[index] as Leaf)),
+      leaves.map((leaf, index) => fillFromActual(leaf, actual[index] as Leaf)),
     );
   }
   return digestOf(view, state) === recorded;
 }
 
-/** Takes what a search leaves open from the job's own input. An element is compared by its identifier instead of its name. */
-function completed({ dataset, identifier, record, context }: Leaf, held: Leaf): Leaf {
+/** Fills in what a search omits from the job's own input. An element is compared by identifier instead of by name. */
+function fillFromActual({ dataset, identifier, record, context }: Leaf, actual: Leaf): Leaf {
   return {
     dataset,
-    identifier: identifier ?? held.identifier,
-    record: record && held.record && identifier !== undefined ? { ...record, name: held.record.name } : record,
-    context: held.context && (context ?? held.context),
+    identifier: identifier ?? actual.identifier,
+    record: record && actual.record && identifier !== undefined ? { ...record, name: actual.record.name } : record,
+    context: actual.context && (context ?? actual.context),
   };
 }
 
-function digestOf(view: AccountView, state: ReadonlyMap<string, Held>): string {
+function digestOf(view: AccountView, state: ReadonlyMap<string, InputValue>): string {
   const byKey = ([a]: [string, unknown], [b]: [string, unknown]) => (a < b ? -1 : 1);
   const properties = ({ record, identifier, context }: Leaf) => {
     if (record === undefined) return null;
@@ -104,18 +104,18 @@ function digestOf(view: AccountView, state: ReadonlyMap<string, Held>): string {
   };
   const inputs = [...state]
     .sort(byKey)
-    .flatMap(([path, held]) => (Array.isArray(held) ? [path, held.map(properties)] : []));
+    .flatMap(([path, actual]) => (Array.isArray(actual) ? [path, actual.map(properties)] : []));
   return hash('sha256', JSON.stringify(inputs), 'base64url').slice(0, 22);
 }
 
-/** Whether a job had these inputs and no others: of a repeat that is not given nothing may be there. */
+/** Whether the job had exactly these inputs. For example, it must not have additional repeat items. */
 export function ranAs(view: AccountView, job: Pick<JobRecord, 'params'>, state: JsonObject): boolean {
   return (
     ranWith(view, job, wantedInputs(view, state)) && ranWith(view, { params: state }, wantedInputs(view, job.params))
   );
 }
 
-/** No job of which something was deleted is of use to who looks for a result. */
+/** Whether all outputs of the job still exist and are not deleted, so that its result can be reused. */
 export function hasItsOutputs(view: AccountView, job: Pick<JobRecord, 'outputs' | 'outputCollections'>): boolean {
   const isThere = (record: { deleted?: boolean; purged?: boolean } | undefined) =>
     record !== undefined && !record.deleted && !record.purged;
@@ -125,25 +125,25 @@ export function hasItsOutputs(view: AccountView, job: Pick<JobRecord, 'outputs' 
   );
 }
 
-function isSame(wanted: Held, held: Held | undefined): boolean {
-  if (held === undefined || typeof wanted === 'string' || typeof held === 'string') return wanted === held;
-  if ('parts' in held) return false;
-  return 'parts' in wanted ? wanted.parts.some((part) => areSame(part, held)) : areSame(wanted, held);
+function isSame(requested: InputValue, actual: InputValue | undefined): boolean {
+  if (actual === undefined || typeof requested === 'string' || typeof actual === 'string') return requested === actual;
+  if ('parts' in actual) return false;
+  return 'parts' in requested ? requested.parts.some((part) => areSame(part, actual)) : areSame(requested, actual);
 }
 
-function areSame(wanted: readonly Leaf[], held: readonly Leaf[]): boolean {
+function areSame(requested: readonly Leaf[], actual: readonly Leaf[]): boolean {
   return (
-    wanted.length === held.length &&
-    wanted.every(({ dataset, identifier }, index) => {
-      const other = held[index] as Leaf;
+    requested.length === actual.length &&
+    requested.every(({ dataset, identifier }, index) => {
+      const other = actual[index] as Leaf;
       const bothNamed = identifier !== undefined && other.identifier !== undefined;
       return dataset === other.dataset && (!bothNamed || identifier === other.identifier);
     })
   );
 }
 
-function flatten(view: AccountView, value: JsonObject): Map<string, Held> {
-  const flat = new Map<string, Held>();
+function flatten(view: AccountView, value: JsonObject): Map<string, InputValue> {
+  const flat = new Map<string, InputValue>();
   const walk = (one: JsonValue, path: string, depth: number): void => {
     const datasets = datasetsIn(view, one);
     if (datasets !== undefined) flat.set(path, datasets);
@@ -160,7 +160,7 @@ function flatten(view: AccountView, value: JsonObject): Map<string, Held> {
   return flat;
 }
 
-/** `{src, id}`, a list of them, or `{values: […]}`; undefined: it names no datasets. */
+/** Resolves `{src, id}`, a list of these, or `{values: […]}` to datasets. Returns undefined for any other value. */
 function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undefined {
   if (value === null || typeof value !== 'object') return undefined;
   if (Array.isArray(value)) {
@@ -193,7 +193,7 @@ function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undef
   });
 }
 
-/** What one job each gets of a collection that is run over: its elements, or the lists in it. */
+/** Returns the possible per-job inputs when mapping over a collection: its direct elements and its single datasets. */
 function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
   const { src, id } = value !== null && typeof value === 'object' && !Array.isArray(value) ? value : {};
   const collection = src === 'hdca' && typeof id === 'string' ? view.get('collection', id) : undefined;
@@ -222,8 +222,8 @@ function leavesOf(
 }
 
 /**
- * What it was copied from, however often, while it is of the same datatype. What a job made that took over the end of
- * another counts as a copy: so the steps after it are known, too.
+ * Follows a chain of copies back to the original dataset, as long as the datatype is the same. Outputs of a job that
+ * reused another job's result count as copies, so that later steps can be reused too.
  */
 function originOf(view: AccountView, record: DatasetRecord | undefined, id: string): string {
   let origin = record;

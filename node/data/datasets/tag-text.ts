@@ -1,4 +1,6 @@
-/** A tag in the one form that Galaxy keeps: `#sample 1` and `name=sample1` are `name:sample1`. Empty: it is none. */
+/**
+ * Normalises a tag as Galaxy does: `#sample 1` and `name=sample1` become `name:sample1`. An empty result means no tag.
+ */
 export function tagText(text: string): string {
   const named = text.trim().replace(/^#/, 'name:').replace(/\s/g, '');
   const [, name = '', value = ''] = /^([^=:]*)[=:]?(.*)$/s.exec(named) ?? [];

@@ -8,7 +8,7 @@ export const VALUE_TYPE = 'expression.json';
 
 const PEEK_CHARS_MAX = 1024;
 
-/** Returns the id of the blob. */
+/** Stores the text as a blob and returns the blob's id. */
 export async function storeText(blobs: Pick<BlobStore, 'put'>, text: string): Promise<string> {
   async function* bytes() {
     yield Buffer.from(text);

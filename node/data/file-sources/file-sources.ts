@@ -1,6 +1,7 @@
 /**
- * Galaxy's file sources: places that the administrator names and that users may browse and take files from. They are
- * addressed as `gxfiles://ID/path`, with the path as it is, nothing in it encoded: this is how clients send it back.
+ * This folder implements Galaxy's file sources: folders and S3 buckets, configured by the administrator, that users can
+ * browse and import files from. This file defines their options and their URIs, `gxfiles://ID/path`. The path is not
+ * URL-encoded, because clients send it back that way.
  */
 import { z } from 'zod';
 import { sourceErrors } from '../../remote/errors.js';
@@ -12,18 +13,16 @@ const common = {
   /** The names of the groups whose members may use the source. If absent, every user may. */
   groups: z.array(z.string().min(1).max(255)).min(1).max(100).optional(),
 };
-const inFolder = z.strictObject({
+const folderSourceSchema = z.strictObject({
   ...common,
   folder: z.string().min(1),
-  /** Files taken from it stay there, unless somebody asks for a copy. */
+  /** Whether files from this source are linked instead of copied by default. */
   linked: z.boolean().optional(),
 });
-const inStore = z.strictObject({
+const bucketSourceSchema = z.strictObject({
   ...common,
-  bucket: z
-    .url({ protocol: /^https?$/ })
-    .regex(/^[^?#@]*[^?#@/]$/, 'must be the address of a bucket, without a slash at its end'),
-  /** Only names that begin with it, which they are shown without. */
+  bucket: z.url({ protocol: /^https?$/ }).regex(/^[^?#@]*[^?#@/]$/, 'must be a bucket URL without a trailing slash'),
+  /** Key prefix. Only objects with this prefix are available, and they are shown without it. */
   prefix: z.string().max(1000).default(''),
   region: z
     .string()
@@ -31,19 +30,19 @@ const inStore = z.strictObject({
     .default('us-east-1'),
   keyFile: z.string().min(1).nullable().default(null),
 });
-const fileSource = z.union([inFolder, inStore]);
+const fileSource = z.union([folderSourceSchema, bucketSourceSchema]);
 
-export type FolderSource = z.output<typeof inFolder>;
-export type StoreSource = z.output<typeof inStore>;
+export type FolderSource = z.output<typeof folderSourceSchema>;
+export type StoreSource = z.output<typeof bucketSourceSchema>;
 export type FileSource = z.output<typeof fileSource>;
 
 export const fileSources = z
   .array(fileSource)
   .max(100)
-  .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not name an id twice');
+  .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not contain duplicate ids');
 
 export interface SourceEntry {
-  /** From the root of the source, without a slash before it. */
+  /** Path relative to the root of the file source, without a leading slash. */
   path: string;
   isFolder: boolean;
   size: number;
@@ -52,13 +51,13 @@ export interface SourceEntry {
 
 export interface SourceListing {
   entries: SourceEntry[];
-  /** On all pages together. */
+  /** Number of entries across all pages. */
   total: number;
 }
 
 export interface ListOptions {
   recursive: boolean;
-  /** Only names with this in them, in letters of either case. */
+  /** Case-insensitive substring that the listed names must contain. */
   query?: string | undefined;
   offset: number;
   limit: number;
@@ -66,14 +65,14 @@ export interface ListOptions {
 
 export interface SourcePlace<S extends FileSource = FileSource> {
   source: S;
-  /** Without a slash at either end; empty: the root. */
+  /** Path within the file source, without leading or trailing slashes; empty for the root. */
   path: string;
 }
 
 const SCHEME = 'gxfiles://';
 const URI_CHARS_MAX = 10_000;
 
-/** The sources that a user may use. Requests and upload jobs get only these, so the others do not exist for her. */
+/** Returns the file sources that a user may use. Requests and upload jobs see only these, so the others stay hidden. */
 export function allowedSources(
   sources: readonly FileSource[],
   user: { groups: readonly string[]; isAdmin?: boolean | undefined },
@@ -89,7 +88,10 @@ export function sourceUri({ id }: Pick<FileSource, 'id'>, path = ''): string {
   return `${SCHEME}${id}${path === '' ? '' : `/${path}`}`;
 }
 
-/** Errors: `file-sources/unknown`, `file-sources/bad-path`. */
+/**
+ * Parses a `gxfiles://` URI into its file source and path.
+ * @throws `file-sources/unknown`, `file-sources/bad-path`
+ */
 export function sourcePlace<S extends FileSource>(sources: readonly S[], uri: string): SourcePlace<S> {
   const [id = '', ...parts] = uri.slice(0, URI_CHARS_MAX).slice(SCHEME.length).split('/');
   const shown = { uri: uri.slice(0, 200) };
@@ -99,7 +101,7 @@ export function sourcePlace<S extends FileSource>(sources: readonly S[], uri: st
   if (source === undefined) throw sourceErrors('unknown', { id: id.slice(0, 100) });
   const names = parts.filter((part) => part !== '' && part !== '.');
   if (names.includes('..') || uri.includes('\0')) {
-    throw sourceErrors('bad-path', { ...shown, reason: 'the path must stay inside the source' });
+    throw sourceErrors('bad-path', { ...shown, reason: 'the path must stay inside the file source' });
   }
   return { source, path: names.join('/') };
 }

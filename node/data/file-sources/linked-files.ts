@@ -1,6 +1,6 @@
 /**
- * Files that datasets are links to: they lie in a folder source of this node and were not copied. Each use looks again
- * whether the file is the one that was linked; where an administrator has taken a source away, its links lead nowhere.
+ * Reads linked files, which stay in a folder file source of this node instead of being copied. Each access checks that
+ * the file is unchanged. If the administrator removes a file source, its links break.
  */
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { sourceErrors } from '../../remote/errors.js';
 import { type FileSource, type FolderSource, type SourcePlace, sourcePlace } from './file-sources.js';
 import { bytesOf, openInFolder } from './source-folder.js';
 
-/** What tells one state of a file from another. */
+/** A file's size and modification time, used to detect changes. */
 export type Stamp = Pick<LinkedFile, 'size' | 'changedAt'>;
 
 export interface LinkedFilesOptions {
@@ -27,16 +27,19 @@ export function isSameStamp(a: Stamp, b: Stamp): boolean {
   return a.size === b.size && a.changedAt === b.changedAt;
 }
 
-/** A place whose files can be linked. Errors: `file-sources/unknown`, `file-sources/bad-path`, `file-sources/not-linked`. */
+/**
+ * Parses a file source URI and checks that the source is a folder, whose files can be linked.
+ * @throws `file-sources/unknown`, `file-sources/bad-path`, `file-sources/not-linked`
+ */
 export function linkablePlace(sources: readonly FileSource[], uri: string): SourcePlace<FolderSource> {
   const { source, path } = sourcePlace(sources, uri);
   if (!('folder' in source)) {
-    throw sourceErrors('not-linked', { uri, reason: 'it is in a store, and no file of this machine' });
+    throw sourceErrors('not-linked', { uri, reason: 'it is in an S3 bucket, not in a folder on this node' });
   }
   return { source, path };
 }
 
-/** Where such a file is expected on this machine; undefined when its source is not here any more. */
+/** Returns the expected local path of a linked file, or undefined if its file source is no longer configured. */
 export function linkedPath(sources: readonly FileSource[], uri: string): string | undefined {
   try {
     const { source, path } = linkablePlace(sources, uri);
@@ -54,14 +57,20 @@ export class LinkedFiles {
     return node === this.options.node;
   }
 
-  /** Its real path on this machine. `name`: of the dataset. Errors: `file-sources/linked-elsewhere`, `file-sources/linked-changed`. */
+  /**
+   * Returns the real path of a linked file. `name` is the dataset's name, for error messages.
+   * @throws `file-sources/linked-elsewhere`, `file-sources/linked-changed`
+   */
   async path(linked: LinkedFile, name: string): Promise<string> {
     const { file, real } = await this.open(linked, name);
     await file.close();
     return real;
   }
 
-  /** From `start` up to and without `end`. Errors: as `path`. */
+  /**
+   * Streams bytes `start` to `end` (exclusive) of a linked file.
+   * @throws The same errors as `path`
+   */
   async *read(
     linked: LinkedFile,
     name: string,
@@ -87,13 +96,13 @@ export class LinkedFiles {
     if (isSameStamp(stampOf(opened.stat), linked)) return opened;
     await opened.file.close();
     throw changed(
-      `it has ${opened.stat.size} bytes of ${opened.stat.mtime.toISOString()} now, not ${linked.size} of ${new Date(linked.changedAt).toISOString()}`,
+      `it now has ${opened.stat.size} bytes (modified ${opened.stat.mtime.toISOString()}), but had ${linked.size} bytes (modified ${new Date(linked.changedAt).toISOString()}) when it was linked`,
     );
   }
 }
 
-/** In words that go on after a colon. */
+/** Describes a file source error as a clause that can follow a colon. */
 function reasonOf({ code, data }: DomainError, uri: string): string {
-  if (code === 'file-sources/unknown') return `this node has no file source "${data.id}" any more`;
+  if (code === 'file-sources/unknown') return `this node no longer has the file source "${data.id}"`;
   return code === 'file-sources/not-there' ? `there is no file ${uri}` : String(data.reason);
 }

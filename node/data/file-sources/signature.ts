@@ -1,7 +1,6 @@
 /**
- * Signed requests as S3 and the stores that speak its language want them (AWS Signature Version 4), for reading alone. Pure.
- * A library was rejected: the smallest well-kept one is larger than this and brings a client for HTTP of its own, which would
- * ask other addresses than those that were judged.
+ * Signs read requests to S3-compatible stores (AWS Signature Version 4). No I/O. No library is used: the smallest
+ * maintained one is larger than this file, and its own HTTP client would connect to addresses that were not validated.
  */
 import { createHash, createHmac } from 'node:crypto';
 
@@ -13,7 +12,10 @@ export interface StoreKey {
 const EMPTY = createHash('sha256').update('').digest('hex');
 const SIGNED = 'host;x-amz-content-sha256;x-amz-date';
 
-/** `url`: with the path and the query as `encoded` writes them, and the query in order. */
+/**
+ * Returns the signature headers for a GET. The URL's path and query must be escaped with `encoded`, and the query
+ * sorted.
+ */
 export function signedHeaders(url: URL, { id, secret }: StoreKey, region: string, now: Date): Record<string, string> {
   const time = `${now.toISOString().slice(0, 19).replace(/[-:]/g, '')}Z`;
   const day = time.slice(0, 8);
@@ -37,7 +39,7 @@ export function signedHeaders(url: URL, { id, secret }: StoreKey, region: string
   };
 }
 
-/** Stores compare what was signed letter by letter: nothing stays as it is but these. */
+/** Percent-encodes all but unreserved characters. S3 requires exactly this encoding for a signature to match. */
 export function encoded(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,

@@ -1,6 +1,6 @@
 /**
- * A file source that is a folder of this machine. Whoever may write there may put links into it: a link is followed as long
- * as its real place is inside the folder, and what is outside is neither listed nor read.
+ * A file source backed by a local folder. Anyone with write access could add symbolic links, so a link is only followed
+ * if its target is inside the folder; anything outside is neither listed nor read.
  */
 import { constants, type Dirent, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, realpath, stat } from 'node:fs/promises';
@@ -17,24 +17,27 @@ import {
   sourceUri,
 } from './file-sources.js';
 
-/** Names that one request looks at. */
-const LOOKED_MAX = 50_000;
+/** Maximum number of directory entries scanned by one request. */
+const SCANNED_MAX = 50_000;
 const DEPTH_MAX = 32;
 const STATS_AT_ONCE = 32;
 const CHUNK_BYTES = 256 * 1024;
 
-/** Errors: `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`. */
-export async function listFolder(place: SourcePlace<FolderSource>, options: ListOptions, lookedMax = LOOKED_MAX) {
-  const uri = sourceUri(place.source, place.path);
-  const { root, real } = await inside(place, 'folder');
+/**
+ * Lists one page of the entries in a folder of a file source.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
+ */
+export async function listFolder(location: SourcePlace<FolderSource>, options: ListOptions, scannedMax = SCANNED_MAX) {
+  const uri = sourceUri(location.source, location.path);
+  const { root, real } = await resolveInside(location, 'folder');
   const query = options.query?.toLowerCase() ?? '';
   const found: string[] = [];
-  let looked = 0;
+  let scanned = 0;
   const visit = async (folder: string, path: string, depth: number): Promise<void> => {
     const folders: string[] = [];
     for await (const entry of await opendir(folder)) {
-      looked += 1;
-      if (looked > lookedMax) throw sourceErrors('too-many', { uri, max: lookedMax });
+      scanned += 1;
+      if (scanned > scannedMax) throw sourceErrors('too-many', { uri, max: scannedMax });
       const own = path === '' ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory() && options.recursive && depth < DEPTH_MAX) folders.push(entry.name);
       if (entry.name.toLowerCase().includes(query) && (await isShown(root, join(folder, entry.name), entry))) {
@@ -43,8 +46,8 @@ export async function listFolder(place: SourcePlace<FolderSource>, options: List
     }
     for (const name of folders) await visit(join(folder, name), path === '' ? name : `${path}/${name}`, depth + 1);
   };
-  await visit(real, place.path, 0).catch((error: unknown) => {
-    throw inWords(error, uri, 'folder');
+  await visit(real, location.path, 0).catch((error: unknown) => {
+    throw toSourceError(error, uri, 'folder');
   });
   found.sort();
   const page = found.slice(options.offset, options.offset + options.limit);
@@ -56,25 +59,35 @@ export async function listFolder(place: SourcePlace<FolderSource>, options: List
   return { entries, total: found.length } satisfies SourceListing;
 }
 
-/** What stands there. Errors: `file-sources/not-there`, `file-sources/unreadable`. */
-export async function entryAt(place: SourcePlace<FolderSource>): Promise<SourceEntry> {
-  const { root } = await inside(place, 'file');
-  const entry = await entryOf(root, place.path);
-  if (entry === undefined) throw sourceErrors('not-there', { uri: sourceUri(place.source, place.path), what: 'file' });
+/**
+ * Returns the type, size and change time of a path in a folder file source.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`
+ */
+export async function entryAt(location: SourcePlace<FolderSource>): Promise<SourceEntry> {
+  const { root } = await resolveInside(location, 'file');
+  const entry = await entryOf(root, location.path);
+  if (entry === undefined)
+    throw sourceErrors('not-there', { uri: sourceUri(location.source, location.path), what: 'file' });
   return entry;
 }
 
-/** Errors: `file-sources/not-there`, `file-sources/unreadable`, and a plain one for a file that is too large. */
+/**
+ * Streams a file from a folder file source.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, or a plain `Error` if the file is too large
+ */
 export async function* readFromFolder(
-  place: SourcePlace<FolderSource>,
+  location: SourcePlace<FolderSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  const { file, stat: opened } = await openInFolder(place);
+  const { file, stat: opened } = await openInFolder(location);
   try {
     if (opened.size > bytesMax) throw tooLarge(bytesMax);
     await onSize?.(opened.size);
-    // What is still being written would never end: it is taken as long as it was at first.
-    for await (const chunk of bytesOf(file, sourceUri(place.source, place.path), { start: 0, end: opened.size })) {
+    // Read only up to the size at opening, because a file that is still being written might never end.
+    for await (const chunk of bytesOf(file, sourceUri(location.source, location.path), {
+      start: 0,
+      end: opened.size,
+    })) {
       signal.throwIfAborted();
       onProgress?.(chunk.end, opened.size);
       yield chunk.bytes;
@@ -84,24 +97,27 @@ export async function* readFromFolder(
   }
 }
 
-/** A plain file, whose real place is in the folder; whoever gets it closes it. Errors: `file-sources/not-there`, `file-sources/unreadable`. */
+/**
+ * Opens a regular file whose real path is inside the source's folder. The caller must close it.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`
+ */
 export async function openInFolder(
-  place: SourcePlace<FolderSource>,
+  location: SourcePlace<FolderSource>,
 ): Promise<{ file: FileHandle; stat: Stats; real: string }> {
-  const uri = sourceUri(place.source, place.path);
-  const { real } = await inside(place, 'file');
-  // A pipe without a writer would hold the process up.
+  const uri = sourceUri(location.source, location.path);
+  const { real } = await resolveInside(location, 'file');
+  // Without O_NONBLOCK, opening a named pipe that has no writer would block.
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const file = await open(real, flags).catch((error: unknown) => {
-    throw inWords(error, uri, 'file');
+    throw toSourceError(error, uri, 'file');
   });
   try {
     const opened = await file.stat();
     if (!opened.isFile()) throw sourceErrors('not-there', { uri, what: 'file' });
-    // A folder on the way may have become a link since.
-    const again = await inside(place, 'file');
+    // Check again, because a parent folder may have been replaced by a symbolic link in the meantime.
+    const again = await resolveInside(location, 'file');
     if (!isSame(opened, await lstat(again.real))) {
-      throw sourceErrors('unreadable', { uri, reason: 'it was replaced while it was opened' });
+      throw sourceErrors('unreadable', { uri, reason: 'it was replaced while being opened' });
     }
     return { file, stat: opened, real };
   } catch (error) {
@@ -110,7 +126,10 @@ export async function openInFolder(
   }
 }
 
-/** From `start` up to and without `end`; each part with where it ends. Error: `file-sources/unreadable`. */
+/**
+ * Streams bytes `start` to `end` (exclusive) of a file, yielding each chunk with its end offset.
+ * @throws `file-sources/unreadable`
+ */
 export async function* bytesOf(
   file: FileHandle,
   uri: string,
@@ -119,13 +138,16 @@ export async function* bytesOf(
   for (let at = start; at < end; ) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - at));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
-    if (bytesRead === 0) throw sourceErrors('unreadable', { uri, reason: 'it became shorter while it was read' });
+    if (bytesRead === 0) throw sourceErrors('unreadable', { uri, reason: 'it was truncated while being read' });
     at += bytesRead;
     yield { bytes: chunk.subarray(0, bytesRead), end: at };
   }
 }
 
-/** What lies in a node's data folder belongs to its users, each her own. Error: `file-sources/own-data`. */
+/**
+ * Rejects file sources that overlap the node's data folder, because they would expose users' private data.
+ * @throws `file-sources/own-data`
+ */
 export async function refuseOwnData(sources: readonly FileSource[], dataFolder: string): Promise<void> {
   const own = await realOf(dataFolder);
   for (const source of sources) {
@@ -140,7 +162,7 @@ async function realOf(folder: string): Promise<string> {
   return realpath(folder).catch(() => resolve(folder));
 }
 
-async function inside(
+async function resolveInside(
   { source, path }: SourcePlace<FolderSource>,
   what: string,
 ): Promise<{ root: string; real: string }> {
@@ -150,9 +172,9 @@ async function inside(
     const real = await realpath(join(root, path));
     if (isWithin(root, real)) return { root, real };
   } catch (error) {
-    throw inWords(error, uri, what);
+    throw toSourceError(error, uri, what);
   }
-  // As if there were nothing: what is outside is nobody's business.
+  // Report a path outside the folder as missing, so that its existence is not revealed.
   throw sourceErrors('not-there', { uri, what });
 }
 
@@ -166,7 +188,7 @@ async function isShown(root: string, path: string, entry: Dirent): Promise<boole
   return real !== undefined && isWithin(root, real);
 }
 
-/** Undefined: it has gone since. */
+/** Returns the listing entry for a path, or undefined if the file or folder no longer exists. */
 async function entryOf(root: string, path: string): Promise<SourceEntry | undefined> {
   const seen = await stat(join(root, path)).catch(() => undefined);
   if (!seen?.isFile() && !seen?.isDirectory()) return undefined;
@@ -177,7 +199,7 @@ function isSame(a: Stats, b: Stats): boolean {
   return a.dev === b.dev && a.ino === b.ino;
 }
 
-function inWords(error: unknown, uri: string, what: string): unknown {
+function toSourceError(error: unknown, uri: string, what: string): unknown {
   const { code } = error as NodeJS.ErrnoException;
   switch (code) {
     case 'ENOENT':
@@ -188,11 +210,15 @@ function inWords(error: unknown, uri: string, what: string): unknown {
       return sourceErrors('not-there', { uri, what }, { cause: error });
     case 'EACCES':
     case 'EPERM':
-      return sourceErrors('unreadable', { uri, reason: 'this node may not read it' }, { cause: error });
+      return sourceErrors(
+        'unreadable',
+        { uri, reason: 'this node does not have permission to read it' },
+        { cause: error },
+      );
     case 'EIO':
     case 'ESTALE':
     case 'ETIMEDOUT':
-      return sourceErrors('unreadable', { uri, reason: 'its disk does not answer' }, { cause: error });
+      return sourceErrors('unreadable', { uri, reason: 'the disk that stores it is not responding' }, { cause: error });
     default:
       return error;
   }

@@ -1,6 +1,6 @@
 /**
- * A file source that is a bucket of S3 or of a store that speaks its language (MinIO, Ceph, Garage). Its names are no folders:
- * what stands before a slash is shown as one.
+ * A file source backed by a bucket in S3 or a compatible store (MinIO, Ceph, Garage). Buckets have no folders, so key
+ * prefixes ending in a slash are shown as folders.
  */
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -20,37 +20,40 @@ import {
 } from './file-sources.js';
 import { encoded, signedHeaders } from './signature.js';
 
-/** Each answer holds a thousand names at most. */
-const ANSWERS_MAX = 20;
-const ANSWER_BYTES_MAX = 8 * 2 ** 20;
+/** Maximum number of pages fetched for one listing. Each page has up to 1,000 keys. */
+const PAGES_MAX = 20;
+const PAGE_BYTES_MAX = 8 * 2 ** 20;
 const LIST_MS = 60_000;
 
 type Deps = DownloadDeps & { clock: Clock };
 
-/** Errors: `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`. */
+/**
+ * Lists one page of the entries under a path in a bucket.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
+ */
 export async function listStore(
   deps: Deps,
   { source, path }: SourcePlace<StoreSource>,
   options: ListOptions,
 ): Promise<SourceListing> {
-  const place = { source, path };
-  const found = await within(deps.clock, LIST_MS, undefined, (limit) => allEntries(deps, place, options, limit));
+  const location = { source, path };
+  const found = await within(deps.clock, LIST_MS, undefined, (limit) => allEntries(deps, location, options, limit));
   if (found.length === 0 && path !== '') {
     throw sourceErrors('not-there', { uri: sourceUri(source, path), what: 'folder' });
   }
-  const letters = options.query?.toLowerCase() ?? '';
+  const search = options.query?.toLowerCase() ?? '';
   const fitting = found
     .filter((entry) =>
       entry.path
         .slice(entry.path.lastIndexOf('/') + 1)
         .toLowerCase()
-        .includes(letters),
+        .includes(search),
     )
     .sort((a, b) => (a.path < b.path ? -1 : 1));
   return { entries: fitting.slice(options.offset, options.offset + options.limit), total: fitting.length };
 }
 
-/** The store tells them in pages. */
+/** Fetches all pages of a bucket listing. */
 async function allEntries(
   deps: Deps,
   { source, path }: SourcePlace<StoreSource>,
@@ -62,52 +65,57 @@ async function allEntries(
   const prefix = path === '' ? own : `${keyOf(source, path)}/`;
   const found = new Map<string, SourceEntry>();
   let after: string | undefined;
-  for (let answers = 0; ; answers++) {
-    if (answers >= ANSWERS_MAX) throw sourceErrors('too-many', { uri, max: ANSWERS_MAX * 1000 });
+  for (let pages = 0; ; pages++) {
+    if (pages >= PAGES_MAX) throw sourceErrors('too-many', { uri, max: PAGES_MAX * 1000 });
     const query = Object.entries({
       ...(after === undefined ? {} : { 'continuation-token': after }),
       ...(options.recursive ? {} : { delimiter: '/' }),
       ...{ 'encoding-type': 'url', 'list-type': '2', prefix },
     });
     const url = `${source.bucket}?${query.map(([name, value]) => `${name}=${encoded(value)}`).join('&')}`;
-    let answer: XmlElement;
+    let response: XmlElement;
     try {
       const chunks: Buffer[] = [];
-      for await (const chunk of fetched(deps, source, url, { bytesMax: ANSWER_BYTES_MAX, signal })) chunks.push(chunk);
-      answer = parseXml(Buffer.concat(chunks), 'the list of the store');
+      for await (const chunk of downloadSigned(deps, source, url, { bytesMax: PAGE_BYTES_MAX, signal }))
+        chunks.push(chunk);
+      response = parseXml(Buffer.concat(chunks), 'the bucket listing');
     } catch (error) {
       throw sourceErrors('unreadable', { uri, reason: describeError(error).replace(/\.$/, '') }, { cause: error });
     }
-    for (const entry of entriesOf(answer, own)) if (entry.path !== path) found.set(entry.path, entry);
-    after = textOf(element(answer, 'NextContinuationToken'));
-    if (textOf(element(answer, 'IsTruncated')) !== 'true' || after === '') return [...found.values()];
+    for (const entry of entriesOf(response, own)) if (entry.path !== path) found.set(entry.path, entry);
+    after = textOf(element(response, 'NextContinuationToken'));
+    if (textOf(element(response, 'IsTruncated')) !== 'true' || after === '') return [...found.values()];
   }
 }
 
-/** Errors: plain ones, as of a download. */
+/**
+ * Streams an object from a bucket.
+ * @throws The plain `Error`s of `download`
+ */
 export function readFromStore(
   deps: DownloadDeps,
   { source, path }: SourcePlace<StoreSource>,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const url = `${source.bucket}/${keyOf(source, path).split('/').map(encoded).join('/')}`;
-  return fetched(deps, source, url, options);
+  return downloadSigned(deps, source, url, options);
 }
 
-async function* fetched(
+async function* downloadSigned(
   deps: DownloadDeps,
   source: StoreSource,
   url: string,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  // Where the file is, users need not know.
+  // Discard the read error, which would reveal the key file's path to users.
   const key = source.keyFile === null ? '' : await readFile(source.keyFile, 'utf8').catch(() => '');
   const [id, secret] = key.trim().split(/\s+/);
-  if (source.keyFile !== null && (!id || !secret)) throw new Error('This node has no key and secret for the store.');
+  if (source.keyFile !== null && (!id || !secret))
+    throw new Error('This node cannot read the access key and secret for the bucket.');
   const { clock } = deps;
-  const sign = (asked: URL) =>
-    id && secret ? signedHeaders(asked, { id, secret }, source.region, new Date(clock.now())) : {};
-  // The administrator has named it: it may be in the node's own network.
+  const sign = (target: URL) =>
+    id && secret ? signedHeaders(target, { id, secret }, source.region, new Date(clock.now())) : {};
+  // The administrator configured this host, so it may be on a private network.
   yield* download(deps, { url }, { ...options, privateHosts: [hostOf(new URL(url))], sign, keepsGzip: true });
 }
 
@@ -115,16 +123,16 @@ function keyOf({ prefix }: StoreSource, path: string): string {
   return prefix + path;
 }
 
-function entriesOf(answer: XmlElement, own: string): SourceEntry[] {
+function entriesOf(response: XmlElement, own: string): SourceEntry[] {
   const nameIn = (one: XmlElement, name: string) => decodeURIComponent(textOf(element(one, name)).replace(/\+/g, ' '));
-  const folders = elements(answer, 'CommonPrefixes').map((one) => ({
+  const folders = elements(response, 'CommonPrefixes').map((one) => ({
     ...{ path: nameIn(one, 'Prefix').slice(own.length).replace(/\/$/, ''), isFolder: true },
     ...{ size: 0, changedAt: new Date(0) },
   }));
-  const files = elements(answer, 'Contents').flatMap((one) => {
+  const files = elements(response, 'Contents').flatMap((one) => {
     const key = nameIn(one, 'Key');
     const changedAt = new Date(textOf(element(one, 'LastModified')));
-    // Some write an empty object for a folder.
+    // Some S3 clients create an empty object to represent a folder.
     if (key.endsWith('/') || Number.isNaN(changedAt.getTime())) return [];
     return [
       { path: key.slice(own.length), isFolder: false, size: Number(textOf(element(one, 'Size'))) || 0, changedAt },

@@ -1,26 +1,38 @@
-/** Lists and reads a file source, whatever it is. */
+/** Lists and reads file sources of either type: folder or bucket. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { DownloadDeps, DownloadOptions } from '../../remote/download.js';
 import type { FolderSource, ListOptions, SourceListing, SourcePlace, StoreSource } from './file-sources.js';
 import { listFolder, readFromFolder } from './source-folder.js';
 import { listStore, readFromStore } from './source-store.js';
 
-/** Errors: `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`. */
-export function listSource(deps: { clock: Clock }, place: SourcePlace, options: ListOptions): Promise<SourceListing> {
-  return isFolder(place) ? listFolder(place, options) : listStore(deps, place as SourcePlace<StoreSource>, options);
+/**
+ * Lists one page of the entries under a path in a file source.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
+ */
+export function listSource(
+  deps: { clock: Clock },
+  location: SourcePlace,
+  options: ListOptions,
+): Promise<SourceListing> {
+  return isFolder(location)
+    ? listFolder(location, options)
+    : listStore(deps, location as SourcePlace<StoreSource>, options);
 }
 
-/** Errors: `file-sources/not-there`, `file-sources/unreadable`, and plain ones, as of a download. */
+/**
+ * Streams a file from a file source.
+ * @throws `file-sources/not-there`, `file-sources/unreadable`, and the plain `Error`s of `download`
+ */
 export function readSource(
   deps: DownloadDeps,
-  place: SourcePlace,
+  location: SourcePlace,
   options: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
-  return isFolder(place)
-    ? readFromFolder(place, options)
-    : readFromStore(deps, place as SourcePlace<StoreSource>, options);
+  return isFolder(location)
+    ? readFromFolder(location, options)
+    : readFromStore(deps, location as SourcePlace<StoreSource>, options);
 }
 
-function isFolder(place: SourcePlace): place is SourcePlace<FolderSource> {
-  return 'folder' in place.source;
+function isFolder(location: SourcePlace): location is SourcePlace<FolderSource> {
+  return 'folder' in location.source;
 }

@@ -1,22 +1,23 @@
 /**
- * Records that have changed since something was derived from them. They are looked at when that is read: at once, or, for a reader
- * that can wait, in slices between which others get a turn.
+ * Tracks the records that changed since an index was last updated. They are processed when the index is read:
+ * synchronously, or in batches that yield to the event loop if the reader can wait.
  */
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 
-/** So many items are read from the disk, each with its job, in about 5 ms. */
+/** Number of records processed per event-loop turn. Loading this many items with their jobs takes about 5 ms. */
 export const RECORDS_PER_TURN = 64;
 
 export interface Changed {
   ids: Set<string>;
+  /** Updates the index for one changed record. */
   look(id: string): void;
 }
 
 export class Backlog {
-  /** All who wait share it, so a turn has one slice however many ask. */
+  /** The catch-up in progress. All callers share it, so each event-loop turn processes only one batch. */
   private working: Promise<void> | undefined;
 
-  /** `finish` follows work that was done in slices, and yields between slices of its own. */
+  /** `finish` runs after each round of batched processing; each value that it yields gives up the event loop. */
   constructor(
     private readonly changed: readonly Changed[],
     private readonly finish: () => Iterable<void> = () => [],
@@ -30,17 +31,19 @@ export class Backlog {
     this.work(Number.POSITIVE_INFINITY);
   }
 
-  /** Leaves at most a slice, unless records change faster than they are looked at. */
+  /**
+   * Processes the backlog in batches until at most one batch remains, or records change faster than they are processed.
+   */
   shorten(): Promise<void> {
     if (this.size <= RECORDS_PER_TURN) return this.working ?? Promise.resolve();
-    this.working ??= this.workInTurns().finally(() => {
+    this.working ??= this.processInBatches().finally(() => {
       this.working = undefined;
     });
     return this.working;
   }
 
-  /** Each round takes what came during the one before. It ends when that is no less, so no writer keeps a reader waiting. */
-  private async workInTurns(): Promise<void> {
+  /** Processes the backlog in rounds. Stops when a round does not shrink it, so that writers cannot starve a reader. */
+  private async processInBatches(): Promise<void> {
     let before = Number.POSITIVE_INFINITY;
     while (this.size > RECORDS_PER_TURN && this.size < before) {
       before = this.size;
@@ -52,20 +55,20 @@ export class Backlog {
     }
   }
 
-  private work(most: number): void {
-    let left = most;
+  private work(limit: number): void {
+    let left = limit;
     for (const { ids, look } of this.changed) {
       for (const id of ids) {
         if (left-- <= 0) return;
         look(id);
-        // Only now: one that could not be read is tried again.
+        // Remove the id only after success, so that a record that failed to load is retried.
         ids.delete(id);
       }
     }
   }
 }
 
-/** Many short ones hold others up as a long one does. */
+/** Processes several backlogs, yielding between them, because many short ones would block as much as a long one. */
 export async function clearInTurns(backlogs: Iterable<Backlog>): Promise<void> {
   let done = 0;
   for (const backlog of backlogs) {

@@ -1,63 +1,67 @@
-/** What can go wrong with histories and with lists of a user's things. */
+/** Error definitions for histories and for list queries. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const historyErrors = defineErrors('histories', {
   'not-found': {
     kind: 'not-found',
-    say: 'There is no history with id {id} here.',
+    say: 'There is no history with id {id} on this node.',
     mend: 'Check the id; a purged history cannot be opened again.',
   },
   'not-accessible': {
     kind: 'forbidden',
     say: 'History is not accessible by user.',
-    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+    mend: 'If you were sent a link to the history, open that link first. Otherwise ask its owner to share it.',
   },
-  'not-owner': { kind: 'not-owner', say: 'You do not own this history.', mend: 'Import a copy and change that.' },
+  'not-owner': {
+    kind: 'not-owner',
+    say: 'You do not own this history.',
+    mend: 'Import a copy of the history and change the copy.',
+  },
   'too-many-shares': {
     kind: 'bad-request',
-    say: 'A history is shared with at most {max} users by name.',
-    mend: 'Share it by its link, or publish it.',
+    say: 'A history can be shared with at most {max} individual users.',
+    mend: 'Make the history accessible by link, or publish it.',
   },
   'too-many-datasets': {
     kind: 'bad-request',
-    say: 'More than {max} datasets are not changed at once.',
-    mend: 'Do it history by history.',
+    say: 'Cannot change more than {max} datasets in one request.',
+    mend: 'Change one history at a time.',
   },
   purged: {
     kind: 'conflict',
     say: 'The history "{name}" was purged.',
-    mend: 'Purged histories cannot be changed or brought back.',
+    mend: 'Purged histories cannot be changed or restored.',
   },
   immutable: {
     kind: 'forbidden',
     say: 'The history "{name}" is {state} and cannot be changed.',
-    mend: 'Restore an archived history first; a purged one stays as it is.',
+    mend: 'If the history is archived, unarchive it first. A purged history cannot be restored.',
   },
-  'already-archived': { kind: 'conflict', say: 'The history "{name}" is archived already.', mend: '' },
+  'already-archived': { kind: 'conflict', say: 'The history "{name}" is already archived.', mend: '' },
   deleted: {
     kind: 'conflict',
     say: 'The history "{name}" is deleted.',
-    mend: 'Undelete it first, or choose another history.',
+    mend: 'Undelete the history first, or choose another one.',
   },
   'too-large': {
     kind: 'bad-request',
-    say: 'The history "{name}" has more than {max} datasets and is not copied at once.',
-    mend: 'Copy its datasets in parts.',
+    say: 'The history "{name}" is too large to copy: it has more than {max} datasets.',
+    mend: 'Copy the datasets in smaller batches.',
   },
   'bad-slug': {
     kind: 'bad-request',
-    say: 'The address "{slug}" cannot be used.',
+    say: 'The URL name "{slug}" is invalid.',
     mend: 'Use lower-case letters, digits and single hyphens.',
   },
   'slug-conflict': {
     kind: 'conflict',
-    say: 'The address "{slug}" is used by another {kind} of yours.',
-    mend: 'Choose another.',
+    say: 'You already use the URL name "{slug}" for another {kind}.',
+    mend: 'Choose a different name.',
   },
   'slug-taken': {
     kind: 'conflict',
-    say: 'The address "{slug}" is used by another of your histories.',
-    mend: 'Choose another.',
+    say: 'You already use the URL name "{slug}" for another history.',
+    mend: 'Choose a different name.',
   },
   'bad-filter': {
     kind: 'bad-request',
@@ -71,13 +75,13 @@ export const historyErrors = defineErrors('histories', {
   },
   'not-writable': {
     kind: 'bad-request',
-    say: 'Nothing can be written to {place}: the file sources of this node are only read.',
+    say: 'Cannot write to {place}: the file sources of this node are read-only.',
     mend: 'Download the archive instead.',
   },
   'bad-archive': {
     kind: 'bad-request',
-    say: 'This is no archive of a history: {reason}.',
-    mend: 'Take a file that "Export History" of a Galaxy server made.',
+    say: 'The file cannot be read as a history archive: {reason}.',
+    mend: 'Use a complete archive created with "Export History" on a Galaxy server.',
   },
-  'bad-order': { kind: 'bad-request', say: 'Things cannot be ordered by {order}.', mend: 'Known orders: {known}.' },
+  'bad-order': { kind: 'bad-request', say: 'The list cannot be sorted by {order}.', mend: 'Sort by one of: {known}.' },
 });

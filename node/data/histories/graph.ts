@@ -1,7 +1,7 @@
 /**
- * How the items of a history came of each other. A run of a tool is one node, however many jobs it took, and what a
- * list's elements went into, the list went into. Runs are called `tool_request`, as in Galaxy, and by the id of the
- * request where a client made one; other runs by their first job.
+ * Builds the provenance graph of a history. A tool run is one graph node, however many jobs it had, and a collection
+ * counts as an input wherever its elements do. As in Galaxy, runs have the type `tool_request`. Their id is that of the
+ * client's tool request, or else of their first job.
  */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -26,9 +26,9 @@ export interface GraphWish {
   limit: number;
   includeDeleted: boolean;
   maySee(item: ItemFacts): boolean;
-  /** Its neighbours are shown, instead of the newest items. */
+  /** Item on which to centre the selection, instead of selecting the newest items. */
   around?: NodeRef | undefined;
-  /** Only what is connected with it. */
+  /** Restricts the graph to the nodes connected to this node. */
   seed?: (NodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
 }
 
@@ -36,20 +36,20 @@ export interface HistoryGraph {
   nodes: GraphNode[];
   edges: GraphEdge[];
   isCapped: boolean;
-  /** Undefined: no seed was given. */
+  /** Whether the seed node is in the graph; undefined if no seed was given. */
   isSeedThere: boolean | undefined;
 }
 
-/** `items`: everything in the history. */
+/** Builds the provenance graph of a history. `items` must contain all items of the history. */
 export async function historyGraph(
   view: AccountView,
   items: readonly ItemFacts[],
-  wish: GraphWish,
+  options: GraphWish,
 ): Promise<HistoryGraph> {
-  const slices = new Slices('drawing the graph of a history');
+  const slices = new Slices('building a history graph');
   const shown = new Map<string, ItemFacts>();
   await slices.each(items, (item) => {
-    if ((wish.includeDeleted || !item.deleted) && wish.maySee(item)) shown.set(item.id, item);
+    if ((options.includeDeleted || !item.deleted) && options.maySee(item)) shown.set(item.id, item);
   });
   const lists = [...shown.values()].filter((item): item is CollectionFacts => item.kind === 'collection');
   const listsOf = new Map<string, CollectionFacts[]>();
@@ -57,7 +57,7 @@ export async function historyGraph(
     await slices.each(datasetsIn(view, list.record), ({ id }) => listsOf.set(id, [...(listsOf.get(id) ?? []), list]));
   }
   const isTop = (item: ItemFacts) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
-  const { chosen, isCapped } = await choose([...shown.values()].filter(isTop), wish, slices);
+  const { chosen, isCapped } = await selectGraphItems([...shown.values()].filter(isTop), options, slices);
 
   const requests = new Map<string, string>();
   await slices.each(view.list('toolRequest'), ({ id, jobs = [] }) => {
@@ -69,7 +69,7 @@ export async function historyGraph(
   const connect = (edge: GraphEdge) => edges.set(`${keyOf(edge.source)} ${keyOf(edge.target)}`, edge);
   for (const item of chosen) {
     add({ ref: refOf(item), item });
-    const jobs = makersOf(view, item);
+    const jobs = getProducingJobs(view, item);
     if (slices.isDue(1 + jobs.length)) await slices.pause();
     const [first] = jobs;
     if (first === undefined || isUpload(first)) continue;
@@ -89,7 +89,7 @@ export async function historyGraph(
     }
   }
   const whole = { nodes: [...nodes.values()], edges: [...edges.values()] };
-  const { seed } = wish;
+  const { seed } = options;
   if (seed === undefined) return { ...whole, isCapped, isSeedThere: undefined };
   const reached = reachedFrom(seed, whole.edges);
   return {
@@ -100,17 +100,17 @@ export async function historyGraph(
   };
 }
 
-/** The newest, or those whose numbers are nearest to one. */
-async function choose(items: readonly ItemFacts[], { limit, around }: GraphWish, slices: Slices) {
+/** Selects the newest items, or those whose hids are closest to that of the item `around`. */
+async function selectGraphItems(items: readonly ItemFacts[], { limit, around }: GraphWish, slices: Slices) {
   const centre = around && items.find((item) => item.id === around.id && refOf(item).src === around.src);
   const distance = (item: ItemFacts) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
   const ordered = await slices.sorted(items, (a, b) => distance(a) - distance(b) || (a.id < b.id ? 1 : -1));
   return { chosen: ordered.slice(0, limit), isCapped: ordered.length > limit };
 }
 
-/** The jobs of the run that made it, in the order of their ids. */
-function makersOf(view: AccountView, item: ItemFacts): JobRecord[] {
-  // A copy is not what the job of its original made.
+/** Returns the jobs of the tool run that produced the item, sorted by id. */
+function getProducingJobs(view: AccountView, item: ItemFacts): JobRecord[] {
+  // A copy is not an output of the job that produced its original.
   if (item.kind === 'dataset')
     return item.job && (item.record.copiedFrom === undefined || item.job.outputs[item.record.output ?? ''] === item.id)
       ? [item.job]
@@ -118,7 +118,7 @@ function makersOf(view: AccountView, item: ItemFacts): JobRecord[] {
   return [...jobsMaking(view, item.record)].sort().flatMap((id) => view.get('job', id) ?? []);
 }
 
-/** Items that a run read: a list in the place of its elements, when all of them were read, or they are hidden. */
+/** Returns the ids of a run's input items. A collection replaces its elements if all were used or they are hidden. */
 function inputsOf(
   view: AccountView,
   jobs: readonly JobRecord[],

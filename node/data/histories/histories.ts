@@ -1,6 +1,7 @@
 /**
- * A user's histories. Every change is an entry of her account's log; what is read is the folded view. Whether something
- * may be changed is decided here, shapes are the door's business.
+ * This folder implements histories, with the in-memory indexes and queries over their contents. This file is the
+ * history service: it decides which changes are allowed, writes them to the user's account log, and reads from the
+ * account view. The API layer handles request and response formats.
  */
 
 import type { EntryPayload } from '../../../protocol/account/entries.js';
@@ -28,7 +29,7 @@ import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
 import { catchUp } from './tallies.js';
 
 export interface IdSource {
-  /** A new entity id; see docs/PROTOCOL.md. */
+  /** Returns a new entity id; see docs/PROTOCOL.md. */
   next(): string;
 }
 
@@ -38,11 +39,11 @@ export interface HistoriesDeps {
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
-  /** Left out: no roles but users' own, and visitors are welcome. */
+  /** Roles and access policy. By default, users have only their private roles and anonymous users are allowed. */
   community?: Community;
-  /** The account with a public name. Left out: looked for in the logs. */
+  /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
-  /** Undefined outside a network. */
+  /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
   otherHomes?: () => AtOtherHomes;
   elsewhere?: () => LibrariesElsewhere;
 }
@@ -53,12 +54,12 @@ export type HistoryChange = Omit<EntryPayload<'history.updated'>, 'id'>;
 const DEFAULT_NAME = 'Unnamed history';
 
 export class Histories {
-  /** Who may read what, and changes of that. */
+  /** Reads and changes the sharing settings and permissions of histories and their datasets. */
   readonly sharing: Sharing;
   readonly items: ItemAccess;
   readonly imports: HistoryImports;
   readonly exports: HistoryExports;
-  private readonly shown: ShownThings<'history'>;
+  private readonly shareables: ShownThings<'history'>;
   private readonly community: Community;
 
   constructor(private readonly deps: HistoriesDeps) {
@@ -66,14 +67,14 @@ export class Histories {
     this.items = new ItemAccess(new Owners(deps), this.community);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExports(deps);
-    this.shown = new ShownThings({ ...deps, community: this.community }, 'history', {
+    this.shareables = new ShownThings({ ...deps, community: this.community }, 'history', {
       notFound: (id) => historyErrors('not-found', { id }),
       notAccessible: () => historyErrors('not-accessible'),
       notOwner: () => historyErrors('not-owner'),
       badSlug: (slug) => historyErrors('bad-slug', { slug }),
       slugTaken: (slug) => historyErrors('slug-taken', { slug }),
     });
-    this.sharing = new Sharing({ ...deps, community: this.community, shown: this.shown });
+    this.sharing = new Sharing({ ...deps, community: this.community, shown: this.shareables });
   }
 
   async create(account: string, given: HistoryChange & { name?: string | undefined } = {}): Promise<HistoryRecord> {
@@ -86,7 +87,7 @@ export class Histories {
     return own(view, id);
   }
 
-  /** A new history that is the current one from now on. */
+  /** Creates a history and makes it the account's current history. */
   async createCurrent(account: string): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
     const { view } = await this.deps.log.append(account, (now) => [
@@ -101,14 +102,17 @@ export class Histories {
       const record = own(now, id);
       if (change.archived !== false) requireMutable(record);
       const { published, importable, slug, ...others } = change;
-      const fields = this.shown.fields(now, record, record.name, { published, importable, slug });
+      const fields = this.shareables.fields(now, record, record.name, { published, importable, slug });
       for (const [field, value] of Object.entries(others)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'history.updated', payload: { ...fields, id } }];
     });
     return own(view, id);
   }
 
-  /** Out of the way and read-only. Errors: `histories/already-archived`, `histories/immutable`. */
+  /**
+   * Archives a history, which makes it read-only and hides it from the default list.
+   * @throws `histories/already-archived`, `histories/immutable`
+   */
   archive(account: string, id: string): Promise<HistoryRecord> {
     return this.changeEach(account, [id], (record) => {
       if (record.archived) throw historyErrors('already-archived', { name: record.name });
@@ -131,7 +135,7 @@ export class Histories {
     return this.changeEach(account, [id], undeletion).then(([record]) => record!);
   }
 
-  /** All or none: one unknown id refuses the whole batch. */
+  /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
       writerOf(this.deps).write(account, {
@@ -141,7 +145,7 @@ export class Histories {
         },
       });
     const view = await write();
-    // A job may have put datasets into one while its slices were written.
+    // Purge again, because a job may have added datasets to a history while the first pass was being written.
     if (purge) await write();
     return ids.map((id) => own(view, id));
   }
@@ -150,7 +154,7 @@ export class Histories {
     return this.changeEach(account, ids, undeletion);
   }
 
-  /** Changes the tags of a history, or of an item in one, as they are at that moment. Returns the new ones. */
+  /** Atomically applies `change` to the tags of a history or history item, and returns the new tags. */
   async retag(
     account: string,
     kind: 'history' | 'dataset' | 'collection',
@@ -169,8 +173,8 @@ export class Histories {
   }
 
   /**
-   * Copies a readable history with its items into the account. A copy shares the content: of a finished dataset its
-   * blobs, of an unfinished one the job that decides.
+   * Copies a readable history and its items into the account. Content is not duplicated: a copy shares the blobs of a
+   * finished dataset, or the job of an unfinished one.
    */
   async copy(
     account: string,
@@ -204,7 +208,7 @@ export class Histories {
     return own(view, id);
   }
 
-  /** The history the user works in; made when she has none, and once, however many requests of a page ask. */
+  /** Returns the user's current history, creating one if there is none. Concurrent calls create only one. */
   async current(account: string): Promise<HistoryRecord> {
     const known = this.pickCurrent(await this.deps.log.view(account));
     if (known !== undefined) return known;
@@ -217,7 +221,7 @@ export class Histories {
     return this.pickCurrent(view) ?? own(view, id);
   }
 
-  /** The current history of a view, if there is one. */
+  /** Returns the account's current history, falling back to the most recently changed one. */
   pickCurrent(view: AccountView): HistoryRecord | undefined {
     const id = view.get('account', view.account)?.currentHistory;
     const chosen = id ? view.get('history', id) : undefined;
@@ -234,7 +238,7 @@ export class Histories {
     return own(view, id);
   }
 
-  /** The history that changed last, of those not deleted. */
+  /** Returns the most recently changed history that is not deleted. */
   mostRecent(view: AccountView): HistoryRecord | undefined {
     let best: HistoryRecord | undefined;
     let bestAt = -1;
@@ -246,14 +250,17 @@ export class Histories {
     return best;
   }
 
-  /** One of the caller's own. Errors: `histories/not-found`. */
+  /**
+   * Returns a history of the caller's own account.
+   * @throws `histories/not-found`
+   */
   own(view: AccountView, id: string): HistoryRecord {
     return own(view, id);
   }
 
   /**
-   * One of the caller's own that takes new items; the current one when none is named.
-   * Errors: `histories/not-found`, `histories/not-owner`, `histories/deleted`, `histories/immutable`.
+   * Returns a history of the caller to which items can be added; the current history if `id` is undefined.
+   * @throws `histories/not-found`, `histories/not-owner`, `histories/deleted`, `histories/immutable`
    */
   async target(view: AccountView, id: string | undefined): Promise<HistoryRecord> {
     const record =
@@ -264,26 +271,26 @@ export class Histories {
   }
 
   /**
-   * One that the caller may read: her own, one that is shared with her or with everybody, any for an administrator.
-   * Errors: `histories/not-found`, `histories/not-accessible`.
+   * Returns a history if the caller may read it: owned, shared or public, or any history for an administrator.
+   * @throws `histories/not-found`, `histories/not-accessible`
    */
   readable(reader: Reader, id: string): Promise<OwnedHistory> {
-    return this.shown.readable(reader, id);
+    return this.shareables.readable(reader, id);
   }
 
-  /** By its owner's public name and its own address; undefined when there is none that the reader may see. */
+  /** Finds a history by its owner's public name and its slug. Undefined if there is none that the reader may see. */
   byLink(reader: Reader, username: string, slug: string): Promise<OwnedHistory | undefined> {
-    return this.shown.byLink(reader, username, slug);
+    return this.shareables.byLink(reader, username, slug);
   }
 
-  /** As `ItemAccess.holderOf`. */
+  /** Returns the view of the account that contains a dataset; see `ItemAccess.holderOf`. */
   holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
     return this.items.holderOf(reader, dataset);
   }
 
-  /** For changes: her own or an error that says whose it is not. */
+  /** Returns a history for modification. Throws unless the reader owns it. */
   changeable(reader: Reader, id: string): Promise<HistoryRecord> {
-    return this.shown.changeable(reader, id);
+    return this.shareables.changeable(reader, id);
   }
 
   list(view: AccountView, query: HistoryQuery): { histories: HistoryRecord[]; total: number } {
@@ -293,17 +300,17 @@ export class Histories {
   }
 
   async published(query: HistoryQuery, reader?: Reader): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.selectInTurns(await this.shown.published(reader), query);
+    return this.refreshAndSelect(await this.shareables.published(reader), query);
   }
 
-  /** Those of others that were shared with the account by name. */
+  /** Lists the histories that other users have shared directly with the account. */
   async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.selectInTurns(await this.shown.sharedWith(account), query);
+    return this.refreshAndSelect(await this.shareables.sharedWith(account), query);
   }
 
-  /** Every user's, for administrators. */
+  /** Lists the histories of all users, for administrators. */
   async everyones(query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.selectInTurns(await this.shown.all(), query);
+    return this.refreshAndSelect(await this.shareables.all(), query);
   }
 
   count(view: AccountView): number {
@@ -312,7 +319,10 @@ export class Histories {
     return count;
   }
 
-  /** To be awaited before `stats` or a list of their items: what that would have to read at once is read in slices. */
+  /**
+   * Updates the histories' indexes in batches that yield. Await this before `stats` or listing items, which would
+   * otherwise block to do so.
+   */
   catchUp(view: AccountView, records: Iterable<HistoryRecord>): Promise<void> {
     return this.catchUpAll(Array.from(records, (record) => ({ view, record })));
   }
@@ -323,22 +333,23 @@ export class Histories {
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
     const stats = historyStats(view, record, this.deps.activity);
-    // Whoever polls with this time must see every later change. A copy of the stats would gather all their `ids`.
+    // Register the reported time, so that a client polling with it sees every later change. Assign in place, because
+    // copying the stats would evaluate their `ids` getter.
     stats.updatedAt = this.deps.log.times.tell(stats.updatedAt);
     return stats;
   }
 
-  /** Milliseconds; when the history or anything in it last changed. */
+  /** Returns the time of the last change to the history or any of its items, in milliseconds. */
   changedAt(view: AccountView, record: HistoryRecord): number {
     return historyChangedAt(view, record, this.deps.activity);
   }
 
-  /** Whether a poll's time is above every time of change here, so that only a wrong clock can have produced it. */
+  /** Whether a poll's timestamp is later than every change time on this node, which implies a wrong clock. */
   isFutureTime(time: number): boolean {
     return time > (this.deps.log.times.ceiling ?? time);
   }
 
-  private async selectInTurns(owned: readonly OwnedHistory[], query: HistoryQuery) {
+  private async refreshAndSelect(owned: readonly OwnedHistory[], query: HistoryQuery) {
     if (asksForSize(query)) await this.catchUpAll(owned);
     return this.select(owned, query);
   }

@@ -1,6 +1,6 @@
 /**
- * What is in a history, as entries of a copy of it. A copy shares the content: of a finished dataset its blobs, of an unfinished
- * one of the same account the job that decides. Pure but for the ids.
+ * Builds the log entries that copy a history's items. A copy shares the blobs of a finished dataset, or, within one
+ * account, the job of an unfinished one. No side effects except allocating ids.
  */
 
 import { type DatasetRecord, hidOf } from '../../../protocol/account/records.js';
@@ -16,7 +16,7 @@ import type { OwnedHistory } from '../sharing/owners.js';
 import { historyErrors } from './errors.js';
 import { itemsIn } from './item-walk.js';
 
-/** What one copy may bring along. */
+/** Maximum number of datasets in one history copy. */
 const ITEMS_MAX = 10_000;
 
 export interface CopiedTo {
@@ -24,26 +24,29 @@ export interface CopiedTo {
   history: string;
   includeDeleted: boolean;
   community: Community;
-  /** See `CopyTarget`. */
+  /** Checks which source records the copying user may read; see `CopyTarget`. */
   mayRead?: MayRead | undefined;
   at: number;
   nextId(): string;
 }
 
-/** Errors: `histories/too-large`. */
+/**
+ * Generates the steps that copy a history's datasets, collections and jobs.
+ * @throws `histories/too-large`
+ */
 export function* itemCopies(
   source: OwnedHistory,
   { account, history, includeDeleted, community, mayRead, at, nextId }: CopiedTo,
 ): Iterable<Step | undefined> {
   const sharesJob = source.account === account;
   const links = new JobLinks(source.view, { account, history, mayRead });
-  const isElsewhere = (dataset: DatasetRecord) => dataset.history !== source.record.id;
+  const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
   const wanted: DatasetRecord[] = [];
   for (const dataset of datasetsToCopy(source, includeDeleted)) {
     yield;
     if (dataset === undefined || dataset.purged) continue;
-    if (!sharesJob && isElsewhere(dataset) && !mayRead?.('dataset', dataset.id)) continue;
-    // A copy has the bytes for good.
+    if (!sharesJob && isInOtherHistory(dataset) && !mayRead?.('dataset', dataset.id)) continue;
+    // Skip restricted datasets, because a copy would give permanent access to their content.
     if (sharesJob || hasAccess(account, source.view, dataset, community)) wanted.push(dataset);
     if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
   }
@@ -54,13 +57,13 @@ export function* itemCopies(
     const copy = copyDraft(source.view, dataset, {
       id: nextId(),
       history,
-      hid: isElsewhere(dataset) ? nextHid++ : hidOf(dataset),
+      hid: isInOtherHistory(dataset) ? nextHid++ : hidOf(dataset),
       at,
       sharesJob,
     });
     if (copy === undefined) continue;
     copies.set(dataset.id, String(copy.payload.id));
-    if (isElsewhere(dataset)) copy.payload.visible = false;
+    if (isInOtherHistory(dataset)) copy.payload.visible = false;
     yield* withFileDrafts([links.dataset(dataset, copy)]);
   }
   for (const collection of itemsIn(source.view, source.record.id, 'collection')) {
@@ -87,7 +90,10 @@ export function* itemCopies(
   yield* links.jobDrafts();
 }
 
-/** A collection also needs its elements that are deleted or in other histories. Yields undefined for a skipped dataset. */
+/**
+ * Yields a history's datasets, plus collection elements that are deleted or in other histories. Yields undefined for a
+ * skipped dataset.
+ */
 function* datasetsToCopy({ view, record }: OwnedHistory, includeDeleted: boolean): Iterable<DatasetRecord | undefined> {
   const seen = new Set<string>();
   const once = (dataset: DatasetRecord) => {

@@ -1,7 +1,7 @@
-/** The items of a history one by one. Each record is read only when its turn comes, so a walk can be cut in slices. */
+/** Iterates over a history's items, loading each record on demand so that the caller can pause in between. */
 import type { AccountView, Records } from '../../../protocol/account/records.js';
 
-/** Those that were in it when the walk began. */
+/** Yields the datasets or collections that were in the history when the iteration started. */
 export function* itemsIn<K extends 'dataset' | 'collection'>(
   view: AccountView,
   history: string,

@@ -1,30 +1,29 @@
 /**
- * Galaxy's filters (`q=name-contains&qv=bam`) and orders (`hid-dsc,create_time-asc`) as pure functions over any kind of
- * item. A list of fields says what each can be compared by. Rejected: one hand-written filter per resource, which is how
- * the two lists of a client come to disagree.
+ * Galaxy's list filters (`q=name-contains&qv=bam`) and sort orders (`hid-dsc,create_time-asc`) as pure functions over
+ * any item type, driven by a table of fields. All resources share this code so that their lists behave consistently.
  */
 import { historyErrors } from './errors.js';
 
 export type Operation = 'eq' | 'ne' | 'contains' | 'like' | 'in' | 'ge' | 'gt' | 'le' | 'lt';
 
-type Reader<T> =
+type FieldAccessor<T> =
   | { kind: 'text'; of: (item: T) => string | null | undefined }
   | { kind: 'texts'; of: (item: T) => readonly string[] }
   | { kind: 'flag'; of: (item: T) => boolean }
   | { kind: 'number'; of: (item: T) => number }
-  /** `slackMs` is taken off the lower bound: see `update_time-ge` in docs/PROTOCOL.md. */
+  /** A timestamp field. `slackMs` is subtracted from lower limits; see `update_time-ge` in docs/PROTOCOL.md. */
   | { kind: 'time'; of: (item: T) => number; slackMs?: number };
 
-export type Field<T> = Reader<T> & {
-  /** Allowed values, where Galaxy refuses others. */
+export type Field<T> = FieldAccessor<T> & {
+  /** Allowed filter values, for fields where Galaxy rejects any others. */
   values?: readonly string[];
-  /** Direction when an order names none; absent: the field is not for ordering. */
+  /** Default sort direction. If absent, the field is not sortable. */
   order?: 'asc' | 'dsc';
 };
 
 export type Fields<T> = Record<string, Field<T>>;
 
-const OPERATIONS: Record<Reader<never>['kind'], readonly Operation[]> = {
+const OPERATIONS: Record<FieldAccessor<never>['kind'], readonly Operation[]> = {
   text: ['eq', 'ne', 'contains', 'like', 'in'],
   texts: ['eq', 'contains', 'like', 'in'],
   flag: ['eq'],
@@ -35,7 +34,10 @@ const OPERATIONS: Record<Reader<never>['kind'], readonly Operation[]> = {
 const TRUE = new Set(['true', 't', 'yes', 'y', '1', 'on']);
 const FALSE = new Set(['false', 'f', 'no', 'n', '0', 'off']);
 
-/** All pairs must hold. Errors: `histories/bad-filter`. */
+/**
+ * Compiles `q`/`qv` pairs into a predicate that requires all of them to match.
+ * @throws `histories/bad-filter`
+ */
 export function compileFilters<T>(
   fields: Fields<T>,
   names: readonly string[],
@@ -44,7 +46,7 @@ export function compileFilters<T>(
   if (names.length !== values.length) {
     throw historyErrors('bad-filter', {
       filter: names.join(', ') || 'qv',
-      reason: `there are ${names.length} q and ${values.length} qv`,
+      reason: `the number of q parameters (${names.length}) differs from the number of qv parameters (${values.length})`,
     });
   }
   const tests = names.map((name, index) => compileOne(fields, name, values[index] as string));
@@ -52,41 +54,43 @@ export function compileFilters<T>(
 }
 
 function compileOne<T>(fields: Fields<T>, filter: string, value: string): (item: T) => boolean {
-  const refuse = (reason: string) => historyErrors('bad-filter', { filter, reason });
+  const badFilter = (reason: string) => historyErrors('bad-filter', { filter, reason });
   const cut = filter.lastIndexOf('-');
   const name = cut > 0 ? filter.slice(0, cut) : filter;
   const operation = (cut > 0 ? filter.slice(cut + 1) : 'eq') as Operation;
   const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
-  if (field === undefined) throw refuse(`there is no field "${name}"`);
-  if (!OPERATIONS[field.kind].includes(operation)) throw refuse(`"${name}" is not compared with "${operation}"`);
+  if (field === undefined) throw badFilter(`there is no field "${name}"`);
+  if (!OPERATIONS[field.kind].includes(operation))
+    throw badFilter(`the field "${name}" does not support the operation "${operation}"`);
   const wanted = operation === 'in' ? value.split(',').map((part) => part.trim()) : [value];
   for (const one of wanted) {
-    if (field.values && !field.values.includes(one)) throw refuse(`"${one}" is not one of ${field.values.join(', ')}`);
+    if (field.values && !field.values.includes(one))
+      throw badFilter(`"${one}" is not one of ${field.values.join(', ')}`);
   }
   switch (field.kind) {
     case 'flag': {
       const word = value.toLowerCase();
-      // The client says so for "either".
+      // Galaxy's client sends `none` or `any` to match both true and false.
       if (word === 'none' || word === 'any') return () => true;
-      if (!TRUE.has(word) && !FALSE.has(word)) throw refuse(`"${value}" is neither true nor false`);
+      if (!TRUE.has(word) && !FALSE.has(word)) throw badFilter(`"${value}" is neither true nor false`);
       const expected = TRUE.has(word);
       return (item) => field.of(item) === expected;
     }
     case 'number': {
       const numbers = wanted.map(Number);
-      if (numbers.some((number) => !Number.isFinite(number))) throw refuse(`"${value}" is not a number`);
+      if (numbers.some((number) => !Number.isFinite(number))) throw badFilter(`"${value}" is not a number`);
       return (item) => compare(operation, field.of(item), numbers);
     }
     case 'time': {
       const at = parseTime(value);
-      if (at === undefined) throw refuse(`"${value}" is not a time`);
+      if (at === undefined) throw badFilter(`"${value}" is not a valid date or time`);
       const bound = operation === 'ge' || operation === 'gt' ? at - (field.slackMs ?? 0) : at;
       return (item) => compare(operation, field.of(item), [bound]);
     }
     case 'text':
       return (item) => matches(operation, field.of(item) ?? '', wanted);
     case 'texts': {
-      // Tags: whoever looks for one does not mind upper case.
+      // Tags are matched case-insensitively.
       const plain = wanted.map((one) => one.toLowerCase());
       return (item) => field.of(item).some((text) => matches(operation, text.toLowerCase(), plain));
     }
@@ -125,7 +129,7 @@ function matches(operation: Operation, text: string, wanted: readonly string[]):
   }
 }
 
-/** SQL's LIKE with `%` alone; no regular expression is built, so no pattern can make it slow. */
+/** Matches text like SQL's LIKE, supporting only `%`. Uses no regular expression, so no pattern can make it slow. */
 export function like(text: string, pattern: string): boolean {
   const parts = pattern.split('%');
   const first = parts.shift() as string;
@@ -142,7 +146,9 @@ export function like(text: string, pattern: string): boolean {
   return true;
 }
 
-/** Galaxy's times carry no zone and are UTC; clients also send `Z` and offsets. */
+/**
+ * Parses a timestamp to milliseconds. Galaxy's timestamps have no zone and are UTC; `Z` and offsets are accepted too.
+ */
 export function parseTime(text: string): number | undefined {
   const clean = text.trim().replace(' ', 'T');
   if (!/^\d{4}-\d{2}-\d{2}(T|$)/.test(clean)) return undefined;
@@ -151,7 +157,10 @@ export function parseTime(text: string): number | undefined {
   return Number.isNaN(at) ? undefined : at;
 }
 
-/** `hid-dsc,name`: the first that tells two items apart decides. Errors: `histories/bad-order`. */
+/**
+ * Compiles a sort order such as `hid-dsc,name` into a comparator. Later keys break ties.
+ * @throws `histories/bad-order`
+ */
 export function compileOrder<T>(fields: Fields<T>, order: string): (a: T, b: T) => number {
   const keys = order
     .split(',')
@@ -193,7 +202,7 @@ function compareField<T>(field: Field<T>, a: T, b: T): number {
   }
 }
 
-/** A page of a list that is already in order. */
+/** Applies an offset and a limit to a sorted list. */
 export function page<T>(items: readonly T[], offset: number | undefined, limit: number | undefined): T[] {
   const start = offset ?? 0;
   return items.slice(start, limit === undefined ? undefined : start + limit);

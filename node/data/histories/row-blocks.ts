@@ -1,18 +1,21 @@
 /**
- * The rows of one history, in blocks of neighbouring numbers. Each block knows its counts and its extremes, so a query takes or
- * leaves most blocks whole, and looks at single rows only where its page lies or a bound cuts through.
+ * Stores a history's index rows in blocks of consecutive hids. Each block caches its counts and its minimum and maximum
+ * values, so a query can include or skip most blocks as a whole. Single rows are only examined for the requested page
+ * and where a range filter splits a block.
  */
 import type { RowPage, RowQuery } from '../datasets/contents.js';
 import type { DatasetState } from '../datasets/facts.js';
 import type { ItemRow } from '../datasets/item-row.js';
 import { page } from './query.js';
 
-/** Near the root of 50,000: a query meets as many blocks as a change meets rows. */
+/**
+ * Block size: about the square root of 50,000, which balances blocks visited per query against rows visited per change.
+ */
 const HIDS_PER_BLOCK = 256;
 const BLOCKS_PER_TURN = 16;
 
 interface Summary {
-  /** Rows that are alike in kind and marks; one of them stands for all. */
+  /** Totals for rows with the same kind and flags, each with one representative row. */
   groups: { sample: ItemRow; count: number; size: number }[];
   ends: Record<'hid' | 'updatedAt', [least: ItemRow, most: ItemRow]>;
 }
@@ -20,34 +23,36 @@ interface Summary {
 interface Block {
   readonly number: number;
   readonly rows: ItemRow[];
-  /** Both are made when they are asked for, and go with any change. */
+  /** Cached block summary. Like `ids`, it is computed on demand and cleared by any change to the block. */
   summary: Summary | undefined;
   ids: Partial<Record<DatasetState, string[]>> | undefined;
 }
 
 export class RowBlocks {
-  /** None is empty. */
+  /** The non-empty blocks, by block number. */
   private readonly blocks = new Map<number, Block>();
   private sorted: Block[] | undefined;
 
   add(row: ItemRow): void {
-    this.changing(row).rows.push(row);
+    this.invalidateBlock(row).rows.push(row);
   }
 
   remove(row: ItemRow): void {
-    const { rows, number } = this.changing(row);
+    const { rows, number } = this.invalidateBlock(row);
     rows.splice(rows.indexOf(row), 1);
     if (rows.length > 0) return;
     this.blocks.delete(number);
     this.sorted = undefined;
   }
 
-  /** In no order. */
+  /** Returns all rows that match the query, unsorted. */
   matching(query: RowQuery): ItemRow[] {
-    return this.inOrder().flatMap((block) => (share(block, query) === 'none' ? [] : block.rows.filter(query.fits)));
+    return this.inOrder().flatMap((block) =>
+      getRangeOverlap(block, query) === 'none' ? [] : block.rows.filter(query.fits),
+    );
   }
 
-  /** Only for a query whose order begins with the number. */
+  /** Returns the requested page of rows. The query's primary sort key must be the hid. */
   select(query: RowQuery): RowPage {
     const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
     const found: RowPage = { rows: [], total: 0, size: 0 };
@@ -64,7 +69,10 @@ export class RowBlocks {
     return found;
   }
 
-  /** Datasets that are not deleted, by their numbers. A list stays the same object until something in its block changes. */
+  /**
+   * Returns the ids of non-deleted datasets in a state, in hid order, as one array per block. An array is reused until
+   * its block changes.
+   */
   idRuns(state: DatasetState): (readonly string[])[] {
     const runs: string[][] = [];
     for (const block of this.inOrder()) {
@@ -75,18 +83,18 @@ export class RowBlocks {
     return runs;
   }
 
-  /** Makes ahead what the blocks would make when they are next read, and yields after some. */
+  /** Precomputes the blocks' cached summaries and id lists, yielding after every few blocks. */
   *prepare(): Iterable<void> {
-    let made = 0;
+    let prepared = 0;
     for (const block of this.blocks.values()) {
       if (block.summary !== undefined && block.ids !== undefined) continue;
       summaryOf(block);
       block.ids ??= idsByState(block.rows);
-      if (++made % BLOCKS_PER_TURN === 0) yield;
+      if (++prepared % BLOCKS_PER_TURN === 0) yield;
     }
   }
 
-  private changing({ hid }: ItemRow): Block {
+  private invalidateBlock({ hid }: ItemRow): Block {
     const number = Math.floor(hid / HIDS_PER_BLOCK);
     let block = this.blocks.get(number);
     if (block === undefined) {
@@ -105,8 +113,8 @@ export class RowBlocks {
   }
 }
 
-/** How many of its rows lie within the query's bounds. */
-function share(block: Block, { bounds }: RowQuery): 'all' | 'some' | 'none' {
+/** Returns whether all, some or none of a block's rows satisfy the query's range filters. */
+function getRangeOverlap(block: Block, { bounds }: RowQuery): 'all' | 'some' | 'none' {
   let within: 'all' | 'some' = 'all';
   for (const { of, holds } of bounds) {
     const [least, most] = summaryOf(block).ends[of];
@@ -118,7 +126,7 @@ function share(block: Block, { bounds }: RowQuery): 'all' | 'some' | 'none' {
 
 function measure(block: Block, query: RowQuery): { count: number; size: number } {
   const sum = { count: 0, size: 0 };
-  const within = share(block, query);
+  const within = getRangeOverlap(block, query);
   if (within === 'none') return sum;
   if (within === 'all' && query.fitsMarks !== undefined) {
     for (const { sample, count, size } of summaryOf(block).groups) {

@@ -1,4 +1,4 @@
-/** Which histories a list shows, and in what order: Galaxy's filters, orders and free text over them. Pure. */
+/** Filters, searches and sorts lists of histories as Galaxy does. No I/O. */
 import type { JobActivity } from '../datasets/facts.js';
 import type { OwnedHistory } from '../sharing/owners.js';
 import { compileFilters, compileOrder, type Fields, page } from './query.js';
@@ -7,12 +7,12 @@ import { historyChangedAt, historyStats } from './stats.js';
 export interface HistoryQuery {
   q?: readonly string[];
   qv?: readonly string[];
-  /** Undefined: not deleted, unless a filter speaks of it. */
+  /** Whether to list deleted histories. Defaults to false, unless a `q` filter tests `deleted` or `purged`. */
   deleted?: boolean;
   order?: string;
   limit?: number;
   offset?: number;
-  /** Free text over name, annotation and tags. */
+  /** Free-text search in the name, annotation and tags. */
   search?: string;
 }
 
@@ -24,8 +24,8 @@ export function selectHistories(
   const fields = fieldsWith(activity);
   const names = [...(query.q ?? [])];
   const values = [...(query.qv ?? [])];
-  const speaksOfDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
-  if (query.deleted !== undefined || !speaksOfDeletion) {
+  const filtersByDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
+  if (query.deleted !== undefined || !filtersByDeletion) {
     names.push('deleted');
     values.push(String(query.deleted ?? false));
   }
@@ -33,12 +33,14 @@ export function selectHistories(
     names.push('archived');
     values.push('false');
   }
-  const kept = owned.filter(compileFilters(fields, names, values)).filter(searched(query.search));
-  kept.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
-  return { histories: page(kept, query.offset, query.limit), total: kept.length };
+  const matching = owned.filter(compileFilters(fields, names, values)).filter(compileSearch(query.search));
+  matching.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
+  return { histories: page(matching, query.offset, query.limit), total: matching.length };
 }
 
-/** Then every history has to be added up, and not only those on the page. */
+/**
+ * Whether the query filters or sorts by size, which needs the totals of every history and not only those on the page.
+ */
 export function asksForSize({ q = [], order = '' }: HistoryQuery): boolean {
   return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
 }
@@ -64,7 +66,7 @@ function fieldsWith(activity: JobActivity): Fields<OwnedHistory> {
   };
 }
 
-function searched(search: string | undefined): (owned: OwnedHistory) => boolean {
+function compileSearch(search: string | undefined): (owned: OwnedHistory) => boolean {
   const words = (search ?? '').toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return () => true;
   return ({ record }) => {

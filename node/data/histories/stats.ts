@@ -1,6 +1,6 @@
 /**
- * What a history adds up to now: sizes, counts and states. They are never stored. They come from its tally, or, where none can be
- * kept, from a walk over all its items.
+ * Computes a history's size, counts and states, which are never stored. They come from the history's index, or from a
+ * scan of all its items if no index is available.
  */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { DATASET_STATES, type DatasetState, historyItems, type JobActivity } from '../datasets/facts.js';
@@ -10,27 +10,30 @@ import { noTotals, type Totals } from './tally.js';
 export type HistoryState = 'new' | 'queued' | 'running' | 'ok' | 'error' | 'paused';
 
 export interface HistoryStats extends Totals {
-  /** Items that are not deleted. */
+  /** Number of items that are not deleted. */
   count: number;
   empty: boolean;
   state: HistoryState;
-  /** The datasets that `states` counts. They are gathered when this is read, which is to be before the history changes. */
+  /** Ids of the non-deleted datasets, by state. Computed on access, so read this before the history changes. */
   readonly ids: Partial<Record<DatasetState, string[]>>;
-  /** The same in pieces, none of them empty. A piece that has not changed is the same object as at the last reading. */
+  /**
+   * Returns the ids of the datasets in a state, in non-empty chunks. An unchanged chunk is the same array on every
+   * call.
+   */
   idRuns(state: DatasetState): readonly (readonly string[])[];
-  /** Datasets whose job has not ended. */
+  /** Number of datasets whose job has not finished. */
   unfinished: number;
   hidCounter: number;
   updatedAt: number;
 }
 
-const MOVING: readonly DatasetState[] = ['running', 'setting_metadata', 'upload'];
+const RUNNING: readonly DatasetState[] = ['running', 'setting_metadata', 'upload'];
 const WAITING: readonly DatasetState[] = ['new', 'queued'];
 
 type Sums = Pick<HistoryStats, 'idRuns' | 'updatedAt'> & { totals: Totals };
 
 export function historyStats(view: AccountView, history: HistoryRecord, activity: JobActivity): HistoryStats {
-  const { totals, idRuns, updatedAt } = tallied(view, history, activity) ?? walked(view, history, activity);
+  const { totals, idRuns, updatedAt } = readFromIndex(view, history, activity) ?? scanItems(view, history, activity);
   const { size, active, hidden, deleted } = totals;
   const states = { ...totals.states };
   const empty = active + hidden + deleted === 0;
@@ -38,13 +41,16 @@ export function historyStats(view: AccountView, history: HistoryRecord, activity
     ...{ size, active, hidden, deleted, states, empty, idRuns, updatedAt },
     count: active + hidden,
     state: empty ? 'new' : stateOf(states),
-    unfinished: [...MOVING, ...WAITING, 'paused' as const].reduce((sum, state) => sum + states[state], 0),
+    unfinished: [...RUNNING, ...WAITING, 'paused' as const].reduce((sum, state) => sum + states[state], 0),
     hidCounter: view.nextHid(history.id),
   };
   return Object.defineProperty(stats, 'ids', IDS) as HistoryStats;
 }
 
-/** All stats share one getter, because a getter of its own would keep each alive until a major collection. */
+/**
+ * Getter shared by all stats objects. A separate getter per object would keep each alive until a major garbage
+ * collection.
+ */
 const IDS = {
   enumerable: true,
   get(this: HistoryStats): HistoryStats['ids'] {
@@ -53,14 +59,14 @@ const IDS = {
   },
 };
 
-function tallied(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums | undefined {
-  const tally = talliesOf(view, activity)?.of(history.id);
-  if (tally === undefined) return undefined;
-  const { totals, blocks } = tally.now();
+function readFromIndex(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums | undefined {
+  const index = talliesOf(view, activity)?.of(history.id);
+  if (index === undefined) return undefined;
+  const { totals, blocks } = index.now();
   return { totals, idRuns: (state) => blocks.idRuns(state), updatedAt: historyChangedAt(view, history, activity) };
 }
 
-function walked(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums {
+function scanItems(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums {
   const totals = noTotals();
   const ids: Partial<Record<DatasetState, string[]>> = {};
   const contents = new Set<string>();
@@ -87,19 +93,21 @@ function walked(view: AccountView, history: HistoryRecord, activity: JobActivity
   return { totals, idRuns: (state) => (ids[state] ? [ids[state]] : []), updatedAt };
 }
 
-/** Together: a history whose items were all deleted is done, and no script waits for it. */
+/**
+ * Derives a history's state from its dataset counts. If all items are deleted it is `ok`, so that scripts stop waiting.
+ */
 function stateOf(states: Record<DatasetState, number>): HistoryState {
   const any = (names: readonly DatasetState[]) => names.some((name) => states[name] > 0);
-  if (any(MOVING)) return 'running';
+  if (any(RUNNING)) return 'running';
   if (any(WAITING)) return 'queued';
   if (any(['error', 'failed_metadata'])) return 'error';
   if (any(['paused'])) return 'paused';
   return 'ok';
 }
 
-/** When the history or anything in it last changed here: what the client's poll compares with. */
+/** Returns when the history or one of its items last changed on this node. The client polls against this time. */
 export function historyChangedAt(view: AccountView, history: HistoryRecord, activity: JobActivity): number {
-  const tallies = talliesOf(view, activity);
-  if (tallies === undefined) return walked(view, history, activity).updatedAt;
-  return Math.max(view.changedAt(history.id), history.applied, tallies.touchedAt(history.id));
+  const indexes = talliesOf(view, activity);
+  if (indexes === undefined) return scanItems(view, history, activity).updatedAt;
+  return Math.max(view.changedAt(history.id), history.applied, indexes.touchedAt(history.id));
 }

@@ -1,6 +1,7 @@
 /**
- * One history's running totals, and a row for each of its items. An item that has changed is drawn anew from its records: its old
- * row leaves the totals and the new one enters. So the totals depend on what the records are, never on how they came to be that.
+ * The in-memory index of one history: running totals and a row for each item. When an item changes, its row is rebuilt
+ * from the records; the old row is subtracted from the totals and the new one added. The totals therefore depend only
+ * on the current records, not on the order of changes.
  */
 import type { ChangedItems } from '../../../protocol/account/changes.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -16,12 +17,12 @@ import { Backlog } from './backlog.js';
 import { RowBlocks } from './row-blocks.js';
 
 export interface Totals {
-  /** Bytes of datasets that are not purged; copies count once. */
+  /** Total size of the non-purged datasets, in bytes. Content shared by copies counts once. */
   size: number;
   active: number;
   hidden: number;
   deleted: number;
-  /** Datasets by state, without deleted ones. */
+  /** Number of non-deleted datasets in each state. */
   states: Record<DatasetState, number>;
 }
 
@@ -33,7 +34,7 @@ export function noTotals(): Totals {
 export interface TallyDeps {
   view: AccountView;
   activity: JobActivity;
-  /** When this node last did something to a job behind the collection; 0 when it has not. */
+  /** Returns the time of the last local state change among the collection's jobs, or 0 if there was none. */
   touchedAt(collection: string): number;
 }
 
@@ -58,7 +59,7 @@ export class Tally {
     );
   }
 
-  /** Both are true until the view changes. */
+  /** Updates the index and returns its totals and rows, which are valid until the account view changes. */
   now(): { totals: Readonly<Totals>; blocks: Pick<RowBlocks, 'select' | 'matching' | 'idRuns'> } {
     this.backlog.clear();
     return { totals: this.totals, blocks: this.blocks };

@@ -1,41 +1,41 @@
-/** What can go wrong with landing requests. */
+/** Error definitions for landing requests. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const landingErrors = defineErrors('landings', {
   'not-found': {
     kind: 'not-found',
-    say: 'There is no landing request {uuid} here.',
-    mend: 'It may be too old: follow the link of the web site again.',
+    say: 'The landing request {uuid} was not found.',
+    mend: 'It may have expired. Follow the link on the website that sent you here again.',
   },
   'must-claim': {
     kind: 'conflict',
     say: 'The landing request {uuid} must be claimed before it is used.',
-    mend: 'Claim it by POST, or open the link of the web site.',
+    mend: 'Claim the request with a POST, or open the link on the website that created it.',
   },
   claimed: {
     kind: 'forbidden',
-    say: 'The landing request {uuid} has been claimed already.',
-    mend: 'Follow the link of the web site again.',
+    say: 'The landing request {uuid} has already been claimed.',
+    mend: 'Return to the website that sent you here and follow its link again.',
   },
-  'not-yours': { kind: 'forbidden', say: 'Somebody else has claimed the landing request {uuid}.', mend: '' },
+  'not-yours': { kind: 'forbidden', say: 'Another user has claimed the landing request {uuid}.', mend: '' },
   'no-secret': {
     kind: 'bad-request',
-    say: 'The landing request {uuid} is claimed with its client_secret, which is missing.',
-    mend: 'Open the whole link of the web site.',
+    say: 'A client_secret is required to claim the landing request {uuid}.',
+    mend: 'Open the complete link from the website that sent you here.',
   },
   'wrong-secret': {
     kind: 'forbidden',
-    say: 'That is not the client_secret of the landing request {uuid}.',
-    mend: 'Open the whole link of the web site.',
+    say: 'The client_secret for the landing request {uuid} is incorrect.',
+    mend: 'Open the complete link from the website that sent you here.',
   },
   'too-large': {
     kind: 'too-large',
-    say: 'The landing request has {bytes} bytes; this node takes {bytesMax}.',
-    mend: 'Name fewer files in one request.',
+    say: 'The landing request is too large: it has {bytes} bytes, and the limit is {bytesMax}.',
+    mend: 'Include fewer files in the request.',
   },
   'too-many': {
     kind: 'too-many',
-    say: 'Too many landing requests wait to be claimed on this node.',
+    say: 'This node has too many unclaimed landing requests.',
     mend: 'Try again later.',
   },
 });

@@ -1,10 +1,11 @@
 /**
- * Landing requests: a web site (a tutorial, a registry) leaves a prepared run of a tool or a workflow here, and sends its
- * visitor to it. Nobody has signed in when it is left, so it belongs to nobody: it is the node's own, with an end and a
- * bound. Once claimed it is in the claimer's log and goes where she goes.
- *
- * In a network the site and the visitor may reach different nodes. So the last digits of a request's UUID are the number of
- * the node that has it, and her home asks there. Rejected: leaving it with the coordinator, which need not be up.
+ * This folder implements landing requests: a website, such as a tutorial or a registry, posts a prefilled tool or
+ * workflow run and redirects its user to it. This file stores and claims the requests. An unclaimed request has no
+ * owner, so the node stores it locally with an expiry time and a size limit. A claimed request is in the user's account
+ * log.
+ * In a network, the website and the user may reach different nodes. The last digits of a request's UUID therefore hold
+ * the number of the node that stores it, and the user's home node queries that node. The coordinator is not used,
+ * because it may be down.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
@@ -22,24 +23,27 @@ import { landingErrors } from './errors.js';
 
 export type LandingKind = LandingContent['runs'];
 
-/** What is asked of the node that has a request. */
+/** A query to read or claim a landing request, sent to the node that stores it. */
 export interface LandingQuestion {
   uuid: string;
   runs: LandingKind;
-  /** Undefined: nobody has signed in. */
+  /** The caller's account; undefined for an anonymous user. */
   account?: string | undefined;
-  /** Left out: it is only looked at. */
+  /** Set to claim the landing request. If omitted, the request is only read. */
   claim?: { secret?: string | undefined } | undefined;
 }
 
 export interface LandingsElsewhere {
-  /** Undefined: no member has this number, or it does not know the request. Errors: those of `Landings.answer`. */
-  landing(node: number, question: LandingQuestion): Promise<LandingContent | undefined>;
+  /**
+   * Queries another node for a landing request. Undefined if the node number or the request is unknown.
+   * @throws The errors of `Landings.answer`
+   */
+  landing(node: number, query: LandingQuestion): Promise<LandingContent | undefined>;
 }
 
 const row = z.object({
   content: landingContent,
-  /** SHA-256. */
+  /** SHA-256 hash of the client secret, in hex. */
   secret: z.string().nullable(),
   isPublic: z.boolean(),
   endsAt: z.number(),
@@ -47,23 +51,23 @@ const row = z.object({
 });
 type Row = z.output<typeof row>;
 
-interface Kept {
+interface IndexEntry {
   bytes: number;
   endsAt: number;
   claimedBy: string | null;
-  /** The address that it came from, while this process runs. */
+  /** Network address of the request's creator. Not persisted across restarts. */
   from?: string;
 }
 
 export const LANDING_LIFE_MS = 90 * 24 * 3_600_000;
-/** A public one that is used lives on; its end is written anew at most this often. */
+/** Minimum interval between expiry extensions. Using a public landing request extends its lifetime. */
 const RENEW_MS = 24 * 3_600_000;
-/** It must fit into an entry of a log, and into an answer between nodes. */
+/** Maximum size of a landing request, which must fit in a log entry and in a response between nodes. */
 export const LANDING_BYTES_MAX = 48 * 1024;
-const ROOM_BYTES = 256 * 2 ** 20;
-/** What each one counts at least, so that the number of small ones is bounded too. */
+const CAPACITY_BYTES = 256 * 2 ** 20;
+/** Minimum size charged for a landing request, so that the number of small requests is limited too. */
 const BYTES_MIN = 1024;
-/** One address must not take the room of all others. */
+/** Fraction of the storage for landing requests that one client address may use. */
 const ADDRESS_SHARE = 1 / 8;
 const SWEEP_MS = 3_600_000;
 
@@ -77,23 +81,27 @@ export interface LandingsDeps {
 }
 
 export class Landings implements Part {
-  private readonly kept = new Map<string, Kept>();
+  private readonly tracked = new Map<string, IndexEntry>();
   private bytes = 0;
   private sweptAt = 0;
 
   constructor(
     private readonly deps: LandingsDeps,
-    private readonly options: { roomBytes: number } = { roomBytes: ROOM_BYTES },
+    private readonly options: { roomBytes: number } = { roomBytes: CAPACITY_BYTES },
   ) {}
 
   async start(): Promise<void> {
     for await (const [uuid, value] of this.deps.store.iterate(NODE_NAMESPACE.landings)) {
       const found = readRow(value);
-      if (found) this.note(uuid, { bytes: sizeOf(value.byteLength), endsAt: found.endsAt, claimedBy: found.claimedBy });
+      if (found)
+        this.track(uuid, { bytes: sizeOf(value.byteLength), endsAt: found.endsAt, claimedBy: found.claimedBy });
     }
   }
 
-  /** Its UUID, once it is on disk. Errors: `landings/too-large`, `landings/too-many`, those of the store. */
+  /**
+   * Stores a landing request, and returns its UUID once it is on disk.
+   * @throws `landings/too-large`, `landings/too-many`, and store errors
+   */
   async create(
     content: LandingContent,
     { secret, isPublic, from }: { secret?: string | undefined; isPublic: boolean; from: string },
@@ -101,16 +109,16 @@ export class Landings implements Part {
     const { store, clock, random, ids } = this.deps;
     const bytes = Buffer.byteLength(JSON.stringify(content));
     if (bytes > LANDING_BYTES_MAX) throw landingErrors('too-large', { bytes, bytesMax: LANDING_BYTES_MAX });
-    const old = this.forgetOld();
+    const old = this.removeExpired();
     const endsAt = clock.now() + LANDING_LIFE_MS;
     const value = JSON.stringify({
       ...{ content, isPublic, endsAt, claimedBy: null },
       secret: secret === undefined ? null : digest(secret).toString('hex'),
     } satisfies Row);
     const kept = { bytes: sizeOf(Buffer.byteLength(value)), endsAt, claimedBy: null, from };
-    this.requireRoom(kept);
+    this.requireCapacity(kept);
     const uuid = uuidAt(ids.nodeNumber, random);
-    this.note(uuid, kept);
+    this.track(uuid, kept);
     try {
       await store.commit([...old, { ns: NODE_NAMESPACE.landings, key: uuid, value }]);
     } catch (error) {
@@ -122,18 +130,21 @@ export class Landings implements Part {
 
   /** Deletes the requests that an erased account had claimed. */
   async erase(account: string): Promise<void> {
-    const claimed = [...this.kept].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
+    const claimed = [...this.tracked].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
     await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true })));
     for (const uuid of claimed) this.forget(uuid);
   }
 
-  /** One that the view's owner has claimed. */
+  /** Returns a landing request that the view's account has claimed. */
   own(view: AccountView, runs: LandingKind, uuid: string): LandingContent | undefined {
     const record = view.get('landing', recordId(uuid));
     return record?.runs === runs ? landingContent.parse(record) : undefined;
   }
 
-  /** One that she has claimed, or a public one. Errors: `landings/not-found`, those of `answer`. */
+  /**
+   * Returns a landing request that is public or that the caller has claimed.
+   * @throws `landings/not-found`, and the errors of `answer`
+   */
   async get(
     caller: { account: string | undefined; view: AccountView | undefined },
     runs: LandingKind,
@@ -141,12 +152,12 @@ export class Landings implements Part {
   ): Promise<{ content: LandingContent; isClaimed: boolean }> {
     const own = caller.view && this.own(caller.view, runs, uuid);
     if (own) return { content: own, isClaimed: true };
-    return { content: await this.ask({ uuid, runs, account: caller.account }), isClaimed: false };
+    return { content: await this.lookUp({ uuid, runs, account: caller.account }), isClaimed: false };
   }
 
   /**
-   * From now on nobody else can have it. It is hers when `keep` has written it into her log; until then she may claim it
-   * again. Errors: `landings/not-found`, those of `answer`.
+   * Reserves a landing request for the user. The user may repeat the claim until `keep` saves it in the account log.
+   * @throws `landings/not-found`, and the errors of `answer`
    */
   async claim(
     { account, view }: { account: string; view: AccountView },
@@ -155,9 +166,10 @@ export class Landings implements Part {
     secret: string | undefined,
   ): Promise<LandingContent> {
     if (this.own(view, runs, uuid)) throw landingErrors('claimed', { uuid });
-    return this.ask({ uuid, runs, account, claim: { secret } });
+    return this.lookUp({ uuid, runs, account, claim: { secret } });
   }
 
+  /** Saves a claimed landing request in the user's account log. */
   async keep(account: string, uuid: string, content: LandingContent): Promise<void> {
     const id = recordId(uuid);
     const payload = { id, uuid, claimedAt: this.deps.clock.now(), ...content };
@@ -167,12 +179,13 @@ export class Landings implements Part {
   }
 
   /**
-   * For the home of whoever asks, here or at another node. Undefined: this node does not have it.
-   * Errors: `landings/must-claim`, `/claimed`, `/not-yours`, `/no-secret`, `/wrong-secret`.
+   * Handles a query from the user's home node, which may be this node. Undefined if the request is not stored on this
+   * node.
+   * @throws `landings/must-claim`, `/claimed`, `/not-yours`, `/no-secret`, `/wrong-secret`
    */
   async answer({ uuid, runs, account, claim }: LandingQuestion): Promise<LandingContent | undefined> {
     const { store, clock } = this.deps;
-    const kept = this.kept.get(uuid);
+    const kept = this.tracked.get(uuid);
     if (kept === undefined || kept.endsAt <= clock.now()) return undefined;
     const value = await store.get(NODE_NAMESPACE.landings, uuid);
     const found = value && readRow(value);
@@ -186,22 +199,22 @@ export class Landings implements Part {
       if (isOthers) throw landingErrors('claimed', { uuid });
     }
     if (found.isPublic) await this.renew(uuid, kept, found);
-    else if (account !== undefined && kept.claimedBy === null) await this.giveTo(uuid, kept, found, account);
+    else if (account !== undefined && kept.claimedBy === null) await this.markClaimed(uuid, kept, found, account);
     return found.content;
   }
 
-  private async ask(question: LandingQuestion): Promise<LandingContent> {
-    const { uuid } = question;
-    const here = await this.answer(question);
-    if (here) return here;
+  private async lookUp(query: LandingQuestion): Promise<LandingContent> {
+    const { uuid } = query;
+    const local = await this.answer(query);
+    if (local) return local;
     const node = nodeOf(uuid);
-    const there = node === this.deps.ids.nodeNumber ? undefined : await this.deps.elsewhere().landing(node, question);
-    if (there === undefined) throw landingErrors('not-found', { uuid });
-    return there;
+    const remote = node === this.deps.ids.nodeNumber ? undefined : await this.deps.elsewhere().landing(node, query);
+    if (remote === undefined) throw landingErrors('not-found', { uuid });
+    return remote;
   }
 
-  private async giveTo(uuid: string, kept: Kept, found: Row, account: string): Promise<void> {
-    // Before the first await: of two at once only one gets it.
+  private async markClaimed(uuid: string, kept: IndexEntry, found: Row, account: string): Promise<void> {
+    // Set before the first await, so that only one of two concurrent claims succeeds.
     kept.claimedBy = account;
     try {
       await this.put(uuid, { ...found, claimedBy: account });
@@ -211,7 +224,7 @@ export class Landings implements Part {
     }
   }
 
-  private async renew(uuid: string, kept: Kept, found: Row): Promise<void> {
+  private async renew(uuid: string, kept: IndexEntry, found: Row): Promise<void> {
     const endsAt = this.deps.clock.now() + LANDING_LIFE_MS;
     if (endsAt - kept.endsAt < RENEW_MS) return;
     kept.endsAt = endsAt;
@@ -222,36 +235,36 @@ export class Landings implements Part {
     return this.deps.store.commit([{ ns: NODE_NAMESPACE.landings, key: uuid, value: JSON.stringify(value) }]);
   }
 
-  private requireRoom({ bytes, from }: { bytes: number; from: string }): void {
+  private requireCapacity({ bytes, from }: { bytes: number; from: string }): void {
     const { roomBytes } = this.options;
     let same = bytes;
     if (this.bytes + bytes > roomBytes * ADDRESS_SHARE) {
-      for (const one of this.kept.values()) if (one.from === from) same += one.bytes;
+      for (const one of this.tracked.values()) if (one.from === from) same += one.bytes;
     }
     if (this.bytes + bytes > roomBytes || same > roomBytes * ADDRESS_SHARE) throw landingErrors('too-many');
   }
 
-  private forgetOld(): StoreOp[] {
+  private removeExpired(): StoreOp[] {
     const now = this.deps.clock.now();
     if (now - this.sweptAt < SWEEP_MS) return [];
     this.sweptAt = now;
-    const over = [...this.kept].filter(([, { endsAt }]) => endsAt <= now).map(([uuid]) => uuid);
-    for (const uuid of over) this.forget(uuid);
-    return over.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true }));
+    const expired = [...this.tracked].filter(([, { endsAt }]) => endsAt <= now).map(([uuid]) => uuid);
+    for (const uuid of expired) this.forget(uuid);
+    return expired.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true }));
   }
 
-  private note(uuid: string, kept: Kept): void {
-    this.kept.set(uuid, kept);
+  private track(uuid: string, kept: IndexEntry): void {
+    this.tracked.set(uuid, kept);
     this.bytes += kept.bytes;
   }
 
   private forget(uuid: string): void {
-    this.bytes -= this.kept.get(uuid)?.bytes ?? 0;
-    this.kept.delete(uuid);
+    this.bytes -= this.tracked.get(uuid)?.bytes ?? 0;
+    this.tracked.delete(uuid);
   }
 }
 
-/** A random UUID whose last digits are the number of its node. */
+/** Generates a random UUID whose last digits encode the node number. */
 export function uuidAt(node: number, random: Random): string {
   const hex = randomHex(random, 16);
   const variant = ((Number.parseInt(hex[16] ?? '0', 16) & 3) | 8).toString(16);

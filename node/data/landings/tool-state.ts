@@ -1,31 +1,35 @@
 /**
- * Whether what a web site has prepared fits the tool's form: names that it has, values of their kinds. Anything may be
- * left out; what is missing or not there (a dataset, an option) is the visitor's to choose. Pure.
+ * Validates a landing request's prefilled values against the tool's parameter names and types. Any value may be
+ * omitted, and the user chooses missing or unavailable datasets and options in the form. No I/O.
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 
-interface Wrong {
+interface ParameterProblem {
   parameter: string;
   reason: string;
 }
 
-export function wrongInState(parameters: readonly ToolParameter[], state: JsonValue, around = ''): Wrong | undefined {
-  if (!isObject(state)) return { parameter: around || 'request_state', reason: 'must be an object' };
+export function wrongInState(
+  parameters: readonly ToolParameter[],
+  state: JsonValue,
+  prefix = '',
+): ParameterProblem | undefined {
+  if (!isObject(state)) return { parameter: prefix || 'request_state', reason: 'must be an object' };
   for (const [name, value] of Object.entries(state)) {
-    const path = around ? `${around}|${name}` : name;
-    // Cases may call parameters of several kinds by one name: while none is chosen, any of them may be meant.
-    const meant = parameters.filter((one) => one.name === name);
-    if (meant.length === 0) return { parameter: path, reason: 'is no parameter of this tool' };
+    const path = prefix ? `${prefix}|${name}` : name;
+    // Cases of a conditional may use one name for parameters of different types. If no case is selected, any may match.
+    const candidates = parameters.filter((one) => one.name === name);
+    if (candidates.length === 0) return { parameter: path, reason: 'is not a parameter of this tool' };
     if (value === null) continue;
-    const wrong = meant.map((one) => wrongValue(one, value, path));
+    const wrong = candidates.map((one) => findValueProblem(one, value, path));
     if (!wrong.includes(undefined)) return wrong[0];
   }
   return undefined;
 }
 
-function wrongValue(parameter: ToolParameter, value: JsonValue, path: string): Wrong | undefined {
+function findValueProblem(parameter: ToolParameter, value: JsonValue, path: string): ParameterProblem | undefined {
   switch (parameter.type) {
     case 'section':
       return wrongInState(parameter.inputs ?? [], value, path);
@@ -46,7 +50,9 @@ function wrongValue(parameter: ToolParameter, value: JsonValue, path: string): W
     case 'data':
     case 'data_collection':
     case 'hidden_data':
-      return typeof value === 'object' ? undefined : { parameter: path, reason: 'must name data, as an object' };
+      return typeof value === 'object'
+        ? undefined
+        : { parameter: path, reason: 'must be an object that refers to a dataset or collection' };
     case 'rules':
       return undefined;
     default:
@@ -54,7 +60,9 @@ function wrongValue(parameter: ToolParameter, value: JsonValue, path: string): W
   }
 }
 
-/** Those of the case that was chosen; of all cases while none is. */
+/**
+ * Returns a conditional's test parameter and the parameters of the selected case, or of all cases if none is selected.
+ */
 function parametersOf({ test, cases = [] }: ToolParameter, value: JsonValue): ToolParameter[] {
   const choice = test && isObject(value) ? value[test.name] : undefined;
   const chosen = cases.filter((one) => one.value === String(choice));

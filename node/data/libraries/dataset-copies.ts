@@ -14,13 +14,16 @@ import type { LibraryLog } from './library-writer.js';
 export interface CopySource {
   view: AccountView;
   record: DatasetRecord;
-  /** Tells which records of `view` the copying user may read. */
+  /** Checks which records of `view` the copying user may read. */
   mayRead?: MayRead | undefined;
 }
 
 export const COPIES_MAX = 10_000;
 
-/** Writes all copies or none. Errors: `libraries/not-ready`, `libraries/too-many`. */
+/**
+ * Atomically copies datasets into a history or library folder.
+ * @throws `libraries/not-ready`, `libraries/too-many`
+ */
 export async function appendCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
   { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
@@ -28,7 +31,7 @@ export async function appendCopies(
   sources: readonly CopySource[],
   fields: JsonObject,
 ): Promise<DatasetRecord[]> {
-  if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets at once', max: COPIES_MAX });
+  if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets per request', max: COPIES_MAX });
   const ids = sources.map(() => deps.ids.next());
   const { view } = await log.append(account, (now) => {
     const first = now.nextHid(history);

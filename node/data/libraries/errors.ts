@@ -1,20 +1,20 @@
-/** What can go wrong with data libraries. */
+/** Error definitions for data libraries. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const libraryErrors = defineErrors('libraries', {
   'not-found': {
     kind: 'not-found',
-    say: 'There is no {what} with id {id} here.',
-    mend: 'Check the id; what is restricted is shown only to those who may read it.',
+    say: 'No {what} with id {id} was found.',
+    mend: 'Check the id. Restricted items are only visible to users who have access to them.',
   },
   'not-allowed': {
     kind: 'forbidden',
-    say: 'You are not allowed to {what} here.',
-    mend: 'Ask an administrator for a role that may.',
+    say: 'You do not have permission to {what}.',
+    mend: 'Ask an administrator for a role with this library permission.',
   },
   'other-institution': {
     kind: 'forbidden',
-    say: 'This library belongs to another institution, and this change cannot be made from here.',
+    say: 'This library belongs to another institution, and this change cannot be made on this node.',
     mend: "Ask the library's creator or an administrator of that institution.",
   },
   'local-only': {
@@ -24,25 +24,29 @@ export const libraryErrors = defineErrors('libraries', {
   },
   'older-members': {
     kind: 'conflict',
-    say: 'Members that run a version before 0.3.0 would not see this change to the library; nothing was changed.',
-    mend: "Upgrade all members, or make the change at the home node of the library's creator.",
+    say: 'The library was not changed, because nodes that run a version before 0.3.0 would not see the change.',
+    mend: "Upgrade all nodes in the network, or make the change on the home node of the library's creator.",
   },
-  'no-name': { kind: 'bad-request', say: 'A {what} needs a name.', mend: 'Send a name that is not empty.' },
+  'no-name': { kind: 'bad-request', say: 'A {what} needs a name.', mend: 'Enter a name.' },
   deleted: { kind: 'bad-request', say: 'The {what} "{name}" is deleted.', mend: 'Undelete it first.' },
   'is-root': {
     kind: 'bad-request',
     say: 'The root folder of a library cannot be deleted by itself.',
-    mend: 'Delete the library.',
+    mend: 'Delete the whole library instead.',
   },
-  'too-deep': { kind: 'bad-request', say: 'Folders are nested at most {max} deep.', mend: 'Use a folder further up.' },
+  'too-deep': {
+    kind: 'bad-request',
+    say: 'Library folders cannot be nested more than {max} levels deep.',
+    mend: 'Choose a folder closer to the top of the library.',
+  },
   'too-many': {
     kind: 'bad-request',
-    say: 'At most {max} {what} are possible.',
-    mend: 'Use fewer, or another library.',
+    say: 'Data libraries are limited to {max} {what}.',
+    mend: 'Reduce the number, or use another library.',
   },
   'not-ready': {
     kind: 'conflict',
-    say: '"{name}" has no data yet, or none any more.',
-    mend: 'Put it into the library when it is ready.',
+    say: 'The dataset "{name}" is unfinished or was purged, so it cannot be copied.',
+    mend: 'If the dataset is unfinished, try again when it is ready.',
   },
 });

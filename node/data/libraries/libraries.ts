@@ -1,6 +1,7 @@
 /**
- * Data libraries: made by administrators, read by everybody whom they do not shut out. Several logs can hold parts of one
- * library. This file sees them as one view, and changes them through `LibraryWriter`. See docs/decisions/023-libraries.md.
+ * This folder implements data libraries, which administrators create and every user can read unless access is
+ * restricted. Several account logs can hold parts of one library. This file is the library service: it reads them as
+ * one view, and changes them through `LibraryWriter`. See docs/decisions/023-libraries.md.
  */
 
 import type { EntryPayload } from '../../../protocol/account/entries.js';
@@ -35,12 +36,12 @@ export interface LibrariesDeps {
   ids: { next(): string };
   clock: Pick<Clock, 'now'>;
   community: Community;
-  /** Undefined outside a network. */
+  /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
   otherHomes?: () => AtOtherHomes;
   libraryHost?: LibraryHost | undefined;
 }
 
-/** `view` has all of the library's records, under the account of its curator. */
+/** A library with a view of all its records. The view's account is the library's curator (its owner). */
 export interface OwnedLibrary {
   view: AccountView;
   library: LibraryRecord;
@@ -56,7 +57,7 @@ export interface LibraryDataset extends OwnedFolder {
   dataset: DatasetRecord;
 }
 
-/** What roles can be given for. */
+/** A library permission that can be granted to roles. */
 export type Right = 'add' | 'modify' | 'manage';
 export type Rights = { [R in Right]?: string[] };
 export type Restricted = { readonly [R in Right]?: readonly string[] | undefined };
@@ -76,7 +77,7 @@ export class Libraries {
     this.writer = new LibraryWriter(deps);
   }
 
-  /** Those that the reader may look into; deleted ones only for who may bring them back. */
+  /** Lists the libraries that the reader may access. Deleted ones are only included for users who may undelete them. */
   async list(reader: Reader, deleted: boolean | undefined): Promise<OwnedLibrary[]> {
     const found: OwnedLibrary[] = [];
     for (const view of await this.owners.libraries()) {
@@ -87,7 +88,10 @@ export class Libraries {
     return found;
   }
 
-  /** Errors: `libraries/not-found`. */
+  /**
+   * Returns a library that the reader may access.
+   * @throws `libraries/not-found`
+   */
   async get(reader: Reader, id: string): Promise<OwnedLibrary> {
     const view = await this.owners.viewWith(id);
     const library = view?.get('library', id);
@@ -97,7 +101,10 @@ export class Libraries {
     return { view, library };
   }
 
-  /** Errors: `libraries/not-found`. */
+  /**
+   * Returns a library folder that the reader may access.
+   * @throws `libraries/not-found`
+   */
   async folder(reader: Reader, id: string): Promise<OwnedFolder> {
     const view = await this.owners.viewWith(id);
     const found = view && folderIn(view, id);
@@ -107,25 +114,31 @@ export class Libraries {
     return found;
   }
 
-  /** A folder that takes something from the reader. Errors: `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`. */
+  /**
+   * Returns a library folder, checking that the reader may add items to it.
+   * @throws `libraries/not-found`, `libraries/not-allowed`, `libraries/deleted`
+   */
   async target(reader: Reader, id: string): Promise<OwnedFolder> {
     const found = await this.folder(reader, id);
-    this.require(reader, found.view, found.folder, 'add', 'add anything');
-    refuseDeleted(found);
-    this.refuseLocalOnly(reader.view, found.view);
+    this.require(reader, found.view, found.folder, 'add', 'add items to this folder');
+    rejectDeleted(found);
+    this.rejectLocalOnly(reader.view, found.view);
     return { ...found, adder: reader.view?.account };
   }
 
-  /** Errors: `libraries/not-found`. */
+  /**
+   * Returns a library dataset that the reader may read.
+   * @throws `libraries/not-found`
+   */
   async dataset(reader: Reader, id: string): Promise<LibraryDataset> {
     const view = await this.owners.viewWith(id);
     const dataset = view?.get('dataset', id);
-    const place = view && dataset && folderIn(view, dataset.history);
-    if (place === undefined || dataset === undefined || !this.mayRead(reader, place.view, dataset)) {
+    const location = view && dataset && folderIn(view, dataset.history);
+    if (location === undefined || dataset === undefined || !this.mayRead(reader, location.view, dataset)) {
       throw libraryErrors('not-found', { what: 'library dataset', id });
     }
-    noteRead(this.deps.community, reader, place.view, 'dataset', id);
-    return { ...place, dataset };
+    noteRead(this.deps.community, reader, location.view, 'dataset', id);
+    return { ...location, dataset };
   }
 
   mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
@@ -140,32 +153,44 @@ export class Libraries {
     );
   }
 
-  /** Errors: `libraries/not-allowed`. */
+  /**
+   * Checks that the reader has a permission on a library item. `what` names the action in the error message.
+   * @throws `libraries/not-allowed`
+   */
   require(reader: Reader, view: AccountView, item: Restricted, right: Right, what: string): void {
     if (!this.may(reader, view, item, right)) throw libraryErrors('not-allowed', { what });
   }
 
-  /** The log for a new library if no administrator's account is at home here. Undefined beside older members. */
+  /**
+   * Returns the institution log's id, for new libraries when no administrator has this home node. Undefined while some
+   * members run an older version.
+   */
   institutionLog(): string | undefined {
     const host = this.deps.libraryHost;
     return host?.isUpgraded() ? host.ownInstitution() : undefined;
   }
 
-  /** By an administrator, which the door has checked. Errors: `libraries/no-name`. */
+  /**
+   * Creates a library. The caller must have checked that the user is an administrator.
+   * @throws `libraries/no-name`
+   */
   async create(account: string, given: { name: string } & LibraryChange): Promise<OwnedLibrary> {
     const [id, root] = [this.deps.ids.next(), this.deps.ids.next()];
-    const name = named('library', given.name);
+    const name = requireName('library', given.name);
     const createdAt = this.deps.clock.now();
     const ofRoot: JsonObject = { id: root, library: id, name, createdAt };
     const { view } = await this.deps.log.append(account, (now) => [
       ...contributionLink({ library: id, account }, now),
-      { type: 'library.created', payload: { ...said(given), id, root, name, createdAt } },
+      { type: 'library.created', payload: { ...definedFields(given), id, root, name, createdAt } },
       { type: 'library_folder.created', payload: ofRoot },
     ]);
     return { view, library: view.get('library', id) as LibraryRecord };
   }
 
-  /** What a model store says of libraries, by an administrator. Errors: `histories/bad-archive`, `libraries/too-many`. */
+  /**
+   * Imports the libraries in a model store, on behalf of an administrator.
+   * @throws `histories/bad-archive`, `libraries/too-many`
+   */
   async importStore(account: string, store: ReadStore, discarded: Discarded | undefined): Promise<OwnedLibrary[]> {
     const { ids, clock, log } = this.deps;
     const { drafts, libraries } = libraryDrafts(store, { now: clock.now(), nextId: () => ids.next(), discarded });
@@ -182,23 +207,32 @@ export class Libraries {
     });
   }
 
-  /** Errors: `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`. */
+  /**
+   * Changes a library's attributes.
+   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`
+   */
   async update(reader: Reader, { view: owner, library }: OwnedLibrary, change: LibraryChange): Promise<OwnedLibrary> {
-    this.require(reader, owner, {}, 'modify', 'change a library');
+    this.require(reader, owner, {}, 'modify', 'change this library');
     return this.write(reader, owner, library.id, change);
   }
 
-  /** Who may do what; the root folder goes by the same. Errors: as `update`. */
+  /**
+   * Sets the permissions of a library and of its root folder.
+   * @throws The same errors as `update`
+   */
   async setPermissions(
     reader: Reader,
     { view: owner, library }: OwnedLibrary,
     change: Rights & { access?: string[] },
   ): Promise<OwnedLibrary> {
-    this.require(reader, owner, library, 'manage', 'change the permissions of a library');
+    this.require(reader, owner, library, 'manage', 'change the permissions of this library');
     return this.write(reader, owner, library.id, change);
   }
 
-  /** Errors: those of `target`, `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`. */
+  /**
+   * Creates a subfolder in a library folder.
+   * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`, and the errors of `target`
+   */
   async createFolder(
     reader: Reader,
     parent: string,
@@ -207,16 +241,16 @@ export class Libraries {
     const { view: owner, adder } = await this.target(reader, parent);
     const id = this.deps.ids.next();
     const { view } = await this.writer.adding(owner, adder).append(owner.account, (now) => {
-      const place = folderIn(now, parent);
-      if (place === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
-      return [this.folderDraft(now, id, place, given)];
+      const location = folderIn(now, parent);
+      if (location === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
+      return [this.folderDraft(now, id, location, given)];
     });
     return folderIn(view, id) as OwnedFolder;
   }
 
   /**
-   * The ids of folders by their names below one that was given by `target`; those that are missing are made.
-   * Errors: `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`.
+   * Returns the folder id for each path below a folder returned by `target`, creating missing folders.
+   * @throws `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`
    */
   async foldersAt(
     { view: owner, folder, adder }: OwnedFolder,
@@ -236,7 +270,7 @@ export class Libraries {
       ids = paths.map((path) => {
         if (depth + path.length > DEPTH_MAX) throw libraryErrors('too-deep', { max: DEPTH_MAX });
         return path.reduce((parent, given) => {
-          const name = named('folder', given);
+          const name = requireName('folder', given);
           const found = known.get(`${parent}/${name}`);
           if (found !== undefined) return found;
           const id = this.deps.ids.next();
@@ -250,17 +284,20 @@ export class Libraries {
     return ids;
   }
 
-  /** Errors: `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/is-root`. */
+  /**
+   * Changes a library folder's attributes or permissions.
+   * @throws `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/is-root`
+   */
   async updateFolder(reader: Reader, { view: owner, folder }: OwnedFolder, change: FolderChange): Promise<OwnedFolder> {
     const isOfRights = change.add ?? change.modify ?? change.manage ?? change.deleted;
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
     if (change.deleted !== undefined && folder.parent === undefined) throw libraryErrors('is-root');
-    const name = change.name === undefined ? {} : { name: named('folder', change.name) };
+    const name = change.name === undefined ? {} : { name: requireName('folder', change.name) };
     const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('libraryFolder', folder.id) ?? folder;
       const isText = change.name !== undefined || change.description !== undefined;
       if (record.deleted && isText) throw libraryErrors('deleted', { what: 'folder', name: record.name });
-      const fields = said({ ...change, ...name });
+      const fields = definedFields({ ...change, ...name });
       if (Object.keys(fields).length === 0) return [];
       return [{ type: 'library_folder.updated', payload: { ...fields, id: folder.id } }];
     });
@@ -268,15 +305,15 @@ export class Libraries {
   }
 
   /**
-   * Copies into a folder, all or none; they share the bytes with their originals.
-   * Errors: `libraries/not-ready`, `libraries/too-many`, `log/not-home`.
+   * Atomically copies datasets into a library folder. The copies share their content with the originals.
+   * @throws `libraries/not-ready`, `libraries/too-many`, `log/not-home`
    */
   addCopies(
     { view: owner, folder, adder }: OwnedFolder,
     sources: readonly CopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
-    for (const { view } of sources) this.refuseLocalOnly(view, owner);
+    for (const { view } of sources) this.rejectLocalOnly(view, owner);
     // The library's owner gets the job, but not the inputs that only the contributor may read.
     const given = sources.map(
       (one): CopySource => ({ ...one, mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true }),
@@ -287,7 +324,7 @@ export class Libraries {
     return appendCopies(this.deps, target, folder.id, given, message ? { message } : {});
   }
 
-  /** What the reader may read in a folder and further down, with the names of the folders around it. */
+  /** Returns the readable datasets in a folder and its subfolders, each with its path of folder names. */
   readableIn(reader: Reader, { view, folder }: OwnedFolder): { dataset: DatasetRecord; folders: string[] }[] {
     const children = foldersByParent(view);
     const found: { dataset: DatasetRecord; folders: string[] }[] = [];
@@ -304,13 +341,16 @@ export class Libraries {
     return found;
   }
 
-  /** Everything in a folder that the reader may read, those further down included, into a history of hers. */
+  /** Copies all readable datasets in a folder and its subfolders into one of the reader's histories. */
   async copyOut(reader: Reader & { account: string }, owned: OwnedFolder, history: string): Promise<DatasetRecord[]> {
     const found = this.readableIn(reader, owned).map(({ dataset }) => dataset);
     return this.copyDatasets(reader, owned, found, history);
   }
 
-  /** Into a history of the reader's. Errors: as `addCopies`. */
+  /**
+   * Copies library datasets into one of the reader's histories.
+   * @throws The same errors as `addCopies`
+   */
   copyDatasets(
     reader: { account: string } & Partial<Reader>,
     { view, library }: OwnedLibrary,
@@ -320,21 +360,21 @@ export class Libraries {
     const { account } = reader;
     const mayRead = readableBy({ view: undefined, admin: false, ...reader }, view, this.deps.community);
     const sources = datasets.map((record) => ({ view, record, mayRead }));
-    // What was shut in with the library does not come to be everybody's by being copied.
+    // Copies from a restricted library are private, so that copying does not make the data public.
     const target = { log: this.deps.log, account, sharesJobs: true };
     return appendCopies(this.deps, target, history, sources, library.access?.length ? { access: [account] } : {});
   }
 
-  private refuseLocalOnly(source: AccountView | undefined, library: AccountView): void {
+  private rejectLocalOnly(source: AccountView | undefined, library: AccountView): void {
     const { isLocalOnly } = this.deps.community;
     if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw libraryErrors('local-only');
   }
 
   private async write(reader: Reader, owner: AccountView, id: string, change: LibraryChange): Promise<OwnedLibrary> {
-    const name = change.name === undefined ? {} : { name: named('library', change.name) };
-    const fields = said({ ...change, ...name });
+    const name = change.name === undefined ? {} : { name: requireName('library', change.name) };
+    const fields = definedFields({ ...change, ...name });
     const { add, modify, manage } = change;
-    const ofRoot = said({ ...name, add, modify, manage });
+    const ofRoot = definedFields({ ...name, add, modify, manage });
     const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('library', id);
       if (record === undefined) throw libraryErrors('not-found', { what: 'library', id });
@@ -363,20 +403,23 @@ export class Libraries {
       throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
     }
     const { add, modify, manage } = folder;
-    const fields = said({ add, modify, manage, description: given.description });
-    const place = { id, library: library.id, parent, createdAt: this.deps.clock.now() };
-    return { type: 'library_folder.created', payload: { ...fields, ...place, name: named('folder', given.name) } };
+    const fields = definedFields({ add, modify, manage, description: given.description });
+    const location = { id, library: library.id, parent, createdAt: this.deps.clock.now() };
+    return {
+      type: 'library_folder.created',
+      payload: { ...fields, ...location, name: requireName('folder', given.name) },
+    };
   }
 }
 
-/** Undefined: no folder, or one whose library has not arrived. */
+/** Returns a folder with its library. Undefined if the folder is unknown or its library has not reached this node. */
 export function folderIn(view: AccountView, id: string): OwnedFolder | undefined {
   const folder = view.get('libraryFolder', id);
   const library = folder && view.get('library', folder.library);
   return folder && library && { view, library, folder };
 }
 
-/** From the root to the folder itself. */
+/** Returns the chain of folders from the library's root to the given folder. */
 export function pathOf(view: AccountView, folder: LibraryFolderRecord): LibraryFolderRecord[] {
   const path = [folder];
   for (let at = folder; at.parent !== undefined && path.length <= DEPTH_MAX; ) {
@@ -388,7 +431,7 @@ export function pathOf(view: AccountView, folder: LibraryFolderRecord): LibraryF
   return path;
 }
 
-/** What is directly in each folder of an account, by the folder above. */
+/** Groups an account's library folders by the id of their parent folder. */
 export function foldersByParent(view: AccountView): Map<string, LibraryFolderRecord[]> {
   const found = new Map<string, LibraryFolderRecord[]>();
   for (const folder of view.list('libraryFolder')) {
@@ -400,18 +443,18 @@ export function foldersByParent(view: AccountView): Map<string, LibraryFolderRec
   return found;
 }
 
-function refuseDeleted({ view, library, folder }: OwnedFolder): void {
+function rejectDeleted({ view, library, folder }: OwnedFolder): void {
   if (library.deleted) throw libraryErrors('deleted', { what: 'library', name: library.name });
   const deleted = pathOf(view, folder).find((one) => one.deleted);
   if (deleted) throw libraryErrors('deleted', { what: 'folder', name: deleted.name });
 }
 
-function named(what: string, name: string): string {
+function requireName(what: string, name: string): string {
   const trimmed = name.trim();
   if (trimmed === '') throw libraryErrors('no-name', { what });
   return trimmed;
 }
 
-function said(fields: object): JsonObject {
+function definedFields(fields: object): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as JsonObject;
 }

@@ -5,7 +5,9 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { joinLibrary, type LibraryView } from './library-view.js';
 
-/** The node's part in libraries. Without it, every library is wholly in its curator's log. */
+/**
+ * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
+ */
 export interface LibraryHost {
   /** The id of the institution's log that this node writes. */
   ownInstitution(): string;
@@ -16,9 +18,9 @@ export interface LibraryHost {
   isHome(account: string): boolean;
   /** Whether every member understands edits that are kept outside the curator's log. */
   isUpgraded(): boolean;
-  /** The logs that the repository knows to hold parts of these libraries. Empty if it cannot be asked. */
+  /** Returns the logs that the repository knows to hold parts of these libraries. Empty if it is unreachable. */
   linkedLogs(libraries: readonly string[], maxAgeMs?: number): Promise<string[]>;
-  /** Updates copies of logs as far as their holders respond. */
+  /** Updates this node's copies of the logs from those holders that respond. */
   refresh(logs: readonly string[], maxAgeMs?: number): Promise<void>;
 }
 
@@ -32,17 +34,20 @@ const LISTED_MAX = 10_000;
 export class LibraryFinder {
   constructor(private readonly deps: LibraryFinderDeps) {}
 
-  /** `holder` is a log that has the library's own record or a link to it. */
+  /**
+   * Updates a library's logs and returns their joined view. `holder` is a log with the library's record or a link to
+   * it.
+   */
   async open(library: string, holder: string, maxAgeMs?: number): Promise<LibraryView | undefined> {
     return (await this.openAll([{ id: library, account: holder }], maxAgeMs))[0];
   }
 
-  /** Every library of which this node holds a log. */
+  /** Updates and returns every library for which this node holds a log. */
   async all(maxAgeMs?: number): Promise<LibraryView[]> {
     return this.openAll(await this.listed(), maxAgeMs);
   }
 
-  /** As `all`, without asking any other node. */
+  /** Returns every library for which this node holds a log, without contacting other nodes. */
   async allHeld(): Promise<LibraryView[]> {
     return this.join(await this.listed());
   }
@@ -97,7 +102,7 @@ export class LibraryFinder {
   }
 }
 
-/** The libraries that a record of this log may be in. Empty for a record in one of the account's histories. */
+/** Returns the ids of the libraries that may contain a record. Empty for a record in one of the account's histories. */
 export function librariesAround(view: AccountView, id: string): string[] {
   if (view.get('library', id)) return [id];
   const item = view.get('dataset', id) ?? view.get('collection', id) ?? view.get('job', id);
@@ -108,7 +113,7 @@ export function librariesAround(view: AccountView, id: string): string[] {
   return librariesIn(view);
 }
 
-/** The libraries of which a log holds a part. */
+/** Returns the ids of the libraries of which the account's log holds a part. */
 export function librariesIn(view: AccountView): string[] {
   const linked = Array.from(view.list('libraryLink'), ({ library }) => library);
   return [...new Set([...Array.from(view.list('library'), ({ id }) => id), ...linked])];

@@ -1,7 +1,7 @@
 /**
- * Keeps a complete copy of each of the institution's libraries in the institution's log. That migrates the libraries of
- * earlier versions and takes over users' contributions. It also repeats purges in the logs that this node writes, because
- * bytes are deleted only when no log needs them.
+ * Maintains a complete copy of each of the institution's libraries in the institution's log. This migrates libraries
+ * from earlier versions and preserves users' contributions. It also repeats purges in the logs that this node writes,
+ * because content is only deleted when no log references it.
  */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft, Entry } from '../../../protocol/account/entry.js';
@@ -34,15 +34,15 @@ export interface LibraryKeeperDeps {
   logger: Logger;
 }
 
-/** A burst of changes is handled in one pass. */
+/** Delay before each pass, so that a burst of changes is handled together. */
 const SETTLE_MS = 5000;
-/** Contributions made at other nodes are found by asking for them. */
+/** Interval for polling for library contributions made on other nodes. */
 const POLL_MS = 5 * 60_000;
 
 export class LibraryKeeper implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  /** The ids of the kept records and their jobs. An entry that names one starts a pass. */
+  /** Ids of the mirrored records and their jobs. A log entry that refers to one of them triggers a pass. */
   private readonly watched = new Set<unknown>();
   private unsubscribe: (() => void) | undefined;
 
@@ -52,12 +52,12 @@ export class LibraryKeeper implements Part {
   }
 
   async start(): Promise<void> {
-    const concerns = ({ type, payload }: Entry) =>
+    const isRelevant = ({ type, payload }: Entry) =>
       type.startsWith('library') ? type !== 'library.copied' : this.watched.has(payload.history ?? payload.id);
     this.unsubscribe = this.deps.log.onApplied(({ entries }) => {
-      if (entries.some(concerns)) this.wakeup.wake();
+      if (entries.some(isRelevant)) this.wakeup.wake();
     });
-    this.background.run("keep the institution's libraries", (signal) => this.run(signal));
+    this.background.run("mirror the institution's libraries", (signal) => this.run(signal));
   }
 
   async stop(): Promise<void> {
@@ -69,8 +69,7 @@ export class LibraryKeeper implements Part {
     const { libraryHost: host, clock, logger } = this.deps;
     const finder = new LibraryFinder(this.deps);
     const report = (error: unknown) => {
-      if (!signal.aborted)
-        logger.warn({ reason: describeError(error) }, 'copying a library failed and will be repeated');
+      if (!signal.aborted) logger.warn({ reason: describeError(error) }, 'failed to copy a library; will retry');
       return undefined;
     };
     while (!signal.aborted) {
@@ -81,14 +80,14 @@ export class LibraryKeeper implements Part {
         if (!isInvolved || signal.aborted || this.deps.isPaused()) continue;
         await finder
           .open(library, account)
-          .then((view) => view && this.keep(view, signal))
+          .then((view) => view && this.mirror(view, signal))
           .catch(report);
       }
       await this.wakeup.wait(signal, libraries?.length === 0 ? undefined : POLL_MS);
     }
   }
 
-  private async keep(view: LibraryView, signal: AbortSignal): Promise<void> {
+  private async mirror(view: LibraryView, signal: AbortSignal): Promise<void> {
     const { log, libraryHost: host } = this.deps;
     const own = host.ownInstitution();
     for (const part of view.parts) {

@@ -1,6 +1,7 @@
 /**
- * Shows a library that several logs hold as if it were all in its curator's account. A record is taken from the first log
- * that has it, and the edits of all logs are applied on top. Of the other accounts, only the library's records are visible.
+ * Presents a library that spans several logs as if it were all in the account of its curator (owner). A record comes
+ * from the first log that has it, and the edits from all logs are applied on top. Only the library's records are
+ * visible from the other accounts.
  */
 import {
   EDITABLE_FIELDS,
@@ -29,7 +30,7 @@ export class LibraryView implements AccountView {
     return [this.curator, ...this.others];
   }
 
-  /** Whether the curator's log alone would give a wrong picture. */
+  /** Whether logs other than the library owner's contain additions or edits. */
   get hasContributions(): boolean {
     return this.parts.some((part) => part.get('libraryLink', libraryLinkId(this.library, part.account))?.contributes);
   }
@@ -55,7 +56,7 @@ export class LibraryView implements AccountView {
     return this.others.find((part) => this.isInLibrary(part, kind, id));
   }
 
-  /** The winning edit of each field of a record. */
+  /** Returns the edit with the highest revision for each field of a record. */
   editsOf(id: string): Map<EditableField, FieldEdit> {
     const edits = new Map<EditableField, FieldEdit>();
     for (const part of this.parts) {
@@ -143,7 +144,10 @@ export class LibraryView implements AccountView {
   }
 }
 
-/** Undefined if none of the logs has the library's own record. An institution is the curator only if no user is. */
+/**
+ * Joins the logs that hold a library into one view. Undefined if none has the library's own record. A user's log is
+ * preferred to an institution's as the curator (owner).
+ */
 export function joinLibrary(
   library: string,
   parts: readonly AccountView[],
@@ -157,7 +161,10 @@ export function joinLibrary(
   return view;
 }
 
-/** The view under the name of the account that really holds a dataset. A copy can share a job only within that account. */
+/**
+ * Returns the view with `account` set to the account that really holds the dataset. A copy can only share a job within
+ * that account.
+ */
 export function asHolderOf(view: AccountView, dataset: string): AccountView {
   const account = view instanceof LibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
   return account === undefined || account === view.account

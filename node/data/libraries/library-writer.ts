@@ -30,21 +30,27 @@ const EDITED_KINDS: Record<string, RecordKind | undefined> = {
 export class LibraryWriter {
   constructor(private readonly deps: LibraryWriterDeps) {}
 
-  /** The log that takes a user's changes. Errors: `libraries/other-institution`. */
+  /**
+   * Returns the id of the log that receives a user's changes to the library.
+   * @throws `libraries/other-institution`, `libraries/older-members`
+   */
   logFor(view: AccountView, user: string | undefined): string {
     const host = this.deps.libraryHost;
     if (host === undefined || !(view instanceof LibraryView)) return view.account;
-    // An erasure disables the curator first, so that nothing is added to a log that is about to go.
+    // Erasure disables the curator's account first, so that nothing is added to a log that is about to be erased.
     if (host.isHome(view.account) && !isDisabled(view)) return view.account;
     const isOwn = view.institution === host.ownInstitution();
-    // The institution's log is replicated outside the institution.
+    // A local-only library must not use the institution's log, which is replicated outside the institution.
     if (isOwn && host.isUpgraded() && !host.isLocalOnly?.(view.account)) return host.ownInstitution();
     if (user !== undefined && host.isHome(user)) return user;
     if (host.isHome(view.account)) return view.account;
     throw libraryErrors(isOwn ? 'older-members' : 'other-institution');
   }
 
-  /** The account in which an upload runs, now linked to the library. An institution's log cannot run jobs. */
+  /**
+   * Returns the account in which a library upload runs, and links it to the library. An institution's log cannot run
+   * jobs.
+   */
   async accountForUpload(view: AccountView, user: string): Promise<AccountView> {
     if (!(view instanceof LibraryView)) return view;
     const chosen = this.logFor(view, user);
@@ -52,13 +58,16 @@ export class LibraryWriter {
     return (await this.deps.log.append(account, (now) => contributionLink(view, now))).view;
   }
 
-  /** A stand-in for the account log, through which any service adds to the library as if it were one account. */
+  /** Returns a substitute account log through which any service can add to the library as if it were one account. */
   adding(view: AccountView, user: string | undefined): LibraryLog {
     if (this.deps.libraryHost === undefined || !(view instanceof LibraryView)) return this.deps.log;
     return { view: async () => view, append: (_account, build) => this.append(view, user, build) };
   }
 
-  /** As `adding`, for changes. It fetches the logs first, so that an edit of a moment ago does not outrank the change. */
+  /**
+   * Like `adding`, but for edits. It fetches the library's logs first, so that a recent edit does not override the new
+   * one.
+   */
   editing(view: AccountView, user: string | undefined): LibraryLog {
     const log = this.adding(view, user);
     if (!(view instanceof LibraryView)) return log;
@@ -72,7 +81,7 @@ export class LibraryWriter {
     };
   }
 
-  /** An administrator's rights do not extend to another institution's library. */
+  /** Whether the library belongs to another institution, where this node's administrators have no special rights. */
   isForeign(view: AccountView): boolean {
     return view instanceof LibraryView && view.institution !== this.deps.libraryHost?.ownInstitution();
   }
@@ -91,14 +100,16 @@ export class LibraryWriter {
         const built = build(view);
         const { drafts, also } = Array.isArray(built) ? { drafts: built, also: [] } : built;
         const link = drafts.length > 0 ? contributionLink(view, now) : [];
-        return { drafts: [...link, ...drafts.map((draft) => this.placed(view, account, draft))], also };
+        return { drafts: [...link, ...drafts.map((draft) => this.toEditIfNeeded(view, account, draft))], also };
       });
       if (isStillChosen) return { entries, view };
     }
   }
 
-  /** Turns the update of a record into an edit, unless writing the update to this log has the same effect. */
-  private placed(view: LibraryView, account: string, draft: Draft): Draft {
+  /**
+   * Converts a record update to a `library.edited` entry, unless writing the update to this log has the same effect.
+   */
+  private toEditIfNeeded(view: LibraryView, account: string, draft: Draft): Draft {
     const kind = EDITED_KINDS[draft.type];
     const id = String(draft.payload.id);
     const holder = kind && view.holderOf(kind, id);
@@ -125,7 +136,10 @@ function isDisabled(view: AccountView): boolean {
   return view.get('account', view.account)?.deleted ?? false;
 }
 
-/** The entry by which readers find a log's contributions, unless the log needs none or has it. */
+/**
+ * Builds the `library.linked` entry through which readers find a log's contributions. Empty if it is unnecessary or
+ * exists.
+ */
 export function contributionLink(view: Pick<LibraryView, 'library' | 'account'>, log: AccountView): Draft[] {
   const id = libraryLinkId(view.library, log.account);
   const curator = isInstitutionLog(view.account) ? undefined : view.account;

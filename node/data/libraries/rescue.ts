@@ -1,4 +1,6 @@
-/** Moves what libraries need out of a log that is about to be erased. Repeating it copies only what is still missing. */
+/**
+ * Moves library records out of an account log that is about to be erased. A repeated run copies only what is missing.
+ */
 import { draftOf } from '../../../protocol/account/entries.js';
 import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
 import { libraryErrors } from './errors.js';
@@ -7,8 +9,8 @@ import { contributionLink, type LibraryWriterDeps } from './library-writer.js';
 import { appendInBatches, editCopies, libraryTransfer, type TransferFilter } from './transfer.js';
 
 /**
- * The user's libraries get `heir` as their curator. Her contributions to other libraries go to the institution's log.
- * Errors: `libraries/not-ready` while an upload runs, `libraries/not-found` if a library's other logs cannot be fetched.
+ * Transfers a user's libraries to `heir`, and the user's contributions to other libraries to the institution's log.
+ * @throws `libraries/not-ready` while an upload runs; `libraries/not-found` if a library's other logs cannot be fetched
  */
 export async function rescueLibraries(
   deps: LibraryWriterDeps,

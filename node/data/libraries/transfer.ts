@@ -25,7 +25,10 @@ interface TransferOptions {
   includes?: TransferFilter;
 }
 
-/** Yields the entries of one record at a time. Writing them twice changes nothing. Errors: `libraries/not-ready`. */
+/**
+ * Generates the entries that copy libraries to another log, one record at a time. The entries are idempotent.
+ * @throws `libraries/not-ready`
+ */
 export function* libraryTransfer(from: AccountView, to: string, options: TransferOptions = {}): Iterable<Draft[]> {
   const { into = to, library: only, includes = () => true } = options;
   const usedRoles = new Set<string>();
@@ -52,7 +55,7 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
     if ((only ?? library) !== library) continue;
     if (includes('libraryFolder', id))
       yield [draftOf('library_folder.created', { ...fields, ...permissionsOf(folder) })];
-    // Jobs that contributors brought into the folder move with it. The former owner's own jobs stay hers.
+    // Jobs that contributors copied into the folder move with it. The former owner's own jobs are not transferred.
     const links = new JobLinks(from, {
       account: into,
       history: id,
@@ -71,7 +74,7 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
       // The copy's `access` includes restrictions that the dataset inherits from its original.
       const permissions = permissionsOf({ ...dataset, access: copied.access as string[] | undefined });
       const payload: JsonObject = { ...copied, uuid: dataset.uuid, ...permissions };
-      // A colleague who restricts her original must still reach this copy.
+      // Preserve `copiedFrom`, so that restricting the original dataset still affects this copy.
       if (dataset.copiedFrom !== undefined) payload.copiedFrom = dataset.copiedFrom;
       if (dataset.message !== undefined) payload.message = dataset.message;
       yield [...withFileDrafts([links.dataset(dataset, { type: copy.type, payload })])];
@@ -80,7 +83,7 @@ export function* libraryTransfer(from: AccountView, to: string, options: Transfe
     if (jobs.length > 0) yield jobs;
   }
   for (const { id, createdAt, users } of from.list('role')) {
-    // The role's own name may hold the former owner's address.
+    // Use a generic name, because the role's name may contain the former owner's e-mail address.
     const role = { id, createdAt, name: 'Sharing role', users: replaceOwner(users) };
     if (usedRoles.has(id)) yield [draftOf('role.created', role)];
   }
@@ -94,7 +97,10 @@ export function* libraryRecords(view: LibraryView): Iterable<string> {
   }
 }
 
-/** The winning edits that a log lacks. They keep their revisions, so a copy never outranks a later edit. */
+/**
+ * Generates the current library edits that a log lacks. They keep their revisions, so a copy never overrides a later
+ * edit.
+ */
 export function* editCopies(view: LibraryView, to: AccountView): Iterable<Draft[]> {
   for (const id of libraryRecords(view)) {
     const known = to.get('libraryEdit', id);
@@ -109,7 +115,7 @@ export function wrapped({ type, payload }: Draft): Draft {
   return draftOf('library.copied', { type, payload: decode('log', encode(payload)) as JsonObject });
 }
 
-/** The entries of one record stay in one append. */
+/** Appends entries in batches, never splitting the entries of one record. */
 export async function appendInBatches(
   log: Pick<AccountLog, 'append'>,
   account: string,

@@ -1,4 +1,4 @@
-/** Resolves the keys by which an archive's jobs name datasets, collections and elements. Pure. */
+/** Maps the keys by which an archive's jobs refer to datasets, collections and elements to new ids. No I/O. */
 import { innerCollectionId } from '../collections/collection-drafts.js';
 import type { ItemKind } from '../provenance/lineage.js';
 import type { CollectionAttributes, CollectionTree, DatasetAttributes } from './attributes.js';
@@ -15,12 +15,12 @@ export interface ArchiveElement {
 export interface ArchiveIds {
   datasets: ReadonlyMap<string, string>;
   collections: ReadonlyMap<string, string>;
-  /** The collections inside other collections. */
+  /** New ids of nested collections, by archive key. */
   inner?: ReadonlyMap<string, string>;
   elements?: ReadonlyMap<string, ArchiveElement>;
 }
 
-/** The dataset's own key, followed by those of its originals. Galaxy 19.01 names a dataset by its number. */
+/** Returns a dataset's archive key, followed by those of its originals. Galaxy 19.01 refers to a dataset by its hid. */
 export function datasetKeys(one: DatasetAttributes): Key[] {
   if (one.encoded_id == null) return [one.hid, one.uuid];
   return [one.encoded_id, ...(one.copied_from_history_dataset_association_id_chain ?? [])];
@@ -30,7 +30,10 @@ export function collectionKeys(one: CollectionAttributes): Key[] {
   return [one.encoded_id, ...(one.copied_from_history_dataset_collection_association_id_chain ?? [])];
 }
 
-/** Both maps hold the archive's items by their new ids. Yields after each item, so that the caller can pause. */
+/**
+ * Builds the maps from archive keys to new ids, given the items by new id. Yields after each item so the caller can
+ * pause.
+ */
 export function* archiveIds(
   datasets: ReadonlyMap<string, DatasetAttributes>,
   collections: ReadonlyMap<string, CollectionAttributes>,
@@ -55,7 +58,7 @@ export function* archiveIds(
   return ids;
 }
 
-/** An original that is not in the archive resolves to its closest copy. */
+/** Maps archive keys to new ids. An original that is not in the archive resolves to its closest copy. */
 function* byKey<T>(
   items: ReadonlyMap<string, T>,
   keysOf: (item: T) => Key[],

@@ -1,6 +1,7 @@
 /**
- * What Galaxy's archives of histories ("model stores") say of what is in them: a few lists in JSON beside the files. Read
- * from Galaxy's own code by what it takes and gives; fields that nobody here uses are left alone.
+ * This folder imports and exports Galaxy's archives of histories, invocations and libraries ("model stores"). This file
+ * has the schemas of the JSON attribute files in an archive, derived from what Galaxy's code reads and writes. Unused
+ * fields are ignored.
  */
 import { z } from 'zod';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
@@ -22,10 +23,10 @@ export const FILES = {
 export const EXPORT_VERSION = '2';
 /** Galaxy's prefix for the output name of a dataset that was discovered after the run. */
 export const DISCOVERED_OUTPUT = '__new_primary_file_';
-/** Levels of a collection that are read. */
+/** Maximum nesting depth of an imported collection. */
 const DEPTH_MAX = 6;
 export const ITEMS_MAX = 10_000;
-/** Numbers in a history go on from the highest. */
+/** Schema of an imported hid. It is capped because new items are numbered from the highest hid. */
 const hid = z.number().int().positive().max(1_000_000_000).nullish();
 
 const text = z
@@ -51,7 +52,7 @@ export const historyAttributes = z.looseObject({
 const named = z.looseObject({ encoded_id: key.nullish() }).nullish();
 
 export const datasetAttributes = z.looseObject({
-  /** Left out: one of a history. */
+  /** Galaxy's class name for the dataset. If omitted, it is a history dataset. */
   model_class: text,
   encoded_id: key.nullish(),
   history_encoded_id: key.nullish(),
@@ -80,7 +81,7 @@ export const datasetAttributes = z.looseObject({
         .array(
           z.looseObject({
             source_uri: text,
-            /** Said: it is the source of one of the extra files. */
+            /** If set, the source belongs to this extra file instead of the primary file. */
             extra_files_path: text,
             requested_transform: z.array(z.looseObject({ action: text })).nullish(),
           }),
@@ -165,7 +166,7 @@ export const jobAttributes = z.looseObject({
   input_dataset_collection_mapping: mapping,
   output_dataset_collection_mapping: mapping,
   implicit_output_dataset_collection_mapping: mapping,
-  /** Galaxy 19.01 has these two instead of the mappings. */
+  /** Galaxy 19.01 writes `input_mapping` and `output_datasets` instead of the newer mappings. */
   input_mapping: z.record(z.string(), key.nullable()).nullish(),
   output_datasets: keys,
   galaxy_version: text,
@@ -174,7 +175,7 @@ export const jobAttributes = z.looseObject({
   update_time: time,
 });
 
-/** The jobs of one tool that was run over a collection, in order. */
+/** Schema of the ordered list of jobs created by mapping one tool over a collection. */
 export const implicitAttributes = z.looseObject({
   encoded_id: key.nullish(),
   jobs: z.array(key.nullable()).max(ITEMS_MAX).nullish(),
@@ -194,7 +195,7 @@ export interface FolderAttributes {
     | undefined;
 }
 
-/** Folders within folders that are read. */
+/** Maximum nesting depth of imported library folders. */
 const FOLDERS_DEPTH_MAX = 20;
 
 function folderAttributes(depth: number): z.ZodType<FolderAttributes> {
@@ -253,13 +254,13 @@ export interface StepAttributes {
       }[]
     | null
     | undefined;
-  /** Galaxy says nothing of invocations within this one: it leaves the field alone. */
+  /** The step's subworkflow invocation. Galaxy does not export this field, and ignores it on import. */
   subworkflow_invocation?: RunAttributes | null | undefined;
 }
 const run = z.looseObject(invocationFields);
 export type RunAttributes = z.output<typeof run> & { steps?: StepAttributes[] | null | undefined };
 
-/** Workflows within workflows whose runs are read. */
+/** Maximum nesting depth of imported subworkflow invocations. */
 const RUNS_DEPTH_MAX = 10;
 
 function runAttributes(depth: number): z.ZodType<RunAttributes> {
@@ -279,7 +280,7 @@ function runAttributes(depth: number): z.ZodType<RunAttributes> {
 
 export const invocationAttributes = z.intersection(
   runAttributes(RUNS_DEPTH_MAX),
-  /** The name of its workflow's file, but for the ending. */
+  /** `workflow` is the name of the workflow's file in the archive, without the extension. */
   z.looseObject({ workflow: z.string().max(1024) }),
 );
 

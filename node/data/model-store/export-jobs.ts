@@ -1,4 +1,7 @@
-/** The jobs of an exported archive. They name only items of the archive, with copies in place of absent originals. Pure. */
+/**
+ * Serialises the jobs of an exported archive. They refer only to items in the archive, using copies in place of absent
+ * originals. No I/O.
+ */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
@@ -17,22 +20,22 @@ import { DISCOVERED_OUTPUT } from './attributes.js';
 
 interface ExportedJob {
   record: JobRecord;
-  /** The exported datasets that came from it, each with the name of its output unless it was discovered. */
+  /** The exported datasets that the job produced, with their output names (undefined for discovered datasets). */
   datasets: { id: string; output: string | undefined }[];
-  /** Output name → the collection that it filled together with other jobs. */
+  /** Ids of the implicit collections to which the job contributed, by output name. */
   mapped: Map<string, string>;
 }
 
 export class ExportedJobs {
   private readonly items: Counterparts;
   private readonly jobs = new Map<string, ExportedJob>();
-  /** The jobs of each run over a collection, by the first of them. */
+  /** Job ids of each run that was mapped over a collection, keyed by the first job's id. */
   private readonly runs = new Map<string, string[]>();
   private readonly mapped = new Map<string, { output: string; job: JobRecord }>();
-  /** The collection of the history that contains an element. */
+  /** Id of the top-level collection that contains each element, by the element's item id. */
   private readonly outer = new Map<string, string>();
 
-  /** `mayRead` is given if the archive is for somebody other than the owner. */
+  /** `mayRead` is given if the archive is for a user other than the owner. */
   constructor(
     private readonly view: AccountView,
     private readonly mayRead?: MayRead,
@@ -48,9 +51,9 @@ export class ExportedJobs {
 
   addDataset(record: DatasetRecord): void {
     this.items.add(record.id);
-    const maker = makerOf(this.view, record);
-    const job = maker && this.addJob(maker.job);
-    job?.datasets.push({ id: record.id, output: maker?.output });
+    const producer = makerOf(this.view, record);
+    const job = producer && this.addJob(producer.job);
+    job?.datasets.push({ id: record.id, output: producer?.output });
   }
 
   *addCollection(record: CollectionRecord): Generator<void> {
@@ -73,7 +76,7 @@ export class ExportedJobs {
     );
   }
 
-  /** The other items of the archive of which this one is a copy. */
+  /** Returns the ids of the other items in the archive from which this item was copied. */
   originalsOf(item: Item): string[] {
     const ancestors = new Set([item.id]);
     // Unlike a lineage, this continues through the copies that collection operations made.
@@ -85,7 +88,7 @@ export class ExportedJobs {
     return [...new Set([...ancestors].flatMap((id) => this.items.find(id) ?? []))].filter((id) => id !== item.id);
   }
 
-  /** The attributes that mark a collection as the result of a run over other collections. */
+  /** Returns the attributes that mark a collection as the result of mapping a tool over other collections. */
   mappingOf({ id }: CollectionRecord): JsonObject {
     const { output = null, job } = this.mapped.get(id) ?? {};
     const inputs = Object.entries(job?.inputs ?? {}).flatMap(([name, [first]]) => {
@@ -95,7 +98,7 @@ export class ExportedJobs {
     return { implicit_output_name: output, implicit_input_collections: inputs };
   }
 
-  /** `listed` are the runs that an invocation has described already. */
+  /** Returns the `ImplicitCollectionJobs` records: those in `listed`, which come from an invocation, and all others. */
   implicitLines(listed: readonly JsonObject[]): JsonObject[] {
     const known = new Set(listed.flatMap(({ jobs }) => (Array.isArray(jobs) ? jobs : [])));
     const others = [...this.runs].filter(([first]) => !known.has(first));
@@ -103,7 +106,10 @@ export class ExportedJobs {
     return [...listed, ...others.map(([first, jobs]) => ({ ...common, encoded_id: first, jobs }))];
   }
 
-  /** The oldest job comes first, so that the imported jobs are listed in the same order. `wanted` are the datasets with content. */
+  /**
+   * Serialises the jobs, oldest first so that an import preserves their order. `wanted` holds the ids of the datasets
+   * exported with content.
+   */
   *lines(wanted: ReadonlySet<string>): Iterable<JsonObject> {
     const rename: Rename = (_, id) => this.items.find(id);
     const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: lastChange(job.record) }));
@@ -115,11 +121,14 @@ export class ExportedJobs {
       if (record.outcome && job.datasets.length > 0 && !job.datasets.some(({ id }) => wanted.has(id))) {
         record.outcome = { ...record.outcome, stdout: '', stderr: '', message: '', commandLine: '' };
       }
-      yield this.line({ ...job, record: this.mayRead && isUpload(record) ? { ...record, params: {} } : record });
+      yield this.serializeJob({
+        ...job,
+        record: this.mayRead && isUpload(record) ? { ...record, params: {} } : record,
+      });
     }
   }
 
-  private line({ record: job, datasets, mapped }: ExportedJob): JsonObject {
+  private serializeJob({ record: job, datasets, mapped }: ExportedJob): JsonObject {
     const { outcome } = job;
     const inputs = (wanted: 'dataset' | 'collection' | 'element') =>
       Object.fromEntries(
@@ -130,7 +139,7 @@ export class ExportedJobs {
           return ids.length > 0 || wanted === 'dataset' ? [[name, ids]] : [];
         }),
       );
-    const outputs = (made: [string, string][]) => Object.fromEntries(made.map(([name, id]) => [name, [id]]));
+    const outputs = (pairs: [string, string][]) => Object.fromEntries(pairs.map(([name, id]) => [name, [id]]));
     const collections = Object.entries(job.outputCollections ?? {});
     return {
       model_class: 'Job',

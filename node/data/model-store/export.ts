@@ -1,4 +1,4 @@
-/** A history as the files of an archive that any Galaxy opens. Pure: whoever sends it opens the datasets. */
+/** Lists the members of a Galaxy-compatible history archive. No I/O: the caller streams the dataset content. */
 
 import { HASH_NAMES, mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -25,30 +25,30 @@ export interface ExportOptions {
 }
 
 export interface ExportScope extends ExportOptions {
-  /** Given if the archive is for somebody other than the owner. */
+  /** Read permission check, given if the archive is for a user other than the owner. */
   mayRead?: MayRead | undefined;
   /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
   isWanted?(item: ItemFacts): boolean;
 }
 
-/** `file`: one of the extra files, or an index. */
+/** A file in an exported archive: generated text, or dataset content. `file` selects an extra file or an index. */
 export type StoreMember = { path: string; size: number } & (
   | { text: Buffer }
   | { dataset: string; file?: string; isIndex?: boolean }
 );
 
-/** What belongs to an invocation besides its datasets and collections. */
+/** An invocation's data in an export, apart from its datasets and collections. */
 export interface RunLines {
   jobs: readonly JobRecord[];
   implicit: readonly JsonObject[];
-  /** `has`: whether a dataset or collection is in the archive. */
+  /** Serialises the invocation. `has` returns whether a dataset or collection is in the archive. */
   invocation(has: (id: string) => boolean): JsonObject;
 }
 
-/** Replaces the id of another history, which the reader may not know. */
+/** Placeholder for the id of another history, which must not be revealed to the reader. */
 const OTHER_HISTORY = 'other';
 
-/** Yields after each item, for `Slices.run`. */
+/** Builds the member list of a history archive. Yields after each item, for `Slices.run`. */
 export function* historyMemberSteps(
   view: AccountView,
   history: HistoryRecord,
@@ -57,26 +57,26 @@ export function* historyMemberSteps(
   { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ExportScope,
   run?: RunLines,
 ): Generator<void, StoreMember[]> {
-  const shown = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
+  const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
   const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
   const collections: CollectionRecord[] = [];
   const listed = new Map<string, DatasetFacts>();
   const wanted = new Set<string>();
   for (const item of items) {
     yield;
-    if (item.kind !== 'dataset' || !isReadable(item.id) || (item.purged && !shown(item))) continue;
+    if (item.kind !== 'dataset' || !isReadable(item.id) || (item.purged && !isIncluded(item))) continue;
     listed.set(item.id, item);
-    if (shown(item)) wanted.add(item.id);
+    if (isIncluded(item)) wanted.add(item.id);
   }
   for (const item of items) {
-    if (item.kind !== 'collection' || (item.deleted && !shown(item))) continue;
+    if (item.kind !== 'collection' || (item.deleted && !isIncluded(item))) continue;
     const inside = Array.from(datasetsIn(view, item.record), ({ id }) => id);
-    // A collection with fewer elements would pass for the whole one.
+    // Omit a partly readable collection, which would be mistaken for the complete one.
     if (!inside.every(isReadable)) continue;
     collections.push(item.record);
     for (const id of inside) {
       if (!listed.has(id)) listed.set(id, facts(id));
-      if (shown(item)) wanted.add(id);
+      if (isIncluded(item)) wanted.add(id);
       yield;
     }
   }
@@ -86,11 +86,11 @@ export function* historyMemberSteps(
   for (const record of collections) yield* jobs.addCollection(record);
   for (const { id } of run?.jobs ?? []) jobs.addJob(id);
   const files: StoreMember[] = [];
-  const line = (one: DatasetFacts): JsonObject => {
-    const places = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
-    files.push(...places);
+  const serialize = (one: DatasetFacts): JsonObject => {
+    const members = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
+    files.push(...members);
     return {
-      ...datasetLine(wanted.has(one.id) ? one : withoutContent(one), places),
+      ...serializeDataset(wanted.has(one.id) ? one : withoutContent(one), members),
       history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
       copied_from_history_dataset_association_id_chain: jobs.originalsOf(one.record),
     };
@@ -98,49 +98,53 @@ export function* historyMemberSteps(
   const datasetList = yield* listMember(
     FILES.datasets,
     datasets.filter(({ id }) => wanted.has(id)),
-    line,
+    serialize,
   );
   const provenanceList = yield* listMember(
     FILES.provenance,
     datasets.filter(({ id }) => !wanted.has(id)),
-    line,
+    serialize,
   );
-  const there = new Set([...datasets, ...collections].map(({ id }) => id));
+  const included = new Set([...datasets, ...collections].map(({ id }) => id));
   const member = (path: string, value: unknown): StoreMember => {
     const text = Buffer.from(JSON.stringify(value));
     return { path, size: text.length, text };
   };
-  // The lists first: who reads the archive as it comes knows then what the files are.
+  // Attribute files come first, so that a streaming reader can identify the data files.
   return [
     member(FILES.version, { galaxy_export_version: EXPORT_VERSION }),
-    member(FILES.history, historyLine(view, history, { includeDeleted, includeHidden })),
+    member(FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
-    yield* listMember(FILES.collections, collections, (record) => collectionLine(view, record, jobs)),
+    yield* listMember(FILES.collections, collections, (record) => serializeCollection(view, record, jobs)),
     yield* listMember(FILES.jobs, jobs.lines(wanted), (job) => job),
     member(FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
-    ...(run ? [member(FILES.invocations, [run.invocation((id) => there.has(id))])] : []),
+    ...(run ? [member(FILES.invocations, [run.invocation((id) => included.has(id))])] : []),
     ...files,
   ];
 }
 
-function* listMember<T>(path: string, items: Iterable<T>, line: (item: T) => JsonObject): Generator<void, StoreMember> {
+function* listMember<T>(
+  path: string,
+  items: Iterable<T>,
+  serialize: (item: T) => JsonObject,
+): Generator<void, StoreMember> {
   const lines: Buffer[] = [];
   for (const item of items) {
-    lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(line(item))}`));
+    lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(serialize(item))}`));
     yield;
   }
   const text = Buffer.concat([Buffer.from('['), ...lines, Buffer.from(']')]);
   return { path, size: text.length, text };
 }
 
-/** A dataset that was not asked for keeps its place between the jobs, but reveals nothing of its content. */
+/** Strips the content from a dataset that was not requested but is listed to connect the jobs. */
 function withoutContent(facts: DatasetFacts): DatasetFacts {
   const { annotation: _annotation, hashes: _hashes, ...record } = facts.record;
   return { ...facts, record, content: undefined, info: '', metadata: {}, state: 'discarded' };
 }
 
-function historyLine(
+function serializeHistory(
   view: AccountView,
   { id, name, annotation, tags, genomeBuild, createdAt, ...record }: HistoryRecord,
   { includeDeleted, includeHidden }: Omit<ExportOptions, 'includeFiles'>,
@@ -177,7 +181,7 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
   ];
 }
 
-function datasetLine(facts: DatasetFacts, files: readonly StoreMember[]): JsonObject {
+function serializeDataset(facts: DatasetFacts, files: readonly StoreMember[]): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
   const hasExtra = files.some((file) => 'file' in file && !file.isIndex);
@@ -213,13 +217,13 @@ function datasetLine(facts: DatasetFacts, files: readonly StoreMember[]): JsonOb
   };
 }
 
-/** In Galaxy's words. */
+/** Returns a dataset's checksums and source URL in Galaxy's archive format. */
 function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: JsonObject[] } {
   const uri = facts.content?.origin?.uri;
-  const ways = facts.content?.deferred;
+  const deferred = facts.content?.deferred;
   const transform = [
-    ...(ways?.toPosixLines ? [{ action: 'to_posix_lines' }] : []),
-    ...(ways?.spaceToTab ? [{ action: 'spaces_to_tabs' }] : []),
+    ...(deferred?.toPosixLines ? [{ action: 'to_posix_lines' }] : []),
+    ...(deferred?.spaceToTab ? [{ action: 'spaces_to_tabs' }] : []),
   ];
   return {
     hashes: checksumsOf(facts).map(({ algorithm, value, path = null }) => ({
@@ -244,7 +248,7 @@ function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: Json
   };
 }
 
-function collectionLine(view: AccountView, record: CollectionRecord, jobs: ExportedJobs): JsonObject {
+function serializeCollection(view: AccountView, record: CollectionRecord, jobs: ExportedJobs): JsonObject {
   const { id, name, tags, visible, deleted, settledHid, hid } = record;
   return {
     model_class: 'HistoryDatasetCollectionAssociation',
@@ -274,7 +278,7 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
       const { index, identifier, dataset, collection } = place;
       const rows = record.sheet?.rows ?? {};
       const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;
-      // Jobs name an inner collection by its own id, where Galaxy's name the element that holds it.
+      // Our jobs refer to a nested collection by its own id, whereas Galaxy's refer to the element that holds it.
       const base = {
         encoded_id: collection?.id ?? place.id,
         columns,

@@ -1,76 +1,81 @@
 /**
- * The names of what people ask to take away. Nothing is made before it is fetched, and nothing is kept: the name itself
- * says what was asked for, so it is good at every node that its owner comes to, and after a restart. It opens nothing by
- * itself: whoever uses it must be able to read what it names.
+ * Encodes an export request as a download id. The archive is generated on download and nothing is stored, so the id
+ * works on any node and after a restart. The id grants no access: the user must be able to read the exported item.
  */
 import { historyErrors } from '../histories/errors.js';
 import type { ExportOptions } from './export.js';
 
 export type ArchiveFormat = 'tar.gz' | 'tar' | 'zip';
-/** An invocation is also told as a BioCompute Object, without its data. */
+/** Export formats of an invocation: an archive, or a BioCompute Object without the data. */
 export type InvocationFormat = ArchiveFormat | 'bco.json';
 
 export type Wanted =
   | ({ of: 'history'; history: string; format: ArchiveFormat } & ExportOptions)
   | ({ of: 'invocation'; invocation: string; format: InvocationFormat } & ExportOptions)
-  /** A collection as its files alone. */
+  /** An export of only the files of a collection. */
   | { of: 'collection'; collection: string }
-  /** One item of a history. */
+  /** An export of a single history item. */
   | ({ of: 'item'; kind: 'dataset' | 'collection'; id: string; format: ArchiveFormat } & ExportOptions);
 
-/** Their places in this list are in names that people hold: it only grows. */
+/** Export formats. Only append to this list, because issued download ids contain an index into it. */
 const FORMATS: readonly InvocationFormat[] = ['tar.gz', 'tar', 'zip', 'bco.json'];
 const [FILES, DELETED, HIDDEN, COLLECTION, INVOCATION, ITEM] = [1 << 4, 1 << 5, 1 << 6, 1 << 7, 1 << 8, 1 << 9];
-/** In the form of a UUID, as clients expect it: the id of the thing, a byte of choices, one of its kind, and zeros. */
+/**
+ * A download id, formatted as a UUID as clients expect: the item's id, a byte of options, a byte for the kind, and
+ * zeros.
+ */
 const NAME = /^([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{2})(0[0-2])-0{12}$/;
 
-export function exportName(wanted: Wanted): string {
-  const id = idOf(wanted);
-  const marks = marksOf(wanted);
+export function exportName(request: Wanted): string {
+  const id = idOf(request);
+  const flags = encodeFlags(request);
   const hex = (byte: number) => byte.toString(16).padStart(2, '0');
-  return `${id.slice(0, 8)}-${id.slice(8, 12)}-${id.slice(12)}-${hex(marks & 0xff)}${hex(marks >> 8)}-${'0'.repeat(12)}`;
+  return `${id.slice(0, 8)}-${id.slice(8, 12)}-${id.slice(12)}-${hex(flags & 0xff)}${hex(flags >> 8)}-${'0'.repeat(12)}`;
 }
 
-function idOf(wanted: Wanted): string {
-  switch (wanted.of) {
+function idOf(request: Wanted): string {
+  switch (request.of) {
     case 'history':
-      return wanted.history;
+      return request.history;
     case 'invocation':
-      return wanted.invocation;
+      return request.invocation;
     case 'collection':
-      return wanted.collection;
+      return request.collection;
     case 'item':
-      return wanted.id;
+      return request.id;
   }
 }
 
-function marksOf(wanted: Wanted): number {
-  if (wanted.of === 'collection') return COLLECTION;
-  const { format, includeFiles, includeDeleted, includeHidden } = wanted;
-  const marks = (includeFiles ? FILES : 0) | (includeDeleted ? DELETED : 0) | (includeHidden ? HIDDEN : 0);
-  const kind = { history: 0, invocation: INVOCATION, item: ITEM }[wanted.of];
-  const isCollection = wanted.of === 'item' && wanted.kind === 'collection';
-  return FORMATS.indexOf(format) | marks | kind | (isCollection ? COLLECTION : 0);
+function encodeFlags(request: Wanted): number {
+  if (request.of === 'collection') return COLLECTION;
+  const { format, includeFiles, includeDeleted, includeHidden } = request;
+  const flags = (includeFiles ? FILES : 0) | (includeDeleted ? DELETED : 0) | (includeHidden ? HIDDEN : 0);
+  const kind = { history: 0, invocation: INVOCATION, item: ITEM }[request.of];
+  const isCollection = request.of === 'item' && request.kind === 'collection';
+  return FORMATS.indexOf(format) | flags | kind | (isCollection ? COLLECTION : 0);
 }
 
-/** Errors: `histories/no-export`. */
+/**
+ * Decodes the export request from a download id.
+ * @throws `histories/no-export`
+ */
 export function wantedBy(name: string): Wanted {
   const parts = NAME.exec(name);
   if (parts === null) throw historyErrors('no-export', { id: name });
   const [, first, second, third, choices, kind] = parts;
   const id = `${first}${second}${third}`;
-  const marks = Number.parseInt(`${kind}${choices}`, 16);
-  if (marks === COLLECTION) return { of: 'collection', collection: id };
-  const isInvocation = (marks & INVOCATION) !== 0;
-  const isItem = (marks & ITEM) !== 0;
-  const isCollection = (marks & COLLECTION) !== 0;
-  const format = FORMATS[marks & 0xf];
+  const flags = Number.parseInt(`${kind}${choices}`, 16);
+  if (flags === COLLECTION) return { of: 'collection', collection: id };
+  const isInvocation = (flags & INVOCATION) !== 0;
+  const isItem = (flags & ITEM) !== 0;
+  const isCollection = (flags & COLLECTION) !== 0;
+  const format = FORMATS[flags & 0xf];
   const options = {
-    includeFiles: (marks & FILES) !== 0,
-    includeDeleted: (marks & DELETED) !== 0,
-    includeHidden: (marks & HIDDEN) !== 0,
+    includeFiles: (flags & FILES) !== 0,
+    includeDeleted: (flags & DELETED) !== 0,
+    includeHidden: (flags & HIDDEN) !== 0,
   };
-  // A mark that no such export has is in no name.
+  // Reject flag combinations that no export request produces.
   if (format === undefined || (isCollection && !isItem)) throw historyErrors('no-export', { id: name });
   if (isInvocation) return { of: 'invocation', invocation: id, format, ...options };
   if (format === 'bco.json') throw historyErrors('no-export', { id: name });

@@ -1,6 +1,6 @@
 /**
- * Remembers the last export of a history as a finished job, because Galaxy's clients wait for one. The archive itself is made
- * when it is downloaded.
+ * Records the last export of a history as a finished job, because Galaxy's clients wait for one. The archive itself is
+ * generated on download.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -11,13 +11,17 @@ import { EXPORT_TOOL, finishedJob } from './import-job.js';
 export class HistoryExports {
   constructor(private readonly deps: { log: Pick<AccountLog, 'append'>; clock: Clock }) {}
 
-  /** `name` is that of `exportName`. An export is current until its history changes. */
+  /**
+   * Returns a history's last export. `name` is its download id; `isCurrent` is false if the history has changed since.
+   */
   last(view: AccountView, history: string): { job: string; name: string; isCurrent: boolean } | undefined {
     const job = view.get('job', jobId(history));
     return job && { job: job.id, name: String(job.params.export), isCurrent: view.changedAt(history) <= job.applied };
   }
 
-  /** Returns the id of the job. A history has only one, so repeated exports do not fill the job list. */
+  /**
+   * Records an export and returns its job id. A history has only one export job, so exports do not fill the job list.
+   */
   async record(account: string, history: string, name: string, node: string): Promise<string> {
     const id = jobId(history);
     await this.deps.log.append(account, (now) => {

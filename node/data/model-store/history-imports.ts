@@ -1,4 +1,4 @@
-/** Writes what was read of an archive into an account. */
+/** Imports a parsed history archive into an account. */
 
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -20,11 +20,11 @@ export interface HistoryImportsDeps {
 export class HistoryImports {
   constructor(private readonly deps: HistoryImportsDeps) {}
 
-  /** What was read of an archive, as a new history, and a job that says so: `job` is its id. */
+  /** Imports a parsed archive as a new history, and records a finished import job with the id `job`. */
   async asHistory(
     account: string,
     store: ReadStore,
-    { job, ...said }: { job: string; node: string; discarded?: Discarded | undefined },
+    { job, ...options }: { job: string; node: string; discarded?: Discarded | undefined },
   ): Promise<HistoryRecord> {
     const { ids, clock } = this.deps;
     const id = ids.next();
@@ -34,30 +34,33 @@ export class HistoryImports {
       makes: { kind: 'history', id },
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
-        for (const draft of lazyStoreDrafts(store, { ...said, history: id, now, nextId: () => ids.next() })) {
+        for (const draft of lazyStoreDrafts(store, { ...options, history: id, now, nextId: () => ids.next() })) {
           yield draft && withDefaultAccess(draft, access);
         }
-        yield* importJob(job, id, now, said.node);
+        yield* importJob(job, id, now, options.node);
       },
     });
     return own(view, id);
   }
 
-  /** Its datasets and collections, after what is in the history. Errors: `histories/not-found`, `histories/immutable`. */
+  /**
+   * Appends an archive's datasets and collections to an existing history.
+   * @throws `histories/not-found`, `histories/immutable`
+   */
   async into(
     account: string,
     history: string,
     store: ReadStore,
-    said: { node: string; discarded?: Discarded | undefined },
+    options: { node: string; discarded?: Discarded | undefined },
   ): Promise<Pick<ItemDrafts, 'datasets' | 'collections'>> {
     const { ids, clock, log } = this.deps;
-    const place = { ...said, history, now: clock.now(), nextId: () => ids.next() };
-    let made: ItemDrafts | undefined;
+    const target = { ...options, history, now: clock.now(), nextId: () => ids.next() };
+    let imported: ItemDrafts | undefined;
     await log.append(account, (before) => {
       requireMutable(own(before, history));
-      made = itemDrafts(store, { ...place, firstHid: before.nextHid(history) });
-      return made.drafts.map((draft) => withDefaultAccess(draft, own(before, history).newAccess));
+      imported = itemDrafts(store, { ...target, firstHid: before.nextHid(history) });
+      return imported.drafts.map((draft) => withDefaultAccess(draft, own(before, history).newAccess));
     });
-    return made ?? { datasets: [], collections: [] };
+    return imported ?? { datasets: [], collections: [] };
   }
 }

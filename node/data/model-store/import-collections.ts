@@ -1,4 +1,4 @@
-/** The collections of an imported archive, with their sample sheets and the jobs that made them. Pure. */
+/** Imports the collections of an archive, with their sample sheets and links to the jobs that produced them. No I/O. */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 import { creationDrafts, innerCollectionId, type Level, levelSteps } from '../collections/collection-drafts.js';
@@ -9,7 +9,7 @@ import type { CollectionAttributes, CollectionTree } from './attributes.js';
 import type { KeptJobs } from './kept-jobs.js';
 import type { ReadStore } from './read.js';
 
-/** Finds the results of runs over collections among `collections`, which are given by their new ids. */
+/** Returns the new ids of the imported collections that resulted from mapping a tool over a collection. */
 export function* mappedCollections(
   store: Pick<ReadStore, 'jobs' | 'implicit' | 'datasets'>,
   collections: ReadonlyMap<string, CollectionAttributes>,
@@ -25,7 +25,8 @@ export function* mappedCollections(
     if (job.encoded_id != null && mappedJobs.has(job.encoded_id)) {
       for (const key of Object.values(job.output_dataset_collection_mapping ?? {}).flat()) filled.add(key);
     }
-    // Version 0.2.0 did not mark these runs. Their jobs got named elements, and each made one hidden dataset of the result.
+    // Version 0.2.0 did not mark mapped runs. Detect them by jobs that received a named element and produced a hidden
+    // dataset.
     const gotElement = Object.values(job.params ?? {}).some(
       (one) => typeof one === 'string' && one.includes('"element_identifier":'),
     );
@@ -49,12 +50,15 @@ function leafKeys(tree: CollectionTree | null | undefined): unknown[] {
   );
 }
 
-/** An element whose dataset is not in the archive is left out. Errors: `datasets/bad-collection`. */
+/**
+ * Generates the entries for an imported collection, omitting elements whose dataset is not in the archive.
+ * @throws `datasets/bad-collection`
+ */
 export function* collectionDrafts(
   tree: CollectionTree,
   fields: Omit<EntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
   datasets: ReadonlyMap<string, string>,
-  makers: KeptJobs['makers'],
+  producers: KeptJobs['makers'],
 ): Iterable<Draft> {
   const levelOf = ({ elements }: CollectionTree, parent: string): Level =>
     [...(elements ?? [])]
@@ -64,7 +68,7 @@ export function* collectionDrafts(
         if (id === undefined) return [];
         return [
           inner
-            ? { identifier, inner: levelOf(inner, id), fields: makers.get(id) ?? {} }
+            ? { identifier, inner: levelOf(inner, id), fields: producers.get(id) ?? {} }
             : { identifier, kind: 'dataset', id },
         ];
       });
@@ -72,7 +76,7 @@ export function* collectionDrafts(
   const rows = (tree.elements ?? []).flatMap((one) => (one.columns ? [[one.element_identifier, one.columns]] : []));
   const sheet =
     columns?.length || rows.length > 0 ? { columns: columns ?? [], rows: Object.fromEntries(rows) } : undefined;
-  // The values are a record of what was done, so the columns' validators do not run again.
+  // Imported values document a past analysis, so the column validators are not run again.
   if (sheet) checkSheetSize(sheet);
   const { id, history, hid, createdAt } = fields;
   yield* creationDrafts({ ...fields, collectionType, elements: [], sheet });

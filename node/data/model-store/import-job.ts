@@ -1,4 +1,4 @@
-/** An import or export is done when it is answered; clients that wait for it as for a job find one that has ended. */
+/** Records imports and exports as finished jobs. They complete within the request, but clients poll for a job. */
 import { draftOf, type EntryPayload, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 

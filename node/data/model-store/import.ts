@@ -1,4 +1,4 @@
-/** What was read of a model store → entries of the log. Pure but for the ids. */
+/** Converts a parsed model store to log entries. No side effects except allocating ids. */
 import {
   type Content,
   type ContentFile,
@@ -18,7 +18,10 @@ import { collectionDrafts, mappedCollections } from './import-collections.js';
 import { type Importing, type KeptJobs, keptJobs, withMappings } from './kept-jobs.js';
 import { badArchive, type ReadStore } from './read.js';
 
-/** What becomes of a dataset whose bytes are nowhere: it stays, or is deleted. `force`: of all, whatever bytes there are. */
+/**
+ * How to import a dataset without content: `allow` imports it as discarded, `forbid` also deletes it. `force` discards
+ * the content of all datasets.
+ */
 export type Discarded = 'allow' | 'forbid' | 'force';
 
 const INDEXES_MAX = 10;
@@ -31,106 +34,109 @@ export interface Into {
   node: string;
   nextId(): string;
   discarded?: Discarded | undefined;
-  /** The number of the first item; left out: each keeps its own. */
+  /** The hid for the first imported item. If omitted, items keep their hids from the archive. */
   firstHid?: number;
-  /** Ids that new things have to have, by those of the store; others get any. */
+  /** Preassigned ids for jobs and collections, by archive key. Other records get new ids. */
   decided?: { jobs: ReadonlyMap<string, string>; collections: ReadonlyMap<string, string> };
 }
 
-/** Things of a history, in their order. */
+/** The log entries for imported history items, and the items' new ids in archive order. */
 export interface ItemDrafts {
   drafts: Draft[];
   datasets: string[];
   collections: string[];
-  /** New ids by those of the store. */
+  /** New ids of the imported items, by archive key. */
   ids: { datasets: ReadonlyMap<string, string>; collections: ReadonlyMap<string, string> };
 }
 
-/** The history and all that is in it, made on demand so that it can be written in slices. Errors: `histories/bad-archive`. */
-export function* lazyStoreDrafts(store: ReadStore, into: Into): Generator<Draft | undefined> {
+/**
+ * Lazily generates the entries for an imported history and its items, so that they can be written in slices.
+ * @throws `histories/bad-archive`
+ */
+export function* lazyStoreDrafts(store: ReadStore, target: Into): Generator<Draft | undefined> {
   const { history } = store;
   if (history === undefined) throw badArchive(`it has no ${FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
   const payload: JsonObject = {
-    id: into.history,
+    id: target.history,
     name: (name || 'Unnamed history').slice(0, 1024),
-    createdAt: timeOf(history.create_time, into.now),
+    createdAt: timeOf(history.create_time, target.now),
     ...(annotation ? { annotation: annotation.slice(0, 65_535) } : {}),
     ...(genomeBuild ? { genomeBuild: genomeBuild.slice(0, 255) } : {}),
     ...tagsOf(history.tags),
   };
   yield { type: 'history.created', payload };
-  yield* lazyItemDrafts(store, into);
+  yield* lazyItemDrafts(store, target);
 }
 
-/** What is in it, for a history that is there. */
-export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
+/** Builds the entries that import a model store's items into an existing history. */
+export function itemDrafts(store: ReadStore, target: Into): ItemDrafts {
   const drafts: Draft[] = [];
-  const lazy = lazyItemDrafts(store, into);
+  const lazy = lazyItemDrafts(store, target);
   for (let next = lazy.next(); ; next = lazy.next()) {
     if (next.done) return { drafts, ...next.value };
     if (next.value) drafts.push(next.value);
   }
 }
 
-function* lazyItemDrafts(store: ReadStore, into: Into): Generator<Draft | undefined, Omit<ItemDrafts, 'drafts'>> {
-  const { now, nextId, decided } = into;
+function* lazyItemDrafts(store: ReadStore, target: Into): Generator<Draft | undefined, Omit<ItemDrafts, 'drafts'>> {
+  const { now, nextId, decided } = target;
   const { collections: lists, jobs, files } = store;
   const own = store.datasets.filter((one) => !isOfLibrary(one));
-  const numbered = numbering(into, [...own, ...lists]);
-  // An element from another history must not take the number of an item of this one.
+  const numbered = createHidAllocator(target, [...own, ...lists]);
+  // An element from another history must not take the hid of an item in this history.
   const hidOf = ({ hid, history_encoded_id: from }: Pick<DatasetAttributes, 'hid' | 'history_encoded_id'>) =>
     numbered(from == null || from === (store.history?.encoded_id ?? from) ? hid : undefined);
-  const made = own.map(() => nextId());
-  const madeLists = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
-  const datasets = new Map(own.map((one, index) => [made[index] as string, one]));
-  const collections = new Map(lists.map((one, index) => [madeLists[index] as string, one]));
+  const datasetIds = own.map(() => nextId());
+  const collectionIds = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
+  const datasets = new Map(own.map((one, index) => [datasetIds[index] as string, one]));
+  const collections = new Map(lists.map((one, index) => [collectionIds[index] as string, one]));
   const ids = yield* archiveIds(datasets, collections);
   const mapped = yield* mappedCollections(store, collections);
-  // Lists of jobs count on it that none was made later than its account last changed.
-  const importing: Importing = { ...into, ids, mapped, timeOf: (text) => Math.min(now, timeOf(text, now)) };
-  const makers: KeptJobs['makers'] = new Map();
+  // Cap times at now: job listings assume that no job was created after its account's last change.
+  const importing: Importing = { ...target, ids, mapped, timeOf: (text) => Math.min(now, timeOf(text, now)) };
+  const producers: KeptJobs['makers'] = new Map();
   const outputName = (key: string) => datasets.get(ids.datasets.get(key) ?? '')?.designation;
   const failed = new Set<unknown>();
   for (const job of jobs) {
-    const { drafts } = keptJobs([withMappings(job, outputName)], importing, makers);
+    const { drafts } = keptJobs([withMappings(job, outputName)], importing, producers);
     if (job.state === 'error') failed.add(drafts[0]?.payload.id);
     yield* drafts;
   }
   // A copy has the job of its closest original.
-  const makerAmong = (keys: unknown[], known: ReadonlyMap<string, string>) =>
-    keys.map((key) => makers.get(known.get(String(key)) ?? '')).find((maker) => maker !== undefined);
+  const findProducer = (keys: unknown[], known: ReadonlyMap<string, string>) =>
+    keys.map((key) => producers.get(known.get(String(key)) ?? '')).find((producer) => producer !== undefined);
   const folders = extraFolders(files);
   for (const [id, one] of datasets) {
-    const maker = one.encoded_id == null ? makers.get(id) : makerAmong(datasetKeys(one), ids.datasets);
+    const producer = one.encoded_id == null ? producers.get(id) : findProducer(datasetKeys(one), ids.datasets);
     // Older archives record a failure only with the job.
-    const state = one.state ?? (maker && failed.has(maker.job) ? 'error' : undefined);
-    yield* datasetDrafts({ ...one, state }, { files, folders }, { id, hid: hidOf(one) }, into, maker);
+    const state = one.state ?? (producer && failed.has(producer.job) ? 'error' : undefined);
+    yield* datasetDrafts({ ...one, state }, { files, folders }, { id, hid: hidOf(one) }, target, producer);
   }
   for (const [id, one] of collections) {
     if (!one.collection) continue;
     const fields = {
       id,
-      history: into.history,
+      history: target.history,
       hid: hidOf(one),
       createdAt: now,
       name: (one.display_name || 'Unnamed collection').slice(0, 1024),
       ...(one.visible === false ? { visible: false } : {}),
       ...tagsOf(one.tags),
-      ...(mapped.has(id) ? { implicit: true } : makerAmong(collectionKeys(one), ids.collections)),
+      ...(mapped.has(id) ? { implicit: true } : findProducer(collectionKeys(one), ids.collections)),
     };
-    yield* collectionDrafts(one.collection, fields, ids.datasets, makers);
+    yield* collectionDrafts(one.collection, fields, ids.datasets, producers);
     if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
-  return { datasets: made, collections: madeLists.filter((_, index) => lists[index]?.collection), ids };
+  return { datasets: datasetIds, collections: collectionIds.filter((_, index) => lists[index]?.collection), ids };
 }
 
 export function isOfLibrary({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {
   return model === 'LibraryDatasetDatasetAssociation';
 }
 
-/** In a new history its own; a second one with the same gets one after all. */
-function numbering(
+/** Creates a hid allocator. In a new history, items keep their hids and duplicates are numbered after the highest. */
+function createHidAllocator(
   { firstHid }: Pick<Into, 'firstHid'>,
   items: readonly { hid?: number | null | undefined }[],
 ): (hid: number | null | undefined) => number {
@@ -145,7 +151,7 @@ function numbering(
 
 export interface HeldFiles {
   files: ReadStore['files'];
-  /** See `extraFolders`. */
+  /** Extra files of the archive's datasets, by folder; see `extraFolders`. */
   folders: Map<string, ContentFile[]>;
 }
 
@@ -153,16 +159,16 @@ export function datasetDrafts(
   one: DatasetAttributes,
   { files, folders }: HeldFiles,
   { id, hid }: { id: string; hid: number },
-  into: Pick<Into, 'history' | 'now' | 'discarded'>,
-  maker?: { job: string; output?: string },
+  target: Pick<Into, 'history' | 'now' | 'discarded'>,
+  producer?: { job: string; output?: string },
 ): Draft[] {
-  const held = heldFiles(one, into.discarded === 'force' ? new Map() : files, folders);
-  const payload = datasetPayload(one, held, { id, hid, into });
-  const isLost = into.discarded === 'forbid' && payload.content?.state === 'discarded';
+  const held = collectDatasetFiles(one, target.discarded === 'force' ? new Map() : files, folders);
+  const payload = datasetPayload(one, held, { id, hid, into: target });
+  const isLost = target.discarded === 'forbid' && payload.content?.state === 'discarded';
   const drafts = withFileDrafts([
-    draftOf('dataset.created', { ...payload, ...maker, ...(isLost ? { deleted: true } : {}) }),
+    draftOf('dataset.created', { ...payload, ...producer, ...(isLost ? { deleted: true } : {}) }),
   ]);
-  // A deleted dataset without its file keeps its number, but there is nothing to restore.
+  // Purge a deleted dataset that has no file: it keeps its hid, but there is nothing to restore.
   return one.deleted && payload.content?.state === 'discarded'
     ? [...drafts, draftOf('dataset.purged', { id })]
     : drafts;
@@ -202,39 +208,39 @@ function datasetPayload(
   };
 }
 
-/** A dataset without its bytes is deferred, when it says from where they come. */
+/** Reads an imported dataset's source URL and checksums. A dataset with a source but no content becomes deferred. */
 function knownOrigin(
-  { file_metadata: said, extension }: DatasetAttributes,
+  { file_metadata: declared, extension }: DatasetAttributes,
   { files, state }: Pick<Content, 'files' | 'state'>,
 ): Partial<Content> {
-  const source = said?.sources?.find((one) => !one.extra_files_path);
+  const source = declared?.sources?.find((one) => !one.extra_files_path);
   const uri = source?.source_uri ? lastingUri(source.source_uri) : undefined;
-  const hashes = (said?.hashes ?? []).flatMap(({ hash_function: name, hash_value: value, ...of }): FileHash[] => {
+  const hashes = (declared?.hashes ?? []).flatMap(({ hash_function: name, hash_value: value, ...of }): FileHash[] => {
     if (of.extra_files_path) return [];
     const [algorithm] = Object.entries(HASH_NAMES).find(([, known]) => known === name) ?? [];
     return algorithm && value && value.length <= 128 ? [{ algorithm: algorithm as FileHash['algorithm'], value }] : [];
   });
   const actions = new Set((source?.requested_transform ?? []).map(({ action }) => action));
-  const ways = {
+  const transforms = {
     toPosixLines: actions.has('to_posix_lines'),
     spaceToTab: actions.has('spaces_to_tabs'),
     autoDecompress: false,
   };
   const isDeferred = state === 'discarded' && uri !== undefined && files.length === 0;
   return {
-    ...(said?.created_from_basename ? { createdFrom: said.created_from_basename.slice(0, 1024) } : {}),
+    ...(declared?.created_from_basename ? { createdFrom: declared.created_from_basename.slice(0, 1024) } : {}),
     ...(uri || hashes.length > 0
       ? { origin: { ...(uri ? { uri } : {}), ...(hashes.length > 0 ? { hashes: hashes.slice(0, 10) } : {}) } }
       : {}),
     ...(isDeferred
-      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...ways } }
+      ? { state: 'ok' as const, deferred: { extension: (extension || 'auto').slice(0, 255), ...transforms } }
       : {}),
   };
 }
 
 const KEPT_STATES = new Set(['ok', 'empty', 'error', 'failed_metadata']);
 
-/** Extra files by their folder, `datasets/NAME`. */
+/** Groups an archive's extra files by their folder, `datasets/NAME`. */
 export function extraFolders(files: ReadStore['files']): Map<string, ContentFile[]> {
   const folders = new Map<string, ContentFile[]>();
   for (const [path, file] of files) {
@@ -247,20 +253,22 @@ export function extraFolders(files: ReadStore['files']): Map<string, ContentFile
   return folders;
 }
 
-/** Without its file it is there, and says that its content was left behind. Takes its folder out of `folders`. */
-function heldFiles(
+/**
+ * Returns an imported dataset's files and state (`discarded` if its file is absent). Removes its folder from `folders`.
+ */
+function collectDatasetFiles(
   one: DatasetAttributes,
   files: ReadStore['files'],
   folders: Map<string, ContentFile[]>,
 ): Pick<Content, 'files' | 'size' | 'state'> {
   const primary = one.file_name ? files.get(one.file_name) : undefined;
-  const said = one.state && KEPT_STATES.has(one.state) ? (one.state as Content['state']) : 'ok';
-  if (primary === undefined) return { files: [], size: 0, state: said === 'error' ? 'error' : 'discarded' };
+  const declared = one.state && KEPT_STATES.has(one.state) ? (one.state as Content['state']) : 'ok';
+  if (primary === undefined) return { files: [], size: 0, state: declared === 'error' ? 'error' : 'discarded' };
   const folder = (one.extra_files_path ?? '').replace(/(?<!\/)\/+$/, '');
   const extra = folders.get(folder) ?? [];
-  // It is one dataset's: an archive cannot have each of its datasets name all files.
+  // Assign each folder only once, so that a crafted archive cannot make every dataset reference all files.
   folders.delete(folder);
-  const state = said === 'ok' && primary.size === 0 ? 'empty' : said;
+  const state = declared === 'ok' && primary.size === 0 ? 'empty' : declared;
   const indexes = Object.entries(one.metadata_files ?? {}).flatMap(([name, path]): ContentFile[] => {
     const file = files.get(path);
     return file ? [{ role: 'metadata', path: name, ...file }] : [];

@@ -1,4 +1,4 @@
-/** Galaxy's archives contain no indexes, and tools expect every BAM dataset to have one. */
+/** Builds BAM indexes on import. Galaxy's archives contain none, and tools expect every BAM dataset to have one. */
 import { Readable } from 'node:stream';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { type Share, UNSHARED } from '../../../protocol/runtime/input/shares.js';
@@ -6,16 +6,19 @@ import { bamIndex } from '../../formats/datatypes/bam-index.js';
 import type { ReadStore } from './read.js';
 
 const SPARE_BYTES = 512 * 1024 ** 2;
-const NO_INDEX = 'No index could be made for this file at its import. Sort it with a tool to get one.';
+const NO_INDEX = 'This BAM file could not be indexed during import. Sort it with a tool to create an index.';
 
-/** Adds the missing BAM indexes. Errors: those of the blob store and of the share, and the signal's reason. */
+/**
+ * Builds the missing BAM indexes and adds them to the parsed archive.
+ * @throws Errors from the blob store and from `share`, and the signal's abort reason
+ */
 export async function withIndexes(
   store: ReadStore,
   blobs: Pick<BlobStore, 'put' | 'read'>,
   signal: AbortSignal,
   share: Share = UNSHARED,
 ): Promise<ReadStore> {
-  async function* inTurns(blob: string): AsyncIterable<Uint8Array> {
+  async function* readThrottled(blob: string): AsyncIterable<Uint8Array> {
     for await (const chunk of blobs.read(blob)) {
       signal.throwIfAborted();
       await share.turn();
@@ -30,9 +33,9 @@ export async function withIndexes(
     const file = one.extension === 'bam' ? files.get(one.file_name ?? '') : undefined;
     if (!file?.size || files.has(one.metadata_files?.bam_index ?? '')) continue;
     const path = `indexes/${file.blob}`;
-    const index = tried.has(path) || bytesLeft < 0 ? undefined : await bamIndex(inTurns(file.blob));
+    const index = tried.has(path) || bytesLeft < 0 ? undefined : await bamIndex(readThrottled(file.blob));
     tried.add(path);
-    // A small file can be made to need a large index, so the indexes together are bounded by their files.
+    // A crafted small file can need a large index, so the total index size is limited relative to the files' size.
     if (index) bytesLeft += file.size - index.length;
     if (index && bytesLeft >= 0) files.set(path, await blobs.put(Readable.from([index]), { signal }));
     datasets[position] = files.has(path)

@@ -1,6 +1,6 @@
 /**
- * The jobs of an archive: which tool made a dataset, with which parameters. They have all ended, whatever the archive says of
- * them, and nobody runs them again by themselves.
+ * Imports an archive's jobs, which record the tool and parameters behind each dataset. All are imported as finished,
+ * whatever their state in the archive, so none is run automatically.
  */
 
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
@@ -12,7 +12,7 @@ import { mapReferences, UNAVAILABLE } from '../provenance/job-references.js';
 import type { ArchiveIds } from './archive-ids.js';
 import { DISCOVERED_OUTPUT, type JobAttributes } from './attributes.js';
 
-/** Room for ids and the tool's name beside what it made and was given. */
+/** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
 const JOB_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 const OUTPUTS_BYTES_MAX = JOB_BYTES_MAX / 2;
 const IDENTIFIER = '|__identifier__';
@@ -20,7 +20,7 @@ const KEPT_STATES = ['ok', 'deleted', 'skipped'] as const;
 
 export interface KeptJobs {
   drafts: Draft[];
-  /** By the new id of a dataset or collection. A discovered dataset has no output name. */
+  /** The producing job of each dataset or collection, by new id. A discovered dataset has no output name. */
   makers: Map<string, { job: string; output?: string }>;
 }
 
@@ -30,39 +30,42 @@ export interface Importing {
   /** PeerId of this node. */
   node: string;
   nextId(): string;
-  /** Ids of the archive → new ones. */
+  /** Maps the archive's keys to new ids. */
   ids: ArchiveIds;
-  /** The new ids of the collections that several jobs filled together. */
+  /** New ids of the implicit collections, whose elements come from several jobs. */
   mapped?: ReadonlySet<string>;
-  /** Ids that some have to have, by those of the archive. */
+  /** Preassigned job ids, by archive key. */
   decided?: { jobs: ReadonlyMap<string, string> };
   timeOf(text: string | null | undefined): number;
 }
 
-/** Calls for the same archive share `makers`. */
+/** Builds the log entries for imported jobs. Calls for the same archive must share the map of producing jobs. */
 export function keptJobs(
   jobs: readonly JobAttributes[],
-  into: Importing,
-  makers: KeptJobs['makers'] = new Map(),
+  context: Importing,
+  producers: KeptJobs['makers'] = new Map(),
 ): KeptJobs {
-  const kept: KeptJobs = { drafts: [], makers };
+  const imported: KeptJobs = { drafts: [], makers: producers };
   for (const one of jobs) {
     if (!one.tool_id) continue;
-    const id = into.decided?.jobs.get(String(one.encoded_id)) ?? into.nextId();
+    const id = context.decided?.jobs.get(String(one.encoded_id)) ?? context.nextId();
     const outputs: Record<string, string> = {};
     let left = JOB_BYTES_MAX;
-    for (const [output, [dataset]] of renamed(one.output_dataset_mapping, into.ids.datasets)) {
-      if (dataset === undefined || kept.makers.has(dataset)) continue;
+    for (const [output, [dataset]] of renamed(one.output_dataset_mapping, context.ids.datasets)) {
+      if (dataset === undefined || imported.makers.has(dataset)) continue;
       const bytes = jsonBytes({ [output]: dataset });
       if (output.startsWith(DISCOVERED_OUTPUT) || left - bytes < OUTPUTS_BYTES_MAX) {
-        kept.makers.set(dataset, { job: id });
+        imported.makers.set(dataset, { job: id });
         continue;
       }
       left -= bytes;
       outputs[output] = dataset;
-      kept.makers.set(dataset, { job: id, output });
+      imported.makers.set(dataset, { job: id, output });
     }
-    /** What there is no room for in one entry is left out: the rest is worth having. */
+    /**
+     * Returns the value, or an empty object if it does not fit in the entry, so that the rest of the job is still
+     * imported.
+     */
     const ifItFits = <T extends object>(value: T): T | Record<string, never> => {
       const bytes = jsonBytes(value);
       if (bytes > left) return {};
@@ -70,35 +73,35 @@ export function keptJobs(
       return value;
     };
     const lists = [
-      ...renamed(one.output_dataset_collection_mapping, into.ids.collections),
-      ...renamed(one.implicit_output_dataset_collection_mapping, into.ids.inner ?? new Map()),
+      ...renamed(one.output_dataset_collection_mapping, context.ids.collections),
+      ...renamed(one.implicit_output_dataset_collection_mapping, context.ids.inner ?? new Map()),
     ].flatMap(([name, [list]]): [string, string][] =>
-      list === undefined || into.mapped?.has(list) ? [] : [[name, list]],
+      list === undefined || context.mapped?.has(list) ? [] : [[name, list]],
     );
-    for (const [output, list] of lists) kept.makers.set(list, { job: id, output });
+    for (const [output, list] of lists) imported.makers.set(list, { job: id, output });
     const outputCollections = ifItFits(Object.fromEntries(lists));
-    const { params: state, inputs } = stateOf(one, into.ids);
-    const createdAt = into.timeOf(one.create_time);
-    const endedAt = Math.max(createdAt, into.timeOf(one.update_time));
+    const { params: state, inputs } = stateOf(one, context.ids);
+    const createdAt = context.timeOf(one.create_time);
+    const endedAt = Math.max(createdAt, context.timeOf(one.update_time));
     const params = ifItFits(state);
     const job = {
       id,
       tool: one.tool_id,
       toolVersion: one.tool_version ?? '',
-      history: into.history,
+      history: context.history,
       outputs,
       ...(Object.keys(outputCollections).length > 0 ? { outputCollections } : {}),
       createdAt,
     };
-    kept.drafts.push(
+    imported.drafts.push(
       {
         type: 'job.submitted',
         payload: { ...job, params, inputs: ifItFits(Object.fromEntries(inputs)) },
       },
-      draftOf('job.outcome', outcomeOf(one, { id, createdAt, endedAt, node: into.node })),
+      draftOf('job.outcome', outcomeOf(one, { id, createdAt, endedAt, node: context.node })),
     );
   }
-  return kept;
+  return imported;
 }
 
 function outcomeOf(
@@ -110,7 +113,7 @@ function outcomeOf(
   const outcome: JobOutcome = {
     ...{ id, epoch: 0, attempt: 1, state, executor: node, exitCode: one.exit_code ?? null },
     ...(state === 'error' && one.info ? { message: clip(one.info, 4096) } : {}),
-    ...(hadEnded ? {} : { message: 'The job had not ended when its history was exported.' }),
+    ...(hadEnded ? {} : { message: 'The job had not finished when its history was exported.' }),
     commandLine: clip(one.command_line ?? '', 16_384),
     stdout: clip(one.tool_stdout ?? one.stdout ?? '', 8192),
     stderr: clip(one.tool_stderr ?? one.stderr ?? '', 8192),
@@ -119,7 +122,7 @@ function outcomeOf(
   return fitOutcome(outcome);
 }
 
-/** Names → datasets that are in the archive. */
+/** Translates a job's name-to-keys mapping to new ids, dropping items that are not in the archive. */
 function renamed(
   mapping: JobAttributes['input_dataset_mapping'],
   ids: ReadonlyMap<string, string>,
@@ -131,8 +134,8 @@ function renamed(
 }
 
 /**
- * The job's parameters and inputs with the new ids. The parameters decide what the inputs are, because Galaxy's mappings also
- * list each dataset of a collection or a multiple input, under names that are no parameters.
+ * Returns the job's parameters and inputs with the new ids. Inputs are derived from the parameters, because Galaxy's
+ * mappings also list each dataset of a collection or multiple input, under names that are not parameters.
  */
 function stateOf(job: JobAttributes, ids: ArchiveIds): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
   const values = decodedParams(job);
@@ -180,21 +183,27 @@ function resolved(reference: JsonObject, ids: ArchiveIds): Resolved {
     case 'hdca':
       return among('collection', ids.collections);
     case 'dce':
-      // Version 0.2.0 named the inner collection itself, and always with its identifier.
+      // Version 0.2.0 referred to the nested collection itself, always with its element identifier.
       return ids.elements?.get(key) ?? ('element_identifier' in reference ? among('collection', ids.inner) : undefined);
     default:
       return undefined;
   }
 }
 
-/** In the export of a copied history, a job names an element of the absent original. Its mapping still has the dataset. */
+/**
+ * Resolves an element through the job's dataset mapping. In the export of a copied history, jobs refer to elements of
+ * the original collection, which is absent.
+ */
 function mappedDataset(job: JobAttributes, { src }: JsonObject, path: string, ids: ArchiveIds): Resolved {
   const mapping = job.input_dataset_mapping ?? {};
   if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
   return resolved({ id: mapping[path]?.[0] ?? null }, ids);
 }
 
-/** Galaxy writes plain values, so the text "1.10" must stay a text. Version 0.2.0 wrote every value as JSON in a text. */
+/**
+ * Decodes a job's parameters. Version 0.2.0 JSON-encoded every value; Galaxy does not, so its "1.10" must stay a
+ * string.
+ */
 function decodedParams({ params, galaxy_version: version }: JobAttributes): JsonObject {
   const plain = (params ?? {}) as JsonObject;
   if (version != null) return plain;
@@ -205,7 +214,10 @@ function decodedParams({ params, galaxy_version: version }: JobAttributes): Json
   return decoded.every(([, value]) => value !== undefined) ? Object.fromEntries(decoded) : plain;
 }
 
-/** Gives a job of Galaxy 19.01 the mappings of later versions. `outputName` looks up a dataset by its number. */
+/**
+ * Converts a Galaxy 19.01 job to the input and output mappings of later versions. `outputName` looks up a dataset by
+ * hid.
+ */
 export function withMappings(
   job: JobAttributes,
   outputName: (key: string) => string | null | undefined,

@@ -1,7 +1,7 @@
 /**
- * What a "model store" of Galaxy holds: an archive, or the same lists as one object of JSON. An archive is read once, as it
- * comes: each file goes into the blob store under the name that the lists have for it, and nothing is written to a path that
- * the archive says.
+ * Reads a Galaxy "model store": an archive, or the same lists as one JSON object. An archive is streamed once. Each
+ * data file goes into the blob store and is indexed by its archive path; nothing is written to a path chosen by the
+ * archive.
  */
 
 import { text as textOf } from 'node:stream/consumers';
@@ -38,7 +38,7 @@ import {
 } from './attributes.js';
 
 export interface ReadStore {
-  /** Undefined: it holds things that belong into a history, and none itself. */
+  /** The history's attributes; undefined if the model store has only items to add to a history. */
   history: HistoryAttributes | undefined;
   datasets: DatasetAttributes[];
   collections: CollectionAttributes[];
@@ -46,16 +46,18 @@ export interface ReadStore {
   implicit: ImplicitAttributes[];
   libraries: LibraryAttributes[];
   invocations: InvocationAttributes[];
-  /** By their path in the archive. */
+  /** Blobs of the data files, by their path in the archive. */
   files: ReadonlyMap<string, { blob: string; size: number }>;
-  /** Texts of workflows by the names of their files. */
+  /** Text of the workflow files, by file name. */
   workflows: ReadonlyMap<string, string>;
 }
 
 export interface ReadStoreOptions {
-  /** The limit for all datasets together, unpacked. */
+  /** Maximum total size of the datasets, after decompression. */
   bytesMax: number;
-  /** A new history is written in slices, so it may have more items than other imports, which are written at once. */
+  /**
+   * Whether the import creates a history. Such imports are written in slices, so they may have more items than others.
+   */
   isNewHistory?: boolean;
   share?: Share;
 }
@@ -77,7 +79,10 @@ const LISTS = {
 type ListName = keyof typeof LISTS;
 const LIST_BY_FILE = new Map<string, ListName>((Object.keys(LISTS) as ListName[]).map((list) => [FILES[list], list]));
 
-/** Errors: `histories/bad-archive`, `uploads/too-large`, `input/over-limit`, those of the blob store and of the share. */
+/**
+ * Parses a model store archive and saves its data files as blobs.
+ * @throws `histories/bad-archive`, `uploads/too-large`, `input/over-limit`, and errors from the blob store and `share`
+ */
 export async function readStore(
   file: string,
   blobs: Pick<BlobStore, 'put'>,
@@ -111,9 +116,9 @@ export async function readStore(
         found.history = history === null ? undefined : read(name, historyAttributes, history);
       } else if (dataset !== undefined) {
         if (files.size >= FILES_MAX) throw badArchive(`it has more than ${FILES_MAX} files`);
-        const held = await blobs.put(content, { sizeMax: bytesLeft });
-        bytesLeft -= held.size;
-        files.set(dataset, held);
+        const stored = await blobs.put(content, { sizeMax: bytesLeft });
+        bytesLeft -= stored.size;
+        files.set(dataset, stored);
       } else if (workflow !== undefined) {
         workflows.set(workflow, await textOf(counted(content, workflowBudget)));
       } else {
@@ -131,7 +136,7 @@ export async function readStore(
   return { ...storeFrom({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
 }
 
-/** Parses and checks one item at a time, and lets other requests run in between. */
+/** Parses and validates a JSON list one item at a time, letting other requests run in between. */
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
@@ -152,12 +157,15 @@ async function readList(
       items.push(read(name, LISTS[list], parsed(name, text, itemBudget()), [items.length]));
     }
   } catch (error) {
-    throw error instanceof SyntaxError ? badArchive(`${name} is not JSON, or not a list`, error) : error;
+    throw error instanceof SyntaxError ? badArchive(`${name} is not a JSON list`, error) : error;
   }
   return items;
 }
 
-/** One that is sent as an object: it has no files. Errors: `histories/bad-archive`. */
+/**
+ * Validates a model store sent as a JSON object, which has no data files.
+ * @throws `histories/bad-archive`
+ */
 export function storeFrom(given: Record<string, unknown>): ReadStore {
   const list = <S extends z.ZodType>(name: string, schema: S): z.output<S>[] =>
     read(name, z.array(schema).max(ITEMS_MAX), given[name] ?? []);

@@ -1,4 +1,4 @@
-/** The description that makes of an archive a Research Object Crate: https://w3id.org/ro/crate/1.1 */
+/** Builds the metadata file that turns an archive into a Research Object Crate: https://w3id.org/ro/crate/1.1 */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { FILES } from './attributes.js';
 import type { StoreMember } from './export.js';
@@ -8,15 +8,15 @@ export type Reference = { '@id': string };
 export interface CrateRoot {
   name: string;
   description: string;
-  /** ISO 8601. */
+  /** Publication date, in ISO 8601 format. */
   published: string;
-  /** Name of whose things these are. */
+  /** Name of the user who owns the data. */
   owner: string;
-  /** What the archive's author has said: an SPDX identifier, an address or a text. */
+  /** Licence stated by the author: an SPDX identifier, a URL or free text. */
   license?: string | undefined;
 }
 
-/** What is to be said of a dataset's file. */
+/** Returns the name and MIME type to record for a dataset's file. */
 export type DescribeDataset = (id: string) => { name: string; mimetype: string };
 
 const DESCRIPTOR = 'ro-crate-metadata.json';
@@ -24,10 +24,10 @@ const ROOT = './';
 const WITHOUT_LICENSE = 'No license has been stated.';
 const LISTS: ReadonlySet<string> = new Set(Object.values(FILES));
 
-/** Things by their ids: each is said once, and others point to it. */
+/** Builds the JSON-LD graph of an RO-Crate. Each entity is defined once, and referenced by its id. */
 export class Crate {
   readonly owner: Reference;
-  private readonly things = new Map<string, Record<string, JsonValue | undefined>>();
+  private readonly entities = new Map<string, Record<string, JsonValue | undefined>>();
   private readonly links = new Map<string, Map<string, Set<string>>>();
   private readonly files = new Map<string, string>();
 
@@ -45,48 +45,51 @@ export class Crate {
     for (const member of members) this.link(ROOT, 'hasPart', this.file(member, describe));
   }
 
-  /** What is known already stays as it is. */
+  /** Adds an entity and returns a reference to it. An existing entity with this id is left unchanged. */
   add(id: string, type: string | string[], fields: Record<string, JsonValue | undefined> = {}): Reference {
-    if (!this.things.has(id)) this.things.set(id, { '@type': type, ...fields });
+    if (!this.entities.has(id)) this.entities.set(id, { '@type': type, ...fields });
     return { '@id': id };
   }
 
-  link(from: string, word: string, ...to: readonly Reference[]): void {
-    const words = this.links.get(from) ?? new Map<string, Set<string>>();
-    this.links.set(from, words);
-    const known = words.get(word) ?? new Set<string>();
-    words.set(word, known);
+  link(from: string, property: string, ...to: readonly Reference[]): void {
+    const properties = this.links.get(from) ?? new Map<string, Set<string>>();
+    this.links.set(from, properties);
+    const known = properties.get(property) ?? new Set<string>();
+    properties.set(property, known);
     for (const reference of to) known.add(reference['@id']);
   }
 
-  /** Links the crate itself, its root, to these. */
-  say(word: string, ...to: readonly Reference[]): void {
-    this.link(ROOT, word, ...to);
+  /** Adds references to a property of the crate's root entity. */
+  say(property: string, ...to: readonly Reference[]): void {
+    this.link(ROOT, property, ...to);
   }
 
-  /** It keeps to a specification for crates, which readers look for at the root; `isBase`: and in the descriptor. */
+  /**
+   * Declares on the root entity that the crate conforms to a profile. With `isBase`, also declares it in the
+   * descriptor.
+   */
   conformsTo(id: string, name: string, version: string, { isBase = false } = {}): void {
     this.say('conformsTo', this.add(id, 'CreativeWork', { name, version }));
     if (isBase) this.link(DESCRIPTOR, 'conformsTo', { '@id': id });
   }
 
-  /** The file of a dataset, when it is in the archive. */
+  /** Returns a reference to a dataset's file, if the file is in the archive. */
   fileOf(dataset: string): Reference | undefined {
     const id = this.files.get(dataset);
     return id === undefined ? undefined : { '@id': id };
   }
 
-  license(said: string): JsonValue {
-    if (/^https?:\/\/\S+$/.test(said)) return this.add(said, 'CreativeWork', { name: said });
-    if (!/^[A-Za-z0-9.+-]+$/.test(said)) return said;
-    return this.add(`https://spdx.org/licenses/${said}`, 'CreativeWork', { name: said, identifier: said });
+  license(license: string): JsonValue {
+    if (/^https?:\/\/\S+$/.test(license)) return this.add(license, 'CreativeWork', { name: license });
+    if (!/^[A-Za-z0-9.+-]+$/.test(license)) return license;
+    return this.add(`https://spdx.org/licenses/${license}`, 'CreativeWork', { name: license, identifier: license });
   }
 
   member(): StoreMember {
-    const graph = Array.from(this.things, ([id, fields]) => {
-      const links = Array.from(this.links.get(id) ?? [], ([word, ids]) => {
+    const graph = Array.from(this.entities, ([id, fields]) => {
+      const links = Array.from(this.links.get(id) ?? [], ([property, ids]) => {
         const references = Array.from(ids, (one) => ({ '@id': one }));
-        return [word, references.length === 1 ? references[0] : references];
+        return [property, references.length === 1 ? references[0] : references];
       });
       return { '@id': id, ...fields, ...Object.fromEntries(links) } as JsonObject;
     });
@@ -116,7 +119,7 @@ export class Crate {
   }
 }
 
-/** Ids of things are addresses, also those of files. */
+/** Percent-encodes a file path for use as an RO-Crate entity id, which must be a URI. */
 export function addressOf(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/');
 }

@@ -1,30 +1,38 @@
-/** What can go wrong with pages. */
+/** Error definitions for pages. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const pageErrors = defineErrors('pages', {
-  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
+  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: 'Check the id.' },
   'not-accessible': {
     kind: 'forbidden',
     say: 'Page is not accessible by user.',
-    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+    mend: 'If you were sent a link to the page, open that link first. Otherwise ask its owner to share it.',
   },
   'not-owner': { kind: 'not-owner', say: 'You do not own this page.', mend: '' },
-  'no-title': { kind: 'bad-request', say: 'A page needs a title.', mend: 'Send a title that is not empty.' },
-  'no-content': { kind: 'bad-request', say: 'The text of the page is missing.', mend: 'Send it as "content".' },
+  'no-title': { kind: 'bad-request', say: 'A page needs a title.', mend: 'Enter a title.' },
+  'no-content': {
+    kind: 'bad-request',
+    say: 'The text of the page is missing.',
+    mend: 'Send the text in the "content" field.',
+  },
   'too-large': {
     kind: 'too-large',
-    say: 'The page has {characters} characters, and a page may have {max}.',
-    mend: 'Split it into several pages.',
+    say: 'The page has {characters} characters, but the limit is {max}.',
+    mend: 'Split the text into several pages.',
   },
-  'too-many': { kind: 'bad-request', say: 'There are {max} pages already.', mend: 'Add to one of them.' },
+  'too-many': {
+    kind: 'bad-request',
+    say: 'You already have the maximum of {max} pages.',
+    mend: 'Edit an existing page instead.',
+  },
   'bad-slug': {
     kind: 'bad-request',
-    say: 'The address "{slug}" cannot be used.',
+    say: 'The page identifier "{slug}" is invalid.',
     mend: 'Use lower-case letters, digits and single hyphens.',
   },
   'slug-taken': {
     kind: 'bad-request',
-    say: 'The address "{slug}" is used by another of your pages.',
-    mend: 'Choose another.',
+    say: 'You already use the identifier "{slug}" for another page.',
+    mend: 'Choose a different identifier.',
   },
 });

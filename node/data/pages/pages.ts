@@ -1,6 +1,7 @@
 /**
- * Pages that users write about their data. Each text that was saved is a revision and stays; the newest one is the page.
- * A text is written in parts, because an entry of the log is short.
+ * This folder implements Galaxy Pages, the documents that users write about their data. This file is the page service.
+ * Every save adds a permanent revision, and the newest one is shown. The text is stored in parts, because log entries
+ * are limited in size.
  */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -16,7 +17,7 @@ export interface PagesDeps extends ShownThingsDeps {
 
 export interface Page {
   record: PageRecord;
-  /** Oldest first; at least one. */
+  /** The page's revisions, oldest first. Never empty. */
   revisions: readonly PageRevisionRecord[];
 }
 
@@ -25,11 +26,11 @@ export type PageChange = Omit<EntryPayload<'page.updated'>, 'id'>;
 
 export const PAGE_CHARS_MAX = 1024 * 1024;
 const PAGES_MAX = 10_000;
-/** At most 6 bytes each as JSON, and an entry takes 64 KiB. */
+/** Characters of page text per log entry. Each needs at most 6 bytes as JSON, and an entry holds 64 KiB. */
 const PART_CHARS = 10_000;
 
 export class Pages {
-  /** Who else reads them. */
+  /** Sharing and access checks for pages. */
   readonly shown: ShownThings<'page'>;
 
   constructor(private readonly deps: PagesDeps) {
@@ -42,7 +43,7 @@ export class Pages {
     });
   }
 
-  /** `ids`: only those. */
+  /** Lists the account's pages, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): Page[] {
     const revisions = revisionsOf(view);
     return [...view.list('page')].flatMap((record) => {
@@ -51,7 +52,10 @@ export class Pages {
     });
   }
 
-  /** Errors: `pages/not-found`. */
+  /**
+   * Returns a page with its revisions.
+   * @throws `pages/not-found`
+   */
   get(view: AccountView, id: string): Page {
     const record = view.get('page', id);
     const revisions = record && revisionsOf(view).get(id);
@@ -59,7 +63,10 @@ export class Pages {
     return { record, revisions };
   }
 
-  /** Errors: `pages/no-title`, `pages/too-large`, `pages/bad-slug`, `pages/slug-taken`. */
+  /**
+   * Creates a page with its first revision.
+   * @throws `pages/no-title`, `pages/too-large`, `pages/bad-slug`, `pages/slug-taken`
+   */
   async create(account: string, given: PageChange & { history?: string | undefined }, text: PageText): Promise<Page> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
@@ -68,18 +75,24 @@ export class Pages {
       const known = [...now.list('page')];
       if (known.length >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
       const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, true);
-      const payload = { ...said(given), id, title, ...address, createdAt: this.deps.clock.now() };
+      const payload = { ...definedFields(given), id, title, ...address, createdAt: this.deps.clock.now() };
       return [{ type: 'page.created', payload }, ...this.revision(id, title, text)];
     });
     return this.get(view, id);
   }
 
-  /** Errors: those of `create`, `pages/not-found`. */
+  /**
+   * Changes a page's attributes, and adds a revision if `text` is given.
+   * @throws `pages/not-found`, and the errors of `create`
+   */
   async update(account: string, id: string, change: PageChange, text?: PageText): Promise<Page> {
     if (change.title !== undefined && change.title.trim() === '') throw pageErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
       const { record } = this.get(now, id);
-      const fields = { ...said(change), ...this.shown.fields(now, record, record.title, { slug: change.slug }) };
+      const fields = {
+        ...definedFields(change),
+        ...this.shown.fields(now, record, record.title, { slug: change.slug }),
+      };
       return [
         ...(Object.keys(fields).length > 0 ? [{ type: 'page.updated', payload: { ...fields, id } }] : []),
         ...(text ? this.revision(id, change.title ?? record.title, text) : []),
@@ -88,7 +101,10 @@ export class Pages {
     return this.get(view, id);
   }
 
-  /** The text of an earlier revision as the newest one. Errors: `pages/not-found`. */
+  /**
+   * Restores an earlier revision by saving its text as a new revision.
+   * @throws `pages/not-found`
+   */
   async revert(account: string, view: AccountView, id: string, revision: string): Promise<Page> {
     const { title, format, text } = revisionIn(this.get(view, id), revision);
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
@@ -118,14 +134,17 @@ export class Pages {
   }
 }
 
-/** Errors: `pages/not-found`. */
+/**
+ * Returns the page's revision with the given id.
+ * @throws `pages/not-found`
+ */
 export function revisionIn({ revisions }: Page, id: string): PageRevisionRecord {
   const found = revisions.find((one) => one.id === id);
   if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
   return found;
 }
 
-/** By page. One whose parts have not all arrived is not there yet. */
+/** Groups revisions by page id, omitting any whose text has not completely reached this node. */
 function revisionsOf(view: AccountView): Map<string, PageRevisionRecord[]> {
   const found = new Map<string, PageRevisionRecord[]>();
   for (const one of view.list('pageRevision')) {
@@ -137,6 +156,6 @@ function revisionsOf(view: AccountView): Map<string, PageRevisionRecord[]> {
   return found;
 }
 
-function said(change: object): JsonObject {
+function definedFields(change: object): JsonObject {
   return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined)) as JsonObject;
 }

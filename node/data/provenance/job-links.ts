@@ -1,6 +1,7 @@
 /**
- * Gives copies their jobs. Within an account a copy names its original's job. Another account gets its own record of the job,
- * so that the provenance outlives the original, its sharing and its node.
+ * This folder preserves provenance when datasets and collections are copied. This file links copies to their jobs.
+ * Within an account, a copy refers to its original's job. Another account gets its own record of the job, so that the
+ * provenance outlives the original, its sharing and its node.
  */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -14,13 +15,19 @@ import { Counterparts, type Item, type MayRead, makerOf } from './lineage.js';
 
 export interface CopyTarget {
   account: string;
-  /** A history or a library folder. */
+  /** Id of the destination history or library folder. */
   history: string;
-  /** Tells which records of another account the copying user may read. Without it, no job leaves its account. */
+  /**
+   * Checks which records of another account the copying user may read. Without it, jobs are not copied between
+   * accounts.
+   */
   mayRead?: MayRead | undefined;
 }
 
-/** Collects the copies of one change. Pass each through `dataset` or `collection`, then write `jobDrafts`. */
+/**
+ * Links the copies in one change to their producing jobs. Pass each copy through `dataset` or `collection`, then write
+ * `jobDrafts`.
+ */
 export class JobLinks {
   private readonly originals: Counterparts;
   private readonly copies = new Map<string, string>();
@@ -40,10 +47,13 @@ export class JobLinks {
     return { type, payload: { ...payload, ...this.link(original, String(payload.id)) } };
   }
 
-  /** Returns the provenance fields of the copy, and its elements with those of the inner collections. */
+  /**
+   * Returns the provenance fields for a collection's copy, and its element tree with those fields added to nested
+   * collections.
+   */
   collection(original: CollectionRecord, copy: string, level: Level): { fields: JsonObject; level: Level } {
     const ids = new Map(original.elements.map(({ identifier, id }) => [identifier, id]));
-    const isMapped = original.implicit && [...jobsMaking(this.source, original)].every((job) => this.isKept(job));
+    const isMapped = original.implicit && [...jobsMaking(this.source, original)].every((job) => this.canLink(job));
     return {
       fields: { copiedFrom: original.id, ...this.link(original, copy), ...(isMapped && { implicit: true }) },
       level: level.map((element) => {
@@ -56,7 +66,10 @@ export class JobLinks {
     };
   }
 
-  /** `now` is the target account, which may already hold a job because another of its outputs was copied earlier. */
+  /**
+   * Generates the entries that copy the linked jobs. `now` is the target account, which may already have a job from an
+   * earlier copy of another output.
+   */
   *jobDrafts(now?: AccountView): Iterable<Draft> {
     const { history, mayRead = () => false } = this.target;
     const copied = new Set(this.copies.values());
@@ -109,17 +122,19 @@ export class JobLinks {
   }
 
   private link(original: Item, copy: string): JsonObject {
-    const maker = makerOf(this.source, original);
-    if (this.isSameAccount) return maker ?? {};
+    const producer = makerOf(this.source, original);
+    if (this.isSameAccount) return producer ?? {};
     this.originals.add(original.id);
     this.copies.set(original.id, copy);
-    if (maker === undefined || !this.isKept(maker.job)) return {};
-    this.jobs.add(maker.job);
-    return { ...maker, job: this.jobId(maker.job) };
+    if (producer === undefined || !this.canLink(producer.job)) return {};
+    this.jobs.add(producer.job);
+    return { ...producer, job: this.jobId(producer.job) };
   }
 
-  /** A job without an outcome stays behind, because the other account would run it. */
-  private isKept(job: string): boolean {
+  /**
+   * Whether the copy can be linked to the job. An unfinished job is not copied, because the other account would run it.
+   */
+  private canLink(job: string): boolean {
     if (this.isSameAccount) return true;
     return this.source.get('job', job)?.outcome !== undefined && (this.target.mayRead?.('job', job) ?? false);
   }

@@ -1,4 +1,4 @@
-/** Rewrites the datasets and collections that a job names. All functions are pure. */
+/** Rewrites a job's references to datasets and collections. All functions are pure. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -6,12 +6,12 @@ import { isUpload } from '../datasets/job-state.js';
 import type { ItemKind, MayRead } from './lineage.js';
 
 /**
- * Stands for an input that is withheld or was left behind. A null would read as "no input was given", and a rerun would then
- * silently run without it or with a default.
+ * Placeholder for a job input that is restricted or was not copied. A null would mean "no input was given", and a rerun
+ * would then silently omit the input or use a default.
  */
 export const UNAVAILABLE = { src: 'hda', id: '0000000000000000' } as const;
 
-/** Returns the id to name in an item's place, or undefined to leave the item out. */
+/** Returns the replacement id for an item, or undefined to omit the item. */
 export type Rename = (kind: ItemKind, id: string) => string | undefined;
 
 const DEPTH_MAX = 40;
@@ -41,7 +41,7 @@ export function mapReferences(
   return fields(params, '', 0);
 }
 
-/** The parameters that have a matching reference. */
+/** Returns the paths of the parameters that contain a matching data reference. */
 export function pathsWith(params: JsonObject, matches: (reference: JsonObject) => boolean): Set<string> {
   const paths = new Set<string>();
   mapReferences(params, (reference, path) => {
@@ -52,9 +52,9 @@ export function pathsWith(params: JsonObject, matches: (reference: JsonObject) =
 }
 
 export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename): JobRecord {
-  const outputs = (kind: ItemKind, made: Record<string, string> = {}) =>
+  const outputs = (kind: ItemKind, ids: Record<string, string> = {}) =>
     Object.fromEntries(
-      Object.entries(made).flatMap(([name, id]) => {
+      Object.entries(ids).flatMap(([name, id]) => {
         const renamed = renameOutput(kind, id);
         return renamed === undefined ? [] : [[name, renamed]];
       }),
@@ -68,7 +68,7 @@ export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename
   ]);
   const params = mapReferences(job.params, (reference, path) => {
     const given = job.inputs[path];
-    // A `dce` may name a position in a collection. The job's inputs name the collection at that position.
+    // A `dce` may refer to a collection element. The job's inputs hold the id of the nested collection at that element.
     const named = reference.src === 'dce' && given?.length === 1 ? given[0]?.id : reference.id;
     const id = rename(kindNamedBy(reference), String(named));
     return id === undefined ? UNAVAILABLE : { ...reference, id };
@@ -83,9 +83,9 @@ export function renamedJob(job: JobRecord, rename: Rename, renameOutput = rename
 }
 
 /**
- * A job for a reader other than its owner. It has no command line. Console output and an upload's parameters can quote any input
- * or output, so she gets them only if she may read all of these themselves: a shared copy may have been renamed on purpose.
- * `identifiers` are the element names that she can see in copies of collections.
+ * Redacts a job for a reader other than its owner. The command line is removed. Console output and an upload's
+ * parameters can quote any input or output, so they remain only if the reader may read all the originals: a shared copy
+ * may have been renamed on purpose. `identifiers` are the element names visible to the reader in copied collections.
  */
 export function redactedJob(
   job: JobRecord,
@@ -110,9 +110,9 @@ export function redactedJob(
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);
     return rename(kind, id);
   });
-  // The address of a data source and the upload request of an imported job can contain access tokens.
+  // A data source's URL and an imported job's upload request can contain access tokens.
   const { request_json: _request, ...harmless } = renamed.params;
-  // Without the key, a rerun would silently take the tool's default address.
+  // Blank the URL instead of removing it, or a rerun would silently use the tool's default URL.
   if ('URL' in harmless) harmless.URL = '';
   const params = isUpload(job) && !isComplete ? {} : harmless;
   if (outcome === undefined) return { ...renamed, params };

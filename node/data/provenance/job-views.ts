@@ -1,15 +1,15 @@
-/** Shows a job in terms of the copies that a reader has or may read. */
+/** Rewrites a job to refer to the copies of its inputs and outputs that a reader owns or may read. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { type Rename, redactedJob, renamedJob } from './job-references.js';
 import { type Counterparts, counterpartsIn, itemOf, type MayRead } from './lineage.js';
 
-/** Names an item itself if it is readable, and otherwise its counterpart. */
+/** Creates an id mapper that keeps a readable item's id, and otherwise returns the id of its closest copy. */
 export function readableName(mayRead: MayRead, counterparts: Counterparts | undefined): Rename {
   return (kind, id) => (mayRead(kind, id) ? id : counterparts?.find(id));
 }
 
-/** A job for a reader other than its owner. She may have reached it through a shared copy of its history. */
+/** Redacts a job for a reader other than its owner, who may have reached it through a shared copy of its history. */
 export async function jobForReader(view: AccountView, job: JobRecord, mayRead: MayRead): Promise<JobRecord> {
   const isOpen = Object.values(job.inputs).every((list) => list.every(({ kind, id }) => mayRead(kind, id)));
   const history = view.changes?.itemsBehind(job.id).find(({ kind, id }) => mayRead(kind, id))?.history;
@@ -19,8 +19,8 @@ export async function jobForReader(view: AccountView, job: JobRecord, mayRead: M
 }
 
 /**
- * The history in which a job of `view` runs again: the user's current one if it holds a result of the job, else the job's own,
- * else, once the results there are deleted, one that holds a copy.
+ * Chooses the history for rerunning a job. Among the histories with a non-deleted output or a copy of one, it prefers
+ * the user's current history, then the job's own.
  */
 export function rerunHistory(view: AccountView, job: JobRecord, current: string | undefined): string {
   const histories = new Set<string>();
@@ -32,17 +32,20 @@ export function rerunHistory(view: AccountView, job: JobRecord, current: string 
   return [current, job.history, ...histories].find((id) => id !== undefined && histories.has(id)) ?? job.history;
 }
 
-/** The parameters of a job of `owner`, with its inputs replaced by their copies in a history of `view`. */
+/**
+ * Returns the parameters for rerunning a job of `owner`, with its inputs replaced by their copies in a history of
+ * `view`.
+ */
 export async function rerunState(
   owner: AccountView,
   job: JobRecord,
   view: AccountView,
   history: string,
 ): Promise<JsonObject> {
-  const isHere = (id: string) => itemOf(view, id)?.history === history;
-  if (Object.values(job.inputs).every((list) => list.every(({ id }) => isHere(id)))) return job.params;
+  const isInHistory = (id: string) => itemOf(view, id)?.history === history;
+  if (Object.values(job.inputs).every((list) => list.every(({ id }) => isInHistory(id)))) return job.params;
   const copies = await counterpartsIn(view, history);
-  return renamedJob(job, (_, id) => (isHere(id) ? id : (copies.find(id, owner) ?? id))).params;
+  return renamedJob(job, (_, id) => (isInHistory(id) ? id : (copies.find(id, owner) ?? id))).params;
 }
 
 function isLive(record: { deleted?: boolean | undefined; purged?: boolean } | undefined): boolean {

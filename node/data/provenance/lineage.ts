@@ -1,6 +1,6 @@
 /**
- * Relates copies to their originals. A job names the items that it read and wrote, so code that works with copies needs to know
- * which copy stands for which of those items. The reasons are in docs/decisions/071-provenance.md.
+ * Relates copies to their originals. A job refers to the items that it read and wrote, so code that works with copies
+ * must know which copy corresponds to each of them. See docs/decisions/071-provenance.md.
  */
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -10,7 +10,10 @@ import { COPY_DEPTH_MAX } from '../sharing/restrictions.js';
 
 export type Item = DatasetRecord | CollectionRecord;
 export type ItemKind = 'dataset' | 'collection';
-/** Tells whether the reader may read a record of the account that owns it. `elements` asks for a collection with all its datasets. */
+/**
+ * Checks whether the reader may read a record in its owner's account. `elements` means a collection and all its
+ * datasets.
+ */
 export type MayRead = (kind: ItemKind | 'job' | 'elements', id: string) => boolean;
 
 type Records = Pick<AccountView, 'get'>;
@@ -23,7 +26,10 @@ export function itemOf(view: Records, id: string): Item | undefined {
   return view.get('dataset', id) ?? view.get('collection', id);
 }
 
-/** The job and output that an item came from. Copies made by 0.2.0 or by a collection operation name only their original. */
+/**
+ * Finds the job and output that produced an item. Follows `copiedFrom`, the only link on copies from 0.2.0 or a
+ * collection operation.
+ */
 export function makerOf(view: Records, item: Item): { job: string; output?: string } | undefined {
   let at: Item | undefined = item;
   for (let depth = 0; at !== undefined && depth < COPY_DEPTH_MAX; depth += 1) {
@@ -33,14 +39,17 @@ export function makerOf(view: Records, item: Item): { job: string; output?: stri
   return undefined;
 }
 
-/** The id itself, followed by its originals, nearest first. They may be another account's. Related copies end in the same id. */
+/**
+ * Returns the item's id followed by those of its originals, nearest first, possibly in other accounts. The chains of
+ * related copies end with the same id.
+ */
 export function lineageOf(view: Records, id: string): string[] {
   const ids = new Set([id]);
   let last: Item | undefined;
   for (const at of ids) {
     const item = itemOf(view, at);
     last = item ?? last;
-    // A collection operation copies datasets, but its results do not stand for its inputs.
+    // A collection operation copies datasets, but its outputs are not substitutes for its inputs.
     if (item?.copiedFrom !== undefined && !('made' in item) && ids.size <= COPY_DEPTH_MAX) ids.add(item.copiedFrom);
   }
   // After an import, only the job's output still relates two copies.
@@ -52,7 +61,7 @@ export function lineageOf(view: Records, id: string): string[] {
   return [...ids];
 }
 
-/** A set of items that answers which of them is, or is most closely related by copying to, a given item. */
+/** A set of items that can be searched for a given item or its most closely related copy. */
 export class Counterparts {
   private readonly nearest = new Map<string, { id: string; distance: number }>();
 
@@ -72,14 +81,16 @@ export class Counterparts {
     }
   }
 
-  /** `owner` holds the item, if that is another account than the one of this set. */
+  /**
+   * Returns the id of the item or its closest copy in this set. Pass `owner` if the item belongs to another account.
+   */
   find(id: string, owner = this.view): string | undefined {
     const known = this.nearest.has(id) ? id : lineageOf(owner, id).find((ancestor) => this.nearest.has(ancestor));
     return known === undefined ? undefined : this.nearest.get(known)?.id;
   }
 }
 
-/** The items of a history that are not deleted, with the collections inside its collections. */
+/** Builds a lookup of related copies from a history's non-deleted items, including nested collections. */
 export async function counterpartsIn(view: AccountView, history: string, mayRead?: MayRead): Promise<Counterparts> {
   const found = new Counterparts(view);
   const slices = new Slices('finding the copies in a history');

@@ -1,9 +1,9 @@
 /**
- * Decides who may read another user's data. All functions are pure.
- *
- * Ids can be counted, so an id alone grants nothing. A reader needs a path to an item (a history, page, visualization or
- * library that she may read, or a permission that the owner set), and she must pass the item's restriction.
- * `mayReadItem` makes that decision for every route. The reasons are in docs/decisions/058-private-unless-shared.md.
+ * This folder implements sharing and access control. This file decides who may read another user's data. All functions
+ * are pure.
+ * Ids can be enumerated, so an id alone grants nothing. A reader needs a path to an item (a readable history, page,
+ * visualization or library, or a permission that the owner set), and must satisfy the item's restriction. `mayReadItem`
+ * makes that decision for every route. See docs/decisions/058-private-unless-shared.md.
  */
 import {
   type AccountView,
@@ -38,37 +38,39 @@ export interface Reader {
   request?: string;
 }
 
-/** The node's own part in access decisions: what no account log holds. */
+/** The node-level roles and settings that access decisions need in addition to the owner's account log. */
 export interface Community {
-  /** The roles that administrators gave an account, directly or through its groups, as they count for `owner`'s data. */
+  /**
+   * Returns the roles that administrators gave an account, directly or through groups, that apply to `owner`'s data.
+   */
   rolesOf(account: string, owner?: string): ReadonlySet<string>;
-  /** Whether the members of a role, as this node knows them, are too old to rely on. */
+  /** Whether this node's copy of the role's membership is too old to rely on. */
   isUnconfirmed?(role: string, owner: string): boolean;
-  /** Whether visitors may read what is published or shared by link. */
+  /** Whether anonymous users may read items that are published or shared by link. */
   admitsVisitors: boolean;
-  /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
+  /** Whether knowing an id is enough to read this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
   isReadById?(owner: string): boolean;
   isLocalOnly?(account: string): boolean;
   /** Whether the user belongs to another institution than this node. */
   isForeign?(account: string): boolean;
-  /** Records that a record of another user was served. Called by the services, never by the decisions in this file. */
+  /** Audits a read of another user's record. Called by the services, never by the access checks in this file. */
   onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }
 
-/** The account of a signed-in reader. A visitor reads other users' data as an anonymous caller does. */
+/** Returns the account id of a signed-in reader. Undefined for an anonymous user, even one with a temporary account. */
 export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
   const record = view?.get('account', view.account);
   return record && isVisitor(record) ? undefined : view?.account;
 }
 
 /**
- * Whether local-only data is closed to this reader. She could copy it, and the copy would follow her own account out of the
- * institution. That includes administrators, but not the master key, which has no account. Other owners' data is kept from a
- * reader whose proxy their rules forbid.
+ * Whether placement rules block this reader from the owner's data. Local-only data is denied to other accounts,
+ * including administrators, because a copy would be replicated outside the institution; the master key has no account
+ * and is exempt. Other data is denied if the request came through a proxy that the owner's rules forbid.
  */
-export function isKeptLocal(reader: Reader, owner: string, community: Pick<Community, 'isLocalOnly'>): boolean {
-  if (!community.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
-  return reader.view ? !community.isLocalOnly(reader.view.account) : !isAdminInside(reader);
+export function isKeptLocal(reader: Reader, owner: string, policy: Pick<Community, 'isLocalOnly'>): boolean {
+  if (!policy.isLocalOnly?.(owner)) return reader.hasForbiddenProxy?.(owner) ?? false;
+  return reader.view ? !policy.isLocalOnly(reader.view.account) : !isAdminInside(reader);
 }
 
 function isAdminInside({ admin, isProxied }: Reader): boolean {
@@ -90,72 +92,69 @@ export function mayRead(
   reader: Reader,
   owner: string,
   record: Shown & { id?: string },
-  community: Pick<Community, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
+  policy: Pick<Community, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
 ): boolean {
-  if (isKeptLocal(reader, owner, community)) return false;
+  if (isKeptLocal(reader, owner, policy)) return false;
   if (reader.admin || reader.view?.account === owner) return true;
   if (record.deleted || record.purged) return false;
   const account = userOf(reader);
-  if (account === undefined && !community.admitsVisitors) return false;
+  if (account === undefined && !policy.admitsVisitors) return false;
   if (record.published || (account !== undefined && Object.hasOwn(record.sharedWith, account))) return true;
-  return Boolean(record.importable && (reader.links?.has(linkKey(record)) || community.isReadById?.(owner)));
+  return Boolean(record.importable && (reader.links?.has(linkKey(record)) || policy.isReadById?.(owner)));
 }
 
-/** As `mayRead`. In addition, a readable page of the owner that embeds `embedded` counts as the record's link. */
+/**
+ * Whether the reader may read a shareable item. Extends `mayRead`: a readable page of the owner that embeds `embedded`
+ * counts as having the item's link.
+ */
 export function mayReadShown(
   reader: Reader,
   view: AccountView,
   record: Shown & { id: string },
-  community: Community,
+  policy: Community,
   embedded = record.id,
 ): boolean {
-  if (mayRead(reader, view.account, record, community)) return true;
-  if (!record.importable || !isReferenced(reader, view, embedded, community)) return false;
-  return mayRead({ ...reader, links: new Set([linkKey(record)]) }, view.account, record, community);
+  if (mayRead(reader, view.account, record, policy)) return true;
+  if (!record.importable || !isReferenced(reader, view, embedded, policy)) return false;
+  return mayRead({ ...reader, links: new Set([linkKey(record)]) }, view.account, record, policy);
 }
 
 const referencesOfRequests = new WeakMap<Reader, { view: AccountView; ids: ReadonlySet<string> }>();
 
-function isReferenced(reader: Reader, view: AccountView, id: string, community: Community): boolean {
+function isReferenced(reader: Reader, view: AccountView, id: string, policy: Community): boolean {
   const known = referencesOfRequests.get(reader);
   if (known?.view === view) return known.ids.has(id);
-  const ids = referencedIds(view, (shown) => mayRead(reader, view.account, shown, community));
+  const ids = referencedIds(view, (shown) => mayRead(reader, view.account, shown, policy));
   if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
   return ids.has(id);
 }
 
 /** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
-export function mayReadItem(
-  reader: Reader,
-  view: AccountView,
-  kind: ItemKind,
-  id: string,
-  community: Community,
-): boolean {
+export function mayReadItem(reader: Reader, view: AccountView, kind: ItemKind, id: string, policy: Community): boolean {
   const record = view.get(kind, id);
   if (record === undefined || !isServed(view, id)) return false;
-  if (isKeptLocal(reader, view.account, community)) {
-    // An administrator must still be able to inspect and cancel the work that runs on her node.
+  if (isKeptLocal(reader, view.account, policy)) {
+    // An administrator must still be able to inspect and cancel the work that runs on this node.
     return (kind === 'job' || kind === 'invocation') && isAdminInside(reader);
   }
   if (reader.admin || reader.view?.account === view.account) return true;
   const isReadable = (historyId: string, embedded?: string) => {
     const history = view.get('history', historyId);
-    return history !== undefined && mayReadShown(reader, view, history, community, embedded);
+    return history !== undefined && mayReadShown(reader, view, history, policy, embedded);
   };
   const hasPathTo = (dataset: DatasetRecord) => {
-    if (community.isReadById?.(view.account) || mayManage(reader, view, dataset, community)) return true;
+    if (policy.isReadById?.(view.account) || mayManage(reader, view, dataset, policy)) return true;
     if (libraryAround(view, dataset.history)) {
-      // Those who may restore a deleted library dataset still see it.
-      return !isDeletedInLibrary(view, dataset) || mayManage(reader, view, { manage: dataset.modify }, community);
+      // Users who may restore a deleted library dataset can still see it.
+      return !isDeletedInLibrary(view, dataset) || mayManage(reader, view, { manage: dataset.modify }, policy);
     }
     if (view.get('history', dataset.history)?.deleted) return false;
     if (isGrant(view, dataset) || isReadable(dataset.history)) return true;
-    return [dataset.id, id].some((embedded) => isReferenced(reader, view, embedded, community));
+    return [dataset.id, id].some((embedded) => isReferenced(reader, view, embedded, policy));
   };
   const isOpen = (datasetId: string) => {
     const dataset = view.get('dataset', datasetId);
-    return dataset !== undefined && passes(reader, view, dataset, community) && hasPathTo(dataset);
+    return dataset !== undefined && satisfiesRestrictions(reader, view, dataset, policy) && hasPathTo(dataset);
   };
   switch (kind) {
     case 'dataset':
@@ -163,9 +162,9 @@ export function mayReadItem(
     case 'collection':
       return isReadable(record.history) || isReadable(record.history, id);
     case 'job':
-      return areOutputsOpen(view, record as JobRecord, {
+      return areOutputsReadable(view, record as JobRecord, {
         dataset: isOpen,
-        collection: (collection) => mayReadItem(reader, view, 'collection', collection, community),
+        collection: (collection) => mayReadItem(reader, view, 'collection', collection, policy),
       });
     case 'invocation':
       // An invocation reveals its workflow, which is shared separately.
@@ -173,8 +172,11 @@ export function mayReadItem(
   }
 }
 
-/** A job's parameters can reveal any of its outputs, so the reader needs each of them, or the owner's copy of it. */
-function areOutputsOpen(
+/**
+ * Whether the reader may read every output of a job, or the owner's copy of it. The job's parameters can reveal any
+ * output.
+ */
+function areOutputsReadable(
   view: AccountView,
   job: JobRecord,
   isOpen: Record<'dataset' | 'collection', (id: string) => boolean>,
@@ -194,7 +196,8 @@ function areOutputsOpen(
     const output = view.get(kind, id)?.output;
     if (output !== undefined && closed.has(output) && isWhollyOpen(id)) closed.delete(output);
   }
-  // The copy of a history leaves deleted outputs behind. An upload's parameters would still name them.
+  // A history copy omits deleted outputs, so ignore them, except for uploads, whose parameters would reveal their
+  // names.
   const isLeftBehind = (id: string) => {
     const record = view.get(kind, id);
     return record?.deleted && !isUpload(job) && restrictionOf(view, record).length === 0;
@@ -202,32 +205,32 @@ function areOutputsOpen(
   return closed.size < outputs.length && [...closed.values()].every(isLeftBehind);
 }
 
-/** `mayReadItem` for one request. It remembers its answers, because deciding on a job reads all of the job's outputs. */
-export function readableBy(reader: Reader, view: AccountView, community: Community): MayRead {
+/**
+ * Creates a memoised read check for one request. Checking a job is expensive, because it reads all the job's outputs.
+ */
+export function readableBy(reader: Reader, view: AccountView, policy: Community): MayRead {
   const decided = new Map<string, boolean>();
   const decide: MayRead = (kind, id) => {
-    if (kind !== 'elements') return mayReadItem(reader, view, kind, id, community);
+    if (kind !== 'elements') return mayReadItem(reader, view, kind, id, policy);
     const record = mayRead('collection', id) ? view.get('collection', id) : undefined;
     return record !== undefined && [...datasetsIn(view, record)].every((one) => mayRead('dataset', one.id));
   };
   const mayRead: MayRead = (kind, id) => {
-    const answer = decided.get(kind + id) ?? decide(kind, id);
-    decided.set(kind + id, answer);
-    return answer;
+    const isAllowed = decided.get(kind + id) ?? decide(kind, id);
+    decided.set(kind + id, isAllowed);
+    return isAllowed;
   };
   return mayRead;
 }
 
-export function mayReadDataset(
-  reader: Reader,
-  view: AccountView,
-  { id }: DatasetRecord,
-  community: Community,
-): boolean {
-  return mayReadItem(reader, view, 'dataset', id, community);
+export function mayReadDataset(reader: Reader, view: AccountView, { id }: DatasetRecord, policy: Community): boolean {
+  return mayReadItem(reader, view, 'dataset', id, policy);
 }
 
-/** Nothing of a purged user is served, except the libraries that she created: they belong to the institution. */
+/**
+ * Whether a record may still be served. A purged user's records may not, except libraries, which belong to the
+ * institution.
+ */
 export function isServed(view: AccountView, id: string): boolean {
   if (!isPurged(view)) return true;
   return Boolean(view.get('library', id) ?? libraryAround(view, view.get('dataset', id)?.history ?? id));
@@ -244,36 +247,37 @@ function isDeletedInLibrary(view: AccountView, { deleted, history }: DatasetReco
 }
 
 /** Whether the restrictions of a dataset and of its library admit the reader. */
-function passes(reader: Reader, view: AccountView, record: DatasetRecord, community: Community): boolean {
+function satisfiesRestrictions(reader: Reader, view: AccountView, record: DatasetRecord, policy: Community): boolean {
   const account = userOf(reader);
   const library = libraryAround(view, record.history);
-  if (library && !mayEnterLibrary(reader, view, library, community)) return false;
-  if (account !== undefined) return hasAccess(account, view, record, community);
-  if (!community.admitsVisitors || restrictionOf(view, record).length > 0) return false;
-  // A reference in a page or collection is not enough for a visitor: the owner must have opened the data itself.
+  if (library && !mayEnterLibrary(reader, view, library, policy)) return false;
+  if (account !== undefined) return hasAccess(account, view, record, policy);
+  if (!policy.admitsVisitors || restrictionOf(view, record).length > 0) return false;
+  // For an anonymous user, a reference in a page or collection is not enough: the owner must have shared the data
+  // itself.
   const history = view.get('history', record.history);
   return library !== undefined || record.access !== undefined || (history !== undefined && isShared(history));
 }
 
-/** The library that a dataset is in, by the folder that stands as its history. */
+/** Returns the library that contains a folder. A library dataset's `history` field holds its folder id. */
 export function libraryAround(view: AccountView, folder: string): LibraryRecord | undefined {
   const library = view.get('libraryFolder', folder)?.library;
   return library === undefined ? undefined : view.get('library', library);
 }
 
-/** `view`: the owner's. */
+/** Whether the reader may access a library. `view` is the account of the library's owner. */
 export function mayEnterLibrary(
   reader: Reader,
   view: AccountView,
   { access, deleted }: Pick<LibraryRecord, 'access' | 'deleted'>,
-  community: Community,
+  policy: Community,
 ): boolean {
-  if (isKeptLocal(reader, view.account, community)) return false;
+  if (isKeptLocal(reader, view.account, policy)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
   const account = userOf(reader);
   if (deleted) return false;
-  if (!access?.length) return account !== undefined || community.admitsVisitors;
-  return account !== undefined && access.some((role) => hasRole(account, view, role, community));
+  if (!access?.length) return account !== undefined || policy.admitsVisitors;
+  return account !== undefined && access.some((role) => hasRole(account, view, role, policy));
 }
 
 /** Whether an account other than the owner's has all the roles of a dataset's restriction. */
@@ -281,35 +285,36 @@ export function hasAccess(
   account: string,
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
-  return restrictionOf(view, record).every((role) => hasRole(account, view, role, community));
+  return restrictionOf(view, record).every((role) => hasRole(account, view, role, policy));
 }
 
-/** Whether an account may say who reads a dataset. */
+/** Whether the reader may change a dataset's permissions. */
 export function mayManage(
   reader: Reader,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
-  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   const account = reader.view?.account;
   if (reader.admin || account === view.account) return true;
-  return account !== undefined && (manage ?? []).some((role) => hasRole(account, view, role, community));
+  return account !== undefined && (manage ?? []).some((role) => hasRole(account, view, role, policy));
 }
 
 /**
- * A user's private role has her account's id, and a sharing role is in the owner's log.
- * Error: `sharing/rights-unconfirmed`, because a plain refusal would silently leave the data out of copies and exports.
+ * Whether an account has a role. A private role has the account's id, and a sharing role is in the owner's log.
+ * @throws `sharing/rights-unconfirmed` if the membership is stale; returning false would silently omit data from copies
+ * and exports
  */
 export function hasRole(
   account: string,
   view: AccountView,
   role: string,
-  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
+  policy: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   if (role === account || view.get('role', role)?.users.includes(account)) return true;
-  if (!community.rolesOf(account, view.account).has(role)) return false;
-  if (community.isUnconfirmed?.(role, view.account)) throw sharingErrors('rights-unconfirmed');
+  if (!policy.rolesOf(account, view.account).has(role)) return false;
+  if (policy.isUnconfirmed?.(role, view.account)) throw sharingErrors('rights-unconfirmed');
   return true;
 }

@@ -1,6 +1,7 @@
 /**
- * Carries a dataset's restriction to its copies. In Galaxy, copies share one set of permissions. Here each copy has its own
- * record, possibly in the log of a library's creator at another node. Copies in other users' histories are theirs and stay.
+ * Propagates a dataset's restriction to its copies. In Galaxy, copies share one set of permissions. In this project
+ * each copy has its own record, possibly in the log of a library's creator on another node. Copies in other users'
+ * histories belong to those users and are not changed.
  */
 
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
@@ -33,7 +34,10 @@ export interface CopyRestrictionsDeps {
 export class CopyRestrictions {
   constructor(private readonly deps: CopyRestrictionsDeps) {}
 
-  /** Updates the copies in other users' libraries. Repeating it is safe. Errors: `datasets/library-copy-open`. */
+  /**
+   * Applies restriction changes to the copies in other users' libraries. Idempotent.
+   * @throws `datasets/library-copy-open`
+   */
   async inLibraries(owner: string, changes: readonly RestrictionChange[]): Promise<void> {
     const { log, otherHomes } = this.deps;
     await otherHomes?.().refreshPublished();
@@ -47,7 +51,7 @@ export class CopyRestrictions {
       await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
       const relevant = changes.filter(({ dataset }) => libraryCopies(view, dataset).length > 0);
       if (relevant.length === 0) continue;
-      await this.atHomeOf(account, relevant).catch((cause: unknown) => {
+      await this.restrictAtHomeNode(account, relevant).catch((cause: unknown) => {
         failures.push(datasetErrors('library-copy-open', {}, { cause }));
       });
     }
@@ -57,7 +61,7 @@ export class CopyRestrictions {
       const draftsFor = (change: RestrictionChange) =>
         libraryCopies(view, change.dataset)
           .filter(({ id }) => view.contains(id))
-          .flatMap((copy) => followingDraft(view, copy, change) ?? []);
+          .flatMap((copy) => buildAddRolesDraft(view, copy, change) ?? []);
       if (!changes.some((change) => draftsFor(change).length > 0)) continue;
       const library = new LibraryWriter(this.deps).editing(view, owner);
       await library
@@ -69,7 +73,7 @@ export class CopyRestrictions {
     if (failures[0]) throw failures[0];
   }
 
-  /** Updates the copies in the libraries of an account that is at home here. */
+  /** Applies restriction changes to the copies in the libraries of an account whose home is this node. */
   async inLibrariesOf(account: string, changes: readonly RestrictionChange[]): Promise<void> {
     await writerOf(this.deps).write(account, {
       name: 'restricting library copies',
@@ -77,13 +81,13 @@ export class CopyRestrictions {
         yield* indexCopies(now, ['libraryFolder']);
         for (const change of changes) {
           const copies = libraryCopies(now, change.dataset);
-          for (const copy of copies) yield followingDraft(now, copy, change);
+          for (const copy of copies) yield buildAddRolesDraft(now, copy, change);
         }
       },
     });
   }
 
-  private async atHomeOf(account: string, changes: RestrictionChange[]): Promise<void> {
+  private async restrictAtHomeNode(account: string, changes: RestrictionChange[]): Promise<void> {
     const { elsewhere, otherHomes } = this.deps;
     try {
       await this.inLibrariesOf(account, changes);
@@ -98,7 +102,7 @@ export class CopyRestrictions {
 }
 
 /**
- * The steps that carry `access` from `datasets` to the owner's other copies of the same data. Returns the changes for
+ * Generates the steps that apply `access` to the owner's other copies of `datasets`. Returns the changes for
  * `inLibraries`.
  */
 export function* ownCopySteps(
@@ -114,21 +118,27 @@ export function* ownCopySteps(
     const original = originalOf(view, dataset);
     for (const copy of [original, ...descendants(view, original.id, () => true)]) {
       const change = { dataset: copy.id, access };
-      yield chosen.has(copy.id) || changes.has(copy.id) ? undefined : followingDraft(view, copy, change);
+      yield chosen.has(copy.id) || changes.has(copy.id) ? undefined : buildAddRolesDraft(view, copy, change);
       changes.set(copy.id, change);
     }
   }
   return [...changes.values()];
 }
 
-/** A copy only gains roles. Removing one could undo a restriction that somebody chose for that copy. */
-function followingDraft(view: AccountView, copy: DatasetRecord, { access }: RestrictionChange) {
+/**
+ * Builds the entry that adds roles to a copy's restriction. Roles are never removed, as they may have been set on
+ * purpose.
+ */
+function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: RestrictionChange) {
   const own = restrictionOf(view, copy);
   const next = [...new Set([...own, ...access])];
   return isSameRoles(own, next) ? undefined : restrictionDraft(copy.id, next);
 }
 
-/** The walk stops at a library: making an imported dataset private must not close the library's dataset. */
+/**
+ * Finds a copy's original, stopping at a library: making an imported dataset private must not restrict the library's
+ * dataset.
+ */
 function originalOf(view: AccountView, dataset: DatasetRecord): DatasetRecord {
   let at = dataset;
   for (let depth = 0; depth < COPY_DEPTH_MAX && !libraryAround(view, at.history); depth += 1) {
@@ -164,15 +174,15 @@ interface CopyIndex {
   counts: Map<string, number>;
 }
 
-/** `copiedFrom` never changes, so a script that restricts many datasets reads each history only once. */
+/** Cached index of copies. `copiedFrom` never changes, so restricting many datasets reads each history only once. */
 const indexes = new WeakMap<AccountView, CopyIndex>();
 
 function* indexCopies(view: AccountView, kinds: readonly ('history' | 'libraryFolder')[]): Generator<undefined> {
   const index: CopyIndex = indexes.get(view) ?? { copies: new Map(), counts: new Map() };
   indexes.set(view, index);
-  for (const { id: place } of kinds.flatMap((kind): { id: string }[] => [...view.list(kind)])) {
-    const ids = view.itemIds(place, 'dataset');
-    if (index.counts.get(place) === ids.length) continue;
+  for (const { id: container } of kinds.flatMap((kind): { id: string }[] => [...view.list(kind)])) {
+    const ids = view.itemIds(container, 'dataset');
+    if (index.counts.get(container) === ids.length) continue;
     let count = 0;
     for (const id of ids) {
       yield;
@@ -181,6 +191,6 @@ function* indexCopies(view: AccountView, kinds: readonly ('history' | 'libraryFo
       if (record?.copiedFrom === undefined) continue;
       index.copies.set(record.copiedFrom, (index.copies.get(record.copiedFrom) ?? new Set<string>()).add(id));
     }
-    index.counts.set(place, count);
+    index.counts.set(container, count);
   }
 }

@@ -1,4 +1,4 @@
-/** Finds the owner of a dataset, collection, job or invocation, and refuses a reader whom `mayReadItem` does not admit. */
+/** Finds the owner of a dataset, collection, job or invocation, and rejects readers that fail `mayReadItem`. */
 import type { AccountView, DatasetRecord, JobRecord, Records } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
@@ -18,31 +18,43 @@ import {
 import { jobAccessErrors } from './job-access-error.js';
 import { noteRead, type Owners } from './owners.js';
 
-/** Each `…Holder` method returns the view of the item's owner, or undefined if there is no such item. */
+/**
+ * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
+ * such item.
+ */
 export class ItemAccess {
   constructor(
     private readonly owners: Pick<Owners, 'viewWith'>,
-    private readonly community: Community,
+    private readonly policy: Community,
   ) {}
 
-  /** Errors: `datasets/not-accessible`. */
+  /**
+   * Returns the account view that contains a dataset, after checking read access.
+   * @throws `datasets/not-accessible`
+   */
   holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
-    return this.holder(reader, 'dataset', dataset, () => datasetErrors('not-accessible'));
+    return this.findOwnerView(reader, 'dataset', dataset, () => datasetErrors('not-accessible'));
   }
 
-  /** Errors: `histories/not-accessible`. */
+  /**
+   * Returns the account view that contains a collection, after checking read access.
+   * @throws `histories/not-accessible`
+   */
   collectionHolder(reader: Reader, collection: string): Promise<AccountView | undefined> {
-    return this.holder(reader, 'collection', collection, () => historyErrors('not-accessible'));
+    return this.findOwnerView(reader, 'collection', collection, () => historyErrors('not-accessible'));
   }
 
-  /** Errors: `jobs/not-accessible`. */
+  /**
+   * Returns the account view that contains a job, after checking read access.
+   * @throws `jobs/not-accessible`
+   */
   jobHolder(reader: Reader, job: string): Promise<AccountView | undefined> {
-    return this.holder(reader, 'job', job, () => jobAccessErrors('not-accessible'));
+    return this.findOwnerView(reader, 'job', job, () => jobAccessErrors('not-accessible'));
   }
 
-  /** An invocation that the reader may not read counts as missing. */
+  /** Returns the account view that contains an invocation; undefined if it is missing or the reader may not read it. */
   invocationHolder(reader: Reader, invocation: string): Promise<AccountView | undefined> {
-    return this.holder(reader, 'invocation', invocation);
+    return this.findOwnerView(reader, 'invocation', invocation);
   }
 
   /** Finds a job without an access check, for the operator's commands. */
@@ -53,14 +65,17 @@ export class ItemAccess {
   /** Whether the reader may read the history that contains an item. */
   mayReadAround(reader: Reader, view: AccountView, { history }: { history: string }): boolean {
     const record = view.get('history', history);
-    return record !== undefined && mayReadShown(reader, view, record, this.community);
+    return record !== undefined && mayReadShown(reader, view, record, this.policy);
   }
 
   mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
-    return mayReadDataset(reader, view, dataset, this.community);
+    return mayReadDataset(reader, view, dataset, this.policy);
   }
 
-  /** The owner's records that the reader may read, for answers that follow references to inputs or originals. */
+  /**
+   * Returns the owner's view filtered to what the reader may read, for responses that follow references to inputs or
+   * originals.
+   */
   visibleTo(reader: Reader, view: AccountView): Pick<AccountView, 'account' | 'get'> {
     if (readsAll(reader, view)) return view;
     const mayRead = this.readableBy(reader, view);
@@ -72,15 +87,15 @@ export class ItemAccess {
   }
 
   readableBy(reader: Reader, view: AccountView): MayRead {
-    return readableBy(reader, view, this.community);
+    return readableBy(reader, view, this.policy);
   }
 
-  /** A readable job without what the reader may not see. */
+  /** Returns the job with the details that the reader may not see removed. */
   async shownJob(reader: Reader, view: AccountView, job: JobRecord): Promise<JobRecord> {
     return readsAll(reader, view) ? job : jobForReader(view, job, this.readableBy(reader, view));
   }
 
-  /** As `visibleTo`. In addition, jobs name the copies in the dataset's history in place of unreadable items. */
+  /** Like `visibleTo`, but jobs refer to the copies in the dataset's history instead of to unreadable items. */
   async provenanceFor(reader: Reader, view: AccountView, dataset: DatasetRecord): Promise<Pick<AccountView, 'get'>> {
     if (readsAll(reader, view) && dataset.copiedFrom === undefined) return view;
     const mayRead = this.readableBy(reader, view);
@@ -97,17 +112,17 @@ export class ItemAccess {
     };
   }
 
-  private async holder(reader: Reader, kind: ItemKind, id: string, refusal?: () => Error) {
+  private async findOwnerView(reader: Reader, kind: ItemKind, id: string, createError?: () => Error) {
     // The reader's own record of a library's dataset may lack the edits in other logs.
     const isInLibrary = kind === 'dataset' && reader.view && librariesAround(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
     const view = await this.owners.viewWith(id);
     if (view?.get(kind, id) === undefined) return undefined;
-    if (!mayReadItem(reader, view, kind, id, this.community)) {
-      if (refusal) throw refusal();
+    if (!mayReadItem(reader, view, kind, id, this.policy)) {
+      if (createError) throw createError();
       return undefined;
     }
-    noteRead(this.community, reader, view, kind, id);
+    noteRead(this.policy, reader, view, kind, id);
     return view;
   }
 }

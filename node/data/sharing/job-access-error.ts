@@ -5,6 +5,6 @@ export const jobAccessErrors = defineErrors('jobs', {
   'not-accessible': {
     kind: 'forbidden',
     say: 'You are not allowed to access this job.',
-    mend: 'Ask its owner to share what it made.',
+    mend: "Ask the job's owner to share its outputs with you.",
   },
 });

@@ -1,6 +1,6 @@
 /**
- * Things that are not the caller's own: whose they are, and what is published or shared with her. Asked of the account log's
- * lists, so that no account is read that has nothing to do with it.
+ * Finds other users' items: their owners, and the items that are published or shared with the caller. Uses the account
+ * log's indexes, so that unrelated accounts are not loaded.
  */
 
 import { EVERYBODY } from '../../../protocol/account/kind.js';
@@ -20,7 +20,7 @@ import type { LibraryView } from '../libraries/library-view.js';
 import { type Community, isServed, type Reader } from './access.js';
 import { sharingErrors } from './errors.js';
 
-/** What one list of others' things looks at. */
+/** Maximum number of other users' items considered for one list. */
 const LISTED_MAX = 10_000;
 
 export interface Owned<K extends ShownKind> {
@@ -30,51 +30,60 @@ export interface Owned<K extends ShownKind> {
 }
 export type OwnedHistory = Owned<'history'>;
 
-/** What a network adds: things of accounts that are at home on other nodes. */
+/** Access to the items of accounts whose home is another node. */
 export interface AtOtherHomes {
-  /** Error: `sharing/unconfirmed`. */
+  /**
+   * Looks up in the network which account owns an entity id.
+   * @throws `sharing/unconfirmed`
+   */
   ownerOf(id: string): Promise<string | undefined>;
-  /** Brings what is new of an account, as far as its holders can be reached. A copy younger than `freshMs` is kept. */
+  /** Fetches an account's new entries from reachable holders, unless the local copy is newer than `freshMs`. */
   refresh(account: string, freshMs?: number): Promise<void>;
   refreshSharedWith(account: string): Promise<void>;
   refreshPublished(): Promise<void>;
-  /** As `refresh`, but the copy must be current afterwards. Errors: `sharing/unconfirmed`, `placement/forbidden`. */
+  /**
+   * Like `refresh`, but fails unless the local copy of the account is up to date afterwards.
+   * @throws `sharing/unconfirmed`, `placement/forbidden`
+   */
   confirm?(account: string): Promise<void>;
-  /** Whether placement rules keep the account's log from this node. */
+  /** Whether placement rules forbid storing the account's log on this node. */
   isForbidden?(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
   currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
-  /** The accounts that show something to an account or to `EVERYBODY`. Undefined when nobody responds. */
-  ownersShowing?(whom: string): Promise<string[] | undefined>;
-  /** Asks the members who has a public name. */
+  /** Returns the accounts that share items with an account or with `EVERYBODY`. Undefined if no peer responds. */
+  ownersShowing?(audience: string): Promise<string[] | undefined>;
+  /** Queries the member nodes for the account with a public name. */
   named?(username: string): Promise<string | undefined>;
 }
 
 export interface ListOptions {
-  /** The list is only a part of a response, so it never fails because other nodes are down. */
+  /** Whether the list is only one part of a response, and so must not fail when other nodes are down. */
   isPart?: boolean;
 }
 
 export interface OwnersDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
-  /** The account with a public name. Left out: looked for in the logs. */
+  /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
   libraryHost?: LibraryHost | undefined;
   otherHomes?: () => AtOtherHomes;
-  /** Updates the log of the owner's institution, whose roles decide who may read her data. */
+  /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
   refreshRights?: (owner: string) => Promise<void>;
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
-export function noteRead(community: Community, reader: Reader, owner: AccountView, kind: string, id: string): void {
+export function noteRead(policy: Community, reader: Reader, owner: AccountView, kind: string, id: string): void {
   const actor = reader.view?.account;
-  if (actor !== owner.account) community.onRead?.({ actor, owner: owner.account, kind, id });
+  if (actor !== owner.account) policy.onRead?.({ actor, owner: owner.account, kind, id });
 }
 
 export class Owners {
   constructor(private readonly deps: OwnersDeps) {}
 
-  /** The view of whoever has the thing with this id. For a part of a library, it is the view of the whole library. */
+  /**
+   * Returns the view of the account that owns an entity id. For a library record, returns the view of the whole
+   * library.
+   */
   async viewWith(id: string): Promise<AccountView | undefined> {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
     if (account === undefined) return undefined;
@@ -90,7 +99,7 @@ export class Owners {
     return isServed(view, id) ? view : undefined;
   }
 
-  /** All libraries, except those whose curator's or institution's log cannot be checked. */
+  /** Returns all libraries, except those whose owner's or institution's log cannot be confirmed as up to date. */
   async libraries(): Promise<LibraryView[]> {
     const others = this.deps.otherHomes?.();
     const publishers = (await others?.ownersShowing?.(EVERYBODY)) ?? [];
@@ -104,7 +113,10 @@ export class Owners {
       .filter(({ account }) => isInstitutionLog(account) || (current?.has(account) ?? true));
   }
 
-  /** As it is at her home, wherever that is. Error: `sharing/unconfirmed`. */
+  /**
+   * Returns an up-to-date view of an account, whichever node is its home.
+   * @throws `sharing/unconfirmed`
+   */
   async viewOf(account: string): Promise<AccountView> {
     const others = this.deps.otherHomes?.();
     if (!isInstitutionLog(account)) await (others?.confirm?.(account) ?? others?.refresh(account));
@@ -120,7 +132,7 @@ export class Owners {
     return this.listedFor(kind, EVERYBODY, options);
   }
 
-  /** Before a list of what is shown to everybody. */
+  /** Updates the local copies of accounts with published items. Call this before listing those items. */
   async refreshPublished(): Promise<void> {
     await this.deps.otherHomes?.().refreshPublished();
   }
@@ -132,20 +144,21 @@ export class Owners {
   }
 
   /**
-   * The items that are published (`EVERYBODY`), or shared with an account. The items of an owner whose log cannot be checked are left
-   * out. Error: `sharing/unconfirmed`, in place of a list that may be empty only because nodes do not respond.
+   * Lists the items that are published (`EVERYBODY`) or shared with an account, omitting owners whose log may be stale.
+   * @throws `sharing/unconfirmed` if the list may be empty only because nodes are not responding
    */
-  async listed(kind: RecordKind, whom: string, { isPart = false }: ListOptions = {}): Promise<Listed[]> {
+  async listed(kind: RecordKind, audience: string, { isPart = false }: ListOptions = {}): Promise<Listed[]> {
     const others = this.deps.otherHomes?.();
     if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
-      await (whom === EVERYBODY ? others?.refreshPublished() : others?.refreshSharedWith(whom));
-      return this.listedHere(kind, whom);
+      await (audience === EVERYBODY ? others?.refreshPublished() : others?.refreshSharedWith(audience));
+      return this.listLocally(kind, audience);
     }
-    const named = await others.ownersShowing(whom);
-    // Nobody names an owner who has stopped sharing, but an old copy here still lists her items.
-    const known = (await this.listedHere(kind, whom)).map(({ account }) => account);
+    const named = await others.ownersShowing(audience);
+    // Also check the owners known locally: peers do not report one who stopped sharing, but a stale copy still lists
+    // the items.
+    const known = (await this.listLocally(kind, audience)).map(({ account }) => account);
     const current = await others.currentAmong([...new Set([...known, ...(named ?? [])])]);
-    const all = await this.listedHere(kind, whom);
+    const all = await this.listLocally(kind, audience);
     const listed = all.filter(({ account }) => current.has(account));
     const isInDoubt =
       named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden?.(account));
@@ -153,15 +166,15 @@ export class Owners {
     return listed;
   }
 
-  private async listedHere(kind: RecordKind, whom: string): Promise<Listed[]> {
+  private async listLocally(kind: RecordKind, audience: string): Promise<Listed[]> {
     const listed: Listed[] = [];
-    for await (const one of this.deps.log.listedFor(whom, kind)) if (listed.push(one) >= LISTED_MAX) break;
+    for await (const one of this.deps.log.listedFor(audience, kind)) if (listed.push(one) >= LISTED_MAX) break;
     return listed;
   }
 
-  private async listedFor<K extends ShownKind>(kind: K, whom: string, options?: ListOptions): Promise<Owned<K>[]> {
+  private async listedFor<K extends ShownKind>(kind: K, audience: string, options?: ListOptions): Promise<Owned<K>[]> {
     const found: Owned<K>[] = [];
-    for (const { id, account } of await this.listed(kind, whom, options)) {
+    for (const { id, account } of await this.listed(kind, audience, options)) {
       const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
       if (record && !isPurged(view)) found.push({ account, view, record });
@@ -169,7 +182,7 @@ export class Owners {
     return found;
   }
 
-  /** Every one known here, for administrators. */
+  /** Returns all items of a kind that this node knows, for administrators. */
   async all<K extends ShownKind>(kind: K): Promise<Owned<K>[]> {
     const found: Owned<K>[] = [];
     for await (const account of this.deps.log.accounts()) {
@@ -189,7 +202,10 @@ export class Owners {
     return undefined;
   }
 
-  /** Rethrows the directory's error unless a member knows the name. Members also match e-mail addresses and former names. */
+  /**
+   * Resolves a public name through member nodes while the directory is down, or rethrows `error`. The result is
+   * verified, because members also match e-mail addresses and former names.
+   */
   private async namedByMembers(username: string, error: unknown): Promise<string> {
     const account = isDomainError(error, 'directory/away')
       ? await this.deps.otherHomes?.().named?.(username)

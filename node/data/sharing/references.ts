@@ -1,15 +1,19 @@
 /**
- * Finds the items that an owner shares indirectly: the elements of a history's collections, which may be in other histories,
- * and the ids in a page or a saved visualization. Only her own records count, so naming another user's id grants nothing.
+ * Finds the items that an owner shares indirectly: the elements of a history's collections, which may be in other
+ * histories, and the ids in a page or a saved visualization. Only the owner's records count, so referring to another
+ * user's id grants nothing.
  */
 import type { AccountView, CollectionRecord, Shown } from '../../../protocol/account/records.js';
 import { collectionsIn } from '../collections/places.js';
 import { itemsIn } from '../histories/item-walk.js';
 
-/** An id counts as a directive's argument, a JSON field, a link or an HTML embed, but not in running text. */
+/** Matches an id used as a directive's argument, a JSON field, a link or an HTML embed, but not in running text. */
 const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|History|Workflow)-)([0-9a-f]{16})\b/g;
 
-/** A view replaces a record when the record or, for a history, any item changes. So an entry here is never stale. */
+/**
+ * Cached references of each record. Never stale, because the view replaces a record (or an item's history) on any
+ * change.
+ */
 const idsByRecord = new WeakMap<object, readonly string[]>();
 
 export function referencesIn(text: string): string[] {
@@ -17,7 +21,7 @@ export function referencesIn(text: string): string[] {
 }
 
 /** The ids that the readable histories, pages and visualizations of an owner refer to. */
-export function referencedIds(view: AccountView, isReadable: (shown: Shown) => boolean): ReadonlySet<string> {
+export function referencedIds(view: AccountView, isReadable: (shareable: Shown) => boolean): ReadonlySet<string> {
   const found = new Set<string>();
   const add = (record: object, list: () => string[]) => {
     const ids = idsByRecord.get(record) ?? list();

@@ -2,12 +2,12 @@
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 
-/** Bounds the walk from a copy to its originals. */
+/** Maximum number of `copiedFrom` links followed from a copy to its originals. */
 export const COPY_DEPTH_MAX = 100;
 
 /**
- * The roles that a reader must all have. A copy without roles of its own follows its original, because 0.2.0 did not update
- * earlier copies when the original was restricted.
+ * Returns the roles that are all required to read a dataset. A copy without its own roles inherits its original's,
+ * because 0.2.0 did not update existing copies when the original was restricted.
  */
 export function restrictionOf(
   view: AccountView,

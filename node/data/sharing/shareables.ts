@@ -1,6 +1,6 @@
 /**
- * How a kind of thing is shown to others: by its link, in the lists of everybody, to users by name. One way for histories,
- * pages and visualisations. Everything is an entry of the owner's log, so the same holds at every node.
+ * Sharing by link, by publishing and with individual users, common to histories, pages and visualisations. All settings
+ * are entries in the owner's log, so they apply on every node.
  */
 
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -22,7 +22,7 @@ export interface ShownThingsDeps extends OwnersDeps {
   community: Community;
 }
 
-/** The words of the kind. */
+/** Error factories for one kind of shareable item. */
 export interface ShownErrors {
   notFound(id: string): Error;
   notAccessible(): Error;
@@ -42,9 +42,9 @@ export interface ShownChange {
   slug?: string | null | undefined;
 }
 
-type ShownRecord = Shown & { id: string };
+type ShareableWithId = Shown & { id: string };
 
-/** Users that one thing is shared with by name. */
+/** Maximum number of individual users with whom one item can be shared. */
 const SHARED_WITH_MAX = 500;
 const SLUG_CHARS_MAX = 255;
 
@@ -59,7 +59,7 @@ export class ShownThings<K extends ShownKind> {
     this.owners = new Owners(deps);
   }
 
-  /** One that the caller may read: her own, one that is shared with her or with everybody, any for an administrator. */
+  /** Returns an item if the caller may read it: owned, shared or public, or any item for an administrator. */
   async readable(reader: Reader, id: string): Promise<Owned<K>> {
     const mine = reader.view?.get(this.kind, id);
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
@@ -70,7 +70,7 @@ export class ShownThings<K extends ShownKind> {
     return found;
   }
 
-  /** For changes: her own, or an error that says whose it is not. */
+  /** Returns an item for modification. Throws unless the reader owns it. */
   async changeable(reader: Reader, id: string): Promise<Records[K]> {
     const mine = reader.view?.get(this.kind, id);
     if (mine) return mine;
@@ -78,7 +78,7 @@ export class ShownThings<K extends ShownKind> {
     throw found === undefined ? this.errors.notFound(id) : this.errors.notOwner();
   }
 
-  /** By its owner's public name and its own address; undefined when there is none that the reader may see. */
+  /** Finds an item by its owner's public name and its slug. Undefined if there is none that the reader may see. */
   async byLink(reader: Reader, username: string, slug: string): Promise<Owned<K> | undefined> {
     const account = await this.owners.named(username);
     if (account === undefined) return undefined;
@@ -97,62 +97,62 @@ export class ShownThings<K extends ShownKind> {
   async published(reader?: Reader, options?: ListOptions): Promise<Owned<K>[]> {
     if (reader && !userOf(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
-    if (reader === undefined) return this.withoutKeptLocal(found, undefined);
+    if (reader === undefined) return this.filterLocalOnly(found, undefined);
     return found.filter(({ account }) => !isKeptLocal(reader, account, this.deps.community));
   }
 
-  /** Those of others that were shared with the account by name. */
+  /** Lists the items that other users have shared directly with the account. */
   async sharedWith(account: string, options?: ListOptions): Promise<Owned<K>[]> {
-    return this.withoutKeptLocal(await this.owners.sharedWith(this.kind, account, options), account);
+    return this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
   }
 
-  /** A list shows names, annotations and tags, so it leaves out the local-only items that its reader cannot open. */
-  private withoutKeptLocal(found: Owned<K>[], reader: string | undefined): Owned<K>[] {
+  /** Removes the local-only items that the reader cannot open, because a list reveals names, annotations and tags. */
+  private filterLocalOnly(found: Owned<K>[], reader: string | undefined): Owned<K>[] {
     const { community } = this.deps;
     if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
     return found.filter(({ account }) => !community.isLocalOnly?.(account));
   }
 
-  /** Every user's, for administrators. */
+  /** Lists the items of all users, for administrators. */
   all(): Promise<Owned<K>[]> {
     return this.owners.all(this.kind);
   }
 
   /**
-   * What a wish means for the record. Whatever is shown has an address that no other of its kind has; `needsAddress` when it
-   * is not shown by this very wish.
+   * Returns the record fields for a change of sharing settings. Generates a unique slug if the item has none and is
+   * being published or made accessible by link, or if `needsSlug` is set.
    */
   fields(
     now: AccountView,
     { id, slug }: { id: string; slug?: string | null | undefined },
     name: string,
-    { published, importable, slug: wanted }: ShownChange,
-    needsAddress = false,
+    { published, importable, slug: requested }: ShownChange,
+    needsSlug = false,
   ): JsonObject {
-    this.checkSlug(now, id, wanted);
-    const isMissing = wanted === undefined && !slug && (needsAddress || published || importable);
-    // What is published can be opened by its link, as in Galaxy.
+    this.checkSlug(now, id, requested);
+    const isMissing = requested === undefined && !slug && (needsSlug || published || importable);
+    // As in Galaxy, publishing an item also makes it accessible by link.
     const opens = importable ?? (published || undefined);
     return {
       ...(published === undefined ? {} : { published }),
       ...(opens === undefined ? {} : { importable: opens }),
       ...(isMissing
         ? { slug: freeSlugFor(name, this.kind, slugsBeside(now, this.kind, id)) }
-        : wanted === undefined
+        : requested === undefined
           ? {}
-          : { slug: wanted }),
+          : { slug: requested }),
     };
   }
 
-  /** Refuses an address that cannot be, or is another thing's. */
-  checkSlug(now: AccountView, id: string, wanted: string | null | undefined): void {
-    if (wanted == null) return;
-    if (!isSlug(wanted) || wanted.length > SLUG_CHARS_MAX) throw this.errors.badSlug(wanted);
-    if (slugsBeside(now, this.kind, id).has(wanted)) throw this.errors.slugTaken(wanted);
+  /** Throws if the slug is invalid, or is used by another of the owner's items of this kind. */
+  checkSlug(now: AccountView, id: string, requested: string | null | undefined): void {
+    if (requested == null) return;
+    if (!isSlug(requested) || requested.length > SLUG_CHARS_MAX) throw this.errors.badSlug(requested);
+    if (slugsBeside(now, this.kind, id).has(requested)) throw this.errors.slugTaken(requested);
   }
 
-  /** The whole list of users, so who is not in it loses it. Empty when it is so already. */
-  sharing(record: ShownRecord, people: readonly Person[]): Draft[] {
+  /** Builds the entry that replaces the list of users with whom an item is shared. Empty if the list is unchanged. */
+  sharing(record: ShareableWithId, people: readonly Person[]): Draft[] {
     if (people.length > SHARED_WITH_MAX) throw historyErrors('too-many-shares', { max: SHARED_WITH_MAX });
     const added = people.filter(({ account }) => !Object.hasOwn(record.sharedWith, account));
     const removed = Object.keys(record.sharedWith).filter((known) => !people.some(({ account }) => account === known));
@@ -164,14 +164,14 @@ export class ShownThings<K extends ShownKind> {
     return [{ type: `${this.kind}.shared`, payload: { id: record.id, with: changes } }];
   }
 
-  /** For a thing that holds nothing with rights of its own. Returns it as it is then. */
+  /** Changes an item's sharing settings and returns the updated record. Only for items that contain no datasets. */
   async show(
     account: string,
     id: string,
     { people, ...change }: ShownChange & { people?: readonly Person[] | undefined },
   ): Promise<Records[K]> {
     const { view } = await this.deps.log.append(account, (now) => {
-      const record = now.get(this.kind, id) as (ShownRecord & { title?: string; name?: string }) | undefined;
+      const record = now.get(this.kind, id) as (ShareableWithId & { title?: string; name?: string }) | undefined;
       if (record === undefined) throw this.errors.notFound(id);
       // Galaxy reports a conflict here, but a bad request when a taken slug comes with a new or edited item.
       if (change.slug && slugsBeside(now, this.kind, id).has(change.slug)) {

@@ -1,8 +1,7 @@
 /**
- * What an owner says of who reads her histories and datasets. Everything is an entry of her log, so it goes where she goes.
- *
- * Whoever is given a history does not thereby get the datasets in it that are restricted: the owner is asked first, and
- * opens them to everybody or to those users alone (by a role of them together), or shares without them.
+ * Changes who may read an owner's histories and datasets. All settings are entries in the owner's log, so they move
+ * with the account. Sharing a history does not share its restricted datasets: the owner chooses to make them public, to
+ * grant them to those users through a sharing role, or to leave them restricted.
  */
 
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -24,10 +23,10 @@ import type { Person, ShownThings } from './shareables.js';
 
 export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
 
-/** How a wish to share went. Nothing was changed unless `isShared`. */
+/** The result of a request to share a history. Nothing was changed unless `isShared` is true. */
 export interface ShareReport {
   isShared: boolean;
-  /** Datasets that some of those users cannot read. */
+  /** Datasets that at least one of the new recipients cannot read. */
   closed: { id: string; name: string }[];
   accessible: number;
   problems: string[];
@@ -38,7 +37,7 @@ export interface Permissions {
   manage: string[];
 }
 
-/** Datasets that one request may open or close. */
+/** Maximum number of datasets whose permissions one request may change. */
 const DATASETS_MAX = 50_000;
 
 export class Sharing {
@@ -54,7 +53,7 @@ export class Sharing {
     this.copies = new CopyRestrictions(deps);
   }
 
-  /** The whole list of users, so who is not in it loses it. */
+  /** Sets the complete list of users with whom a history is shared. Users who are not listed lose access. */
   async shareWith(
     account: string,
     id: string,
@@ -65,39 +64,39 @@ export class Sharing {
     const { community, shown } = this.deps;
     const opened = this.opened.bind(this);
     function* steps(now: AccountView): Iterable<Step | undefined> {
-      const record = owned(now, id);
+      const record = requireHistory(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
       const datasets: DatasetRecord[] = [];
-      const closed: DatasetRecord[] = [];
+      const restricted: DatasetRecord[] = [];
       for (const one of itemsIn(now, id, 'dataset')) {
         yield;
         if (one.purged) continue;
         datasets.push(one);
-        if (added.some((person) => !hasAccess(person.account, now, one, community))) closed.push(one);
+        if (added.some((person) => !hasAccess(person.account, now, one, community))) restricted.push(one);
       }
       const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
-      const isShared = problems.length === 0 && (closed.length === 0 || option !== undefined);
+      const isShared = problems.length === 0 && (restricted.length === 0 || option !== undefined);
       report = {
         isShared,
-        closed: isShared ? [] : closed.map((dataset) => ({ id: dataset.id, name: dataset.name })),
-        accessible: datasets.length - closed.length,
+        closed: isShared ? [] : restricted.map((dataset) => ({ id: dataset.id, name: dataset.name })),
+        accessible: datasets.length - restricted.length,
         problems,
       };
       if (!isShared) return;
       const readers = people.map((one) => one.account);
-      yield* opened(now, closed, readers, option);
-      yield* shown.sharing(owned(now, id), people);
+      yield* opened(now, restricted, readers, option);
+      yield* shown.sharing(requireHistory(now, id), people);
     }
     await writerOf(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
-  /** Before a history is for everybody: what is restricted in it is no longer. */
+  /** Removes the restrictions from a history's datasets, before the history is made public. */
   async openDatasets(account: string, id: string): Promise<void> {
     await writerOf(this.deps).write(account, {
-      name: 'opening the datasets of a history',
+      name: 'making the datasets of a history public',
       *steps(now) {
-        owned(now, id);
+        requireHistory(now, id);
         for (const one of itemsIn(now, id, 'dataset')) {
           yield !one.purged && restrictionOf(now, one).length > 0 ? withAccess([one], [])[0] : undefined;
         }
@@ -106,15 +105,16 @@ export class Sharing {
   }
 
   /**
-   * Only the owner reads what is in these histories (undefined: all of hers), and what will be made in them. Returns
-   * whether one of them was shared.
+   * Makes a history (all histories if `id` is undefined) and its current and future datasets private. Returns whether
+   * any of the histories was shared.
    */
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
     let changes: RestrictionChange[] = [];
     function* steps(now: AccountView): Iterable<Step | undefined> {
-      const histories = id === undefined ? [...now.list('history')] : [owned(now, id)];
-      // The histories are closed first: that takes most from other people, and what is made meanwhile is closed too.
+      const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
+      // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
+      // too.
       for (const { id: history, importable, published, sharedWith, newAccess } of histories) {
         const users = Object.keys(sharedWith);
         const isShared = Boolean(importable || published || users.length > 0);
@@ -138,25 +138,28 @@ export class Sharing {
       }
       changes = yield* ownCopySteps(now, datasets, [account]);
     }
-    const write = () => writerOf(this.deps).write(account, { name: 'closing histories', steps });
+    const write = () => writerOf(this.deps).write(account, { name: 'making histories private', steps });
     await write();
-    // A dataset may have been made while the first plan was.
+    // Repeat, because a dataset may have been created while the first change was being planned.
     await write();
     await this.copies.inLibraries(account, changes);
     return wasShared;
   }
 
-  /** `owner`: her view. Who may read a dataset does not thereby learn who else may. Errors: `datasets/not-manageable`. */
+  /**
+   * Returns a dataset's permissions. This needs the manage permission; read access is not enough.
+   * @throws `datasets/not-manageable`
+   */
   permissions(reader: Reader, owner: AccountView, record: DatasetRecord): Permissions {
     if (!mayManage(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
     return permissionsOf(owner, record);
   }
 
   /**
-   * Changes a dataset's permissions. An empty `access` opens it to everybody only with `isPublic`, because forms and scripts
+   * Changes a dataset's permissions. An empty `access` makes it public only with `isPublic`, because forms and scripts
    * send back the empty list that they received.
-   * Errors: `datasets/not-found`, `datasets/not-manageable`, `datasets/library-copy-open`, and `log/not-home` when the owner's
-   * home is another node.
+   * @throws `datasets/not-found`, `datasets/not-manageable`, `datasets/library-copy-open`, and `log/not-home` if the
+   * owner's home is another node
    */
   async setPermissions(
     reader: Reader,
@@ -190,17 +193,17 @@ export class Sharing {
 
   private opened(
     now: AccountView,
-    closed: readonly DatasetRecord[],
+    restricted: readonly DatasetRecord[],
     accounts: readonly string[],
     option: ShareOption | undefined,
   ): Draft[] {
-    if (closed.length === 0 || option === undefined || option === 'no_changes') return [];
-    if (option === 'make_public') return withAccess(closed, []);
+    if (restricted.length === 0 || option === undefined || option === 'no_changes') return [];
+    if (option === 'make_public') return withAccess(restricted, []);
     const users = [...new Set([now.account, ...accounts])].sort();
-    // The same users are the same role.
+    // Derive the role id from its users, so that the same set of users reuses one role.
     const id = derivedId(now.account, 'role', ...users);
     const payload = { id, createdAt: this.deps.clock.now(), name: 'Sharing role', users };
-    return [...(now.get('role', id) ? [] : [{ type: 'role.created', payload }]), ...withAccess(closed, [id])];
+    return [...(now.get('role', id) ? [] : [{ type: 'role.created', payload }]), ...withAccess(restricted, [id])];
   }
 }
 
@@ -214,7 +217,7 @@ function permissionsOf(
   };
 }
 
-function owned(view: AccountView, id: string): HistoryRecord {
+function requireHistory(view: AccountView, id: string): HistoryRecord {
   const record = view.get('history', id);
   if (record === undefined) throw historyErrors('not-found', { id });
   return record;

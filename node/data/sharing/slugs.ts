@@ -1,4 +1,7 @@
-/** The last part of a shared thing's address, unique among its owner's of that kind. Settled by the home, in one append. */
+/**
+ * Slugs: the last part of a shared item's URL, unique among the owner's items of that kind. The home node checks and
+ * assigns a slug within one append.
+ */
 import type { AccountView, Shown, ShownKind } from '../../../protocol/account/records.js';
 
 const CHARS_MAX = 200;
@@ -7,9 +10,12 @@ export function isSlug(text: string): boolean {
   return /^[a-z0-9]+(-[a-z0-9]+)*$/.test(text);
 }
 
-/** From a name, with a number where it is taken. `otherwise`: for a name without a letter that can stand there. */
-export function freeSlugFor(name: string, otherwise: string, taken: ReadonlySet<string | null | undefined>): string {
-  const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? [otherwise];
+/**
+ * Derives an unused slug from a name, adding a number if needed. `fallback` is used if the name has no usable
+ * characters.
+ */
+export function freeSlugFor(name: string, fallback: string, taken: ReadonlySet<string | null | undefined>): string {
+  const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? [fallback];
   const base = words.join('-').slice(0, CHARS_MAX).replace(/-$/, '');
   for (let n = 1; ; n += 1) {
     const slug = n === 1 ? base : `${base}-${n}`;
@@ -17,7 +23,7 @@ export function freeSlugFor(name: string, otherwise: string, taken: ReadonlySet<
   }
 }
 
-/** Those of the owner's other things of that kind. */
+/** Returns the slugs used by the owner's other items of this kind. */
 export function slugsBeside(view: AccountView, kind: ShownKind, id: string): Set<string> {
   const taken = new Set<string>();
   for (const other of view.list(kind)) {

@@ -1,4 +1,4 @@
-/** The tours that every node has. Elements are those of the web client (client.folder). */
+/** The built-in tours. Their selectors refer to elements of the web client (`client.folder`). */
 import type { Tour } from './tour.js';
 
 type Step = Partial<Tour['steps'][number]> & { title: string; content: string };
@@ -8,58 +8,58 @@ function tour(of: Omit<Tour, 'steps'>, steps: readonly Step[]): Tour {
   return { ...of, steps: steps.map((step) => ({ ...blank, orphan: step.element === undefined, ...step })) };
 }
 
-/** More than the tool selects when nothing is changed. */
+/** Sample table for the tour, with more lines than the tool selects by default. */
 const LINES = Array.from({ length: 20 }, (_, index) => `read_${index + 1}\t${50 + ((index * 37) % 100)}`).join('\n');
 
 export const OWN_TOURS: Readonly<Record<string, Tour>> = {
   'the-page': tour(
     {
       name: 'The parts of the page',
-      description: 'Where tools, data and results are: a look around in a minute.',
+      description: 'A one-minute overview of where to find tools, data and results.',
       tags: ['start'],
       requirements: [],
     },
     [
       {
         title: 'Welcome',
-        content: 'This tour shows what is where. <b>Continue</b> goes on; you can stop at any step.',
+        content:
+          'This tour shows you around the page. Click <b>Continue</b> for the next step; you can stop at any time.',
       },
       {
         title: 'Activities',
-        content:
-          'Everything that you can do begins here: bringing data, running tools and workflows, looking at results.',
+        content: 'Start here to upload data, run tools and workflows, and view results.',
         element: '#activity-upload',
         placement: 'right',
       },
       {
         title: 'Tools',
-        content: 'Opens the list of tools, with a search above it. A second click closes it.',
+        content: 'Click here to open the searchable list of tools. Click again to close it.',
         element: '#activity-tools',
         placement: 'right',
       },
       {
-        title: 'The middle',
-        content: 'Forms of tools, datasets and reports open here.',
+        title: 'The centre panel',
+        content: 'Tool forms, datasets and reports open here.',
         element: '#center',
         placement: 'top',
       },
       {
         title: 'Your history',
         content:
-          'Each dataset that you bring or make is a line here, the newest first: grey while it waits, yellow while a tool works on it, green when it is done, red when something went wrong.',
+          'Every dataset that you upload or create is listed here, newest first. It is grey while waiting, yellow while a tool is running, green when finished, and red if something went wrong.',
         element: '#current-history-panel',
         placement: 'left',
       },
       {
-        title: 'That is all',
-        content: 'The tour <b>A first analysis</b> brings data and runs a tool on it.',
+        title: 'End of the tour',
+        content: 'Next, take the tour <b>A first analysis</b> to upload data and run a tool on it.',
       },
     ],
   ),
   'first-analysis': tour(
     {
       name: 'A first analysis',
-      description: 'Bring a small table into a new history and run a tool on it.',
+      description: 'Upload a small table to a new history and run a tool on it.',
       tags: ['start', 'tools'],
       requirements: ['new_history'],
     },
@@ -69,70 +69,71 @@ export const OWN_TOURS: Readonly<Record<string, Tour>> = {
         content: 'You will upload a table of reads and select its first lines. The tour does the typing.',
       },
       {
-        title: 'Bring data',
-        content: 'Files of yours, addresses in the web and pasted text all come in here.',
+        title: 'Upload data',
+        content: 'Click here to upload files from your computer, fetch them from URLs, or paste text.',
         element: '#activity-upload',
         placement: 'right',
         postclick: true,
       },
       {
         title: 'Paste a table',
-        content: 'This opens a field for text.',
+        content: 'This button opens a text field for pasting data.',
         element: '#regular #btn-new',
         placement: 'top',
         postclick: true,
       },
       {
         title: 'The data',
-        content: 'Twenty reads and their lengths. A line with the address of a file would fetch that file.',
+        content: 'This table lists twenty reads and their lengths. You could also paste the URL of a file to fetch.',
         element: '.upload-text-content',
         placement: 'top',
         textinsert: LINES,
       },
       {
         title: 'Start',
-        content: 'The upload begins.',
+        content: 'This button starts the upload.',
         element: '#regular #btn-start',
         placement: 'top',
         postclick: true,
       },
       {
         title: 'Close',
-        content: 'It goes on without this window.',
+        content: 'You can close this window; the upload continues.',
         element: '#regular #btn-close',
         placement: 'top',
         postclick: true,
       },
       {
         title: 'The dataset',
-        content: 'It is the first in your new history. Wait until it is green.',
+        content: 'Your upload is the first dataset in the new history. Wait until it turns green.',
         element: '#current-history-panel',
         placement: 'left',
       },
       {
         title: 'Find a tool',
-        content: 'Words of its name or of what it does are enough.',
+        content: 'Search for a tool by words from its name or description.',
         element: '#toolbox-panel .search-query',
         placement: 'right',
         textinsert: 'select first',
       },
       {
-        title: 'Open it',
-        content: 'A click on its name opens the form.',
+        title: 'Open the tool',
+        content: "Click the tool's name to open its form.",
         element: '#toolbox-panel [data-tool-id="Show beginning1"]',
         placement: 'right',
         postclick: true,
       },
       {
-        title: 'Run it',
-        content: 'The form has chosen your dataset already. <b>Continue</b> runs the tool.',
+        title: 'Run the tool',
+        content: 'Your dataset is already selected as the input. Click <b>Continue</b> to run the tool.',
         element: '#execute',
         placement: 'bottom',
         postclick: true,
       },
       {
         title: 'The result',
-        content: 'The new dataset turns green when the tool is done. The eye beside its name shows what is in it.',
+        content:
+          'The new dataset turns green when the tool has finished. Click the eye icon next to its name to view it.',
         element: '#current-history-panel',
         placement: 'left',
       },

@@ -12,12 +12,12 @@ export const tourErrors = defineErrors('tours', {
   malformed: {
     kind: 'bad-request',
     say: 'The tour {file} cannot be used: {reason}.',
-    mend: 'Correct the file; POST /api/tours/ID reads it again.',
+    mend: 'Correct the file, then reload it with POST /api/tours/ID.',
   },
   unknown: {
     kind: 'not-found',
     say: 'There is no tour {id}.',
-    mend: 'GET /api/tours lists them.',
+    mend: 'GET /api/tours lists the available tours.',
   },
 });
 
@@ -28,12 +28,12 @@ const clicks = z.union([z.boolean(), z.array(selector).max(20)]);
 const step = z.looseObject({
   title: text.nullish(),
   content: text.nullish(),
-  /** What `content` and `placement` were called once. */
+  /** `intro` and `position` are the legacy names of `content` and `placement`. */
   intro: text.nullish(),
   position: text.nullish(),
   element: selector.nullish(),
-  /** A name that only the makers of Galaxy's client can resolve. */
-  component: z.undefined({ error: 'is not known here: name the element by a CSS selector, as "element"' }).optional(),
+  /** A component name internal to Galaxy's client. Rejected, because this node cannot resolve it to a selector. */
+  component: z.undefined({ error: 'is not supported: use "element" with a CSS selector instead' }).optional(),
   placement: text.nullish(),
   preclick: clicks.nullish(),
   postclick: clicks.nullish(),
@@ -51,7 +51,10 @@ const tourFile = z.looseObject({
   steps: z.array(step).min(1).max(STEPS_MAX),
 });
 
-/** A tour as Galaxy's training material writes them, in YAML. Throws `tours/malformed`. */
+/**
+ * Parses a tour in the YAML format of Galaxy's training material.
+ * @throws `tours/malformed`
+ */
 export function readTour(source: string, file: string): Tour {
   let document: unknown;
   try {
@@ -81,7 +84,7 @@ function stepOf(given: z.output<typeof step>, title: string | null): Step {
     preclick,
     postclick,
     textinsert,
-    // The client shows it in the middle of the page.
+    // The client shows a step without an element in the centre of the page.
     orphan: element === null,
   };
 }

@@ -1,4 +1,7 @@
-/** The tours of this node: its own, and those of a folder of the administrator's, where a file of the same name wins. */
+/**
+ * This folder implements interactive tours of the web client. This file loads the built-in tours and those in the
+ * administrator's folder, where a file overrides the built-in tour with the same id.
+ */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -9,25 +12,25 @@ import { readTour, type Tour, tourErrors } from './tour.js';
 const FILES_MAX = 1000;
 const BYTES_MAX = 2 ** 20;
 const FILE = /^(?<id>[^.].*)\.ya?ml$/;
-/** A map, because ids come from requests: an object would find `constructor`, too. */
-const OWN: ReadonlyMap<string, Tour> = new Map(Object.entries(OWN_TOURS));
+/** The built-in tours by id. A `Map`, because ids come from requests and an object would also match `constructor`. */
+const BUILT_IN: ReadonlyMap<string, Tour> = new Map(Object.entries(OWN_TOURS));
 
 export class Tours {
-  private known = new Map<string, Tour>(OWN);
+  private known = new Map<string, Tour>(BUILT_IN);
 
   constructor(
     private readonly deps: { log: Pick<Logger, 'warn'> },
     private readonly options: { folder: string | null },
   ) {}
 
-  /** A file that cannot be used is told to the administrator, and the others are there. */
+  /** Loads all tours. An invalid file is logged and skipped. */
   async load(): Promise<void> {
-    const known = new Map(OWN);
+    const known = new Map(BUILT_IN);
     for (const [id, file] of await this.files()) {
       try {
         known.set(id, await this.read(file));
       } catch (error) {
-        this.deps.log.warn({ file, error }, 'a tour was not loaded');
+        this.deps.log.warn({ file, error }, 'failed to load a tour');
       }
     }
     this.known = known;
@@ -37,23 +40,29 @@ export class Tours {
     return [...this.known].map(([id, tour]) => ({ id, tour }));
   }
 
-  /** Errors: `tours/unknown`. */
+  /**
+   * Returns the tour with the given id.
+   * @throws `tours/unknown`
+   */
   get(id: string): Tour {
     const tour = this.known.get(id);
     if (tour === undefined) throw tourErrors('unknown', { id });
     return tour;
   }
 
-  /** Reads its file again; one that cannot be used changes nothing. Errors: `tours/unknown`, `tours/malformed`. */
+  /**
+   * Reloads a tour from its file. If the file is invalid, the loaded tour is unchanged.
+   * @throws `tours/unknown`, `tours/malformed`
+   */
   async reload(id: string): Promise<Tour> {
     const file = (await this.files()).get(id);
-    const tour = file === undefined ? OWN.get(id) : await this.read(file);
+    const tour = file === undefined ? BUILT_IN.get(id) : await this.read(file);
     if (tour) this.known.set(id, tour);
     else this.known.delete(id);
     return this.get(id);
   }
 
-  /** By id. */
+  /** Returns the paths of the tour files, by tour id. */
   private async files(): Promise<Map<string, string>> {
     const { folder } = this.options;
     if (folder === null) return new Map();
@@ -66,7 +75,7 @@ export class Tours {
         }),
       );
     } catch (error) {
-      this.deps.log.warn({ folder, error }, 'the folder of tours cannot be read');
+      this.deps.log.warn({ folder, error }, 'failed to read the tours folder');
       return new Map();
     }
   }

@@ -1,25 +1,27 @@
 /**
- * What resumable uploads are here and what is still to come of them. One may be declared in a moment and sent for days, so
- * what was declared counts, not only what arrived: for each account by number and size, and for the disk as space that is
- * spoken for. Memory only; after a start the folder says the same (`restore`).
- *
- * An upload of which nothing came for an hour holds no space until it goes on, or a declaration alone would keep everybody
- * else out for days.
+ * Tracks this node's resumable uploads and their outstanding bytes. An upload can take days, so its declared size
+ * counts towards the account's limits and reserves disk space. The state is in memory, and is rebuilt from the folder
+ * at startup (`restore`).
+ * An upload that is idle for an hour loses its reservation until it resumes; otherwise a declaration alone could block
+ * other users for days.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { uploadErrors } from '../datasets/errors.js';
 
 export interface DeclaredUpload {
   account: string;
-  /** Undefined: its sender does not know yet. */
+  /** Declared size in bytes; undefined if the client has not declared it yet. */
   size: number | undefined;
   arrived: number;
-  /** When the last byte came, or it was begun. */
+  /** When the upload last received data, or was created or resumed. */
   movedAtMs: number;
 }
 
 export interface DeclaredUploadsOptions {
-  /** Not finished or not used. A collection is sent file by file and used at the end. */
+  /**
+   * Maximum number of unfinished or unused uploads per account. A collection's files stay unused until all are
+   * uploaded.
+   */
   perAccountMax: number;
   bytesPerAccountMax: number;
   uploadsMax: number;
@@ -35,17 +37,20 @@ export class DeclaredUploads {
     private readonly options: DeclaredUploadsOptions,
   ) {}
 
-  /** Errors: `uploads/too-many`, `uploads/too-much`, `uploads/too-many-here`. */
+  /**
+   * Registers a new upload, enforcing the limits of the account and the node.
+   * @throws `uploads/too-many`, `uploads/too-much`, `uploads/too-many-here`
+   */
   declare(id: string, account: string, size: number | undefined): void {
     const { perAccountMax, uploadsMax } = this.options;
     const count = this.of(account).length;
     if (count >= perAccountMax) throw uploadErrors('too-many', { max: perAccountMax });
     if (this.uploads.size >= uploadsMax) throw uploadErrors('too-many-here', { max: uploadsMax });
-    this.refuseTooMuch(account, size ?? 0);
+    this.checkAccountLimit(account, size ?? 0);
     this.restore(id, { account, size, arrived: 0, movedAtMs: this.deps.clock.now() });
   }
 
-  /** As it is on disk, whatever it comes to. */
+  /** Registers an upload that already exists on disk, without enforcing limits. */
   restore(id: string, upload: DeclaredUpload): void {
     this.uploads.set(id, upload);
   }
@@ -72,18 +77,19 @@ export class DeclaredUploads {
   }
 
   /**
-   * How much has to be free for it to go on, besides what it holds already: all that is to come of it when it holds
-   * nothing any more, or has its size only now. Error: `uploads/too-much`.
+   * Returns the extra bytes to reserve for an upload to resume. Non-zero if its reservation lapsed or its size is newly
+   * declared.
+   * @throws `uploads/too-much`
    */
   moreSpaceFor(id: string, size: number | undefined): number {
     const upload = this.uploads.get(id);
     if (upload === undefined) return 0;
     const next = { ...upload, size: upload.size ?? size };
-    if (upload.size === undefined) this.refuseTooMuch(upload.account, weight(next) - weight(upload));
-    return toCome(next) - (this.holdsSpace(upload) ? toCome(upload) : 0);
+    if (upload.size === undefined) this.checkAccountLimit(upload.account, chargedBytes(next) - chargedBytes(upload));
+    return remainingBytes(next) - (this.holdsSpace(upload) ? remainingBytes(upload) : 0);
   }
 
-  /** From now on it holds space again, for the size that it has now. */
+  /** Marks an upload as resumed, which renews its disk space reservation. */
   goesOn(id: string, size: number | undefined): void {
     const upload = this.uploads.get(id);
     if (upload === undefined) return;
@@ -91,10 +97,10 @@ export class DeclaredUploads {
     upload.movedAtMs = this.deps.clock.now();
   }
 
-  /** Declared, not arrived, and holding space. */
+  /** Returns the reserved disk space: the bytes that active uploads have declared but not yet sent. */
   bytesToCome(): number {
     let sum = 0;
-    for (const upload of this.uploads.values()) if (this.holdsSpace(upload)) sum += toCome(upload);
+    for (const upload of this.uploads.values()) if (this.holdsSpace(upload)) sum += remainingBytes(upload);
     return sum;
   }
 
@@ -102,9 +108,9 @@ export class DeclaredUploads {
     return this.deps.clock.now() - movedAtMs < SPACE_HELD_MS;
   }
 
-  private refuseTooMuch(account: string, more: number): void {
+  private checkAccountLimit(account: string, more: number): void {
     const { bytesPerAccountMax } = this.options;
-    const had = this.of(account).reduce((sum, upload) => sum + weight(upload), 0);
+    const had = this.of(account).reduce((sum, upload) => sum + chargedBytes(upload), 0);
     const bytes = had + more;
     if (bytes > bytesPerAccountMax) throw uploadErrors('too-much', { bytes, max: bytesPerAccountMax });
   }
@@ -114,11 +120,11 @@ export class DeclaredUploads {
   }
 }
 
-function toCome(upload: DeclaredUpload): number {
-  return weight(upload) - upload.arrived;
+function remainingBytes(upload: DeclaredUpload): number {
+  return chargedBytes(upload) - upload.arrived;
 }
 
-/** What it counts for its account. */
-function weight({ size, arrived }: DeclaredUpload): number {
+/** Returns the number of bytes that an upload counts towards its account's limit. */
+function chargedBytes({ size, arrived }: DeclaredUpload): number {
   return Math.max(size ?? 0, arrived);
 }

@@ -1,6 +1,6 @@
 /**
- * Uploads of accounts that change their home: what leaves with an account, and what is brought here when its owner asks for
- * it. How one travels is carried-uploads.ts.
+ * Coordinates the uploads of accounts that change their home node: hands them over when an account leaves, and fetches
+ * them on request after it arrives. `CarriedUploads` transfers each upload.
  */
 import type { FileStore } from '@tus/file-store';
 import { Upload } from '@tus/server';
@@ -12,48 +12,51 @@ import { CarriedUploads, type CarriedUploadsDeps } from './carried-uploads.js';
 import type { DeclaredUploads } from './declared-uploads.js';
 
 export type Carrying = Omit<CarriedUploadsDeps, 'clock'> & {
-  /** Waits while the account leaves; rejects when it has gone. Without it, who asks meanwhile is told to come again. */
+  /**
+   * Waits during an account's handover, and rejects if it has moved. If absent, requests during a handover must be
+   * retried.
+   */
   whenHere?: (account: string) => Promise<void>;
 };
 
 export interface MovingUploadsDeps {
-  /** Without it uploads stay. */
+  /** Dependencies for transferring uploads. If undefined, uploads do not move with their account. */
   carrying: Carrying | undefined;
   store: FileStore;
   declared: DeclaredUploads;
-  /** Ends what sends bytes for the account, and waits for what uses them. */
+  /** Aborts the account's upload requests, and waits for requests that have claimed an upload. */
   hush: (account: string) => Promise<void>;
   freeBytes: () => Promise<number>;
-  /** Throws when so many bytes have no place. */
+  /** Throws if there is not enough disk space for `size` more bytes. */
   admitBytes: (size: number, free: number) => void;
   background: Background;
   clock: Clock;
 }
 
-/** A request waits so long for an upload that comes from elsewhere; it comes all the same. */
-const BRING_WAIT_MS = 15_000;
-const BRING_MS = 60 * 60 * 1000;
-/** For an account that is just leaving. */
+/** How long a request waits for an upload to be fetched from another node. The fetch continues after the timeout. */
+const FETCH_WAIT_MS = 15_000;
+const FETCH_TIMEOUT_MS = 60 * 60 * 1000;
+/** How long a request waits for an account's handover to finish. */
 const MOVE_WAIT_MS = 10_000;
-const MOVE_LOOK_MS = 100;
+const MOVE_POLL_MS = 100;
 
 export class MovingUploads {
   private readonly carried: CarriedUploads | undefined;
-  /** Uploads that are looked for, or on their way here from a former home, by account and id. */
-  private readonly coming = new Map<string, Promise<void>>();
-  /** Accounts that go to another home, or have gone. */
+  /** Lookups and fetches of uploads from former home nodes that are in progress, by `account/id`. */
+  private readonly fetching = new Map<string, Promise<void>>();
+  /** Accounts that are moving, or have moved, to another home node. */
   private readonly leaving = new Set<string>();
 
   constructor(
     private readonly deps: MovingUploadsDeps,
-    /** `accountField`: of an upload's metadata, whose it is. */
+    /** `accountField` is the upload metadata key that holds the owner's account id. */
     private readonly options: { keepMs: number; accountField: string },
   ) {
     const { carrying, clock } = deps;
     if (carrying) this.carried = new CarriedUploads({ ...carrying, clock }, options);
   }
 
-  /** Those that came before this start, and are not used yet, take their space. */
+  /** At startup, registers the uploads whose transfer was interrupted, so that they count towards the limits. */
   async restore(): Promise<void> {
     const { store, declared } = this.deps;
     for (const { id, file } of (await this.carried?.recover(store)) ?? []) {
@@ -63,8 +66,8 @@ export class MovingUploads {
   }
 
   /**
-   * The account goes to another home, and with it every upload that is not used yet, finished or not. From here on nothing is
-   * taken for her, until `stay`: what was acknowledged to her sender is what the next home knows.
+   * Hands over all unused uploads of an account that is moving to another home node. Further upload data is rejected
+   * until `stay` is called, so the new home node has everything that was acknowledged to the client.
    */
   async leave(account: string, signal: AbortSignal): Promise<void> {
     if (this.carried === undefined) return;
@@ -72,17 +75,17 @@ export class MovingUploads {
     const { store, declared, hush } = this.deps;
     await orAborted(hush(account), signal);
     for (const id of declared.idsOf(account)) {
-      const coming = this.coming.get(`${account}/${id}`);
+      const coming = this.fetching.get(`${account}/${id}`);
       if (coming !== undefined) await orAborted(coming, signal).catch(() => {});
       signal.throwIfAborted();
-      const upload = (await store.getUpload(id).catch(() => undefined)) ?? (await this.halfGiven(account, id));
+      const upload = (await store.getUpload(id).catch(() => undefined)) ?? (await this.findInterrupted(account, id));
       if (upload !== undefined) await this.carried.give(store, account, upload, signal);
       declared.forget(id);
     }
   }
 
-  /** The account was about to go once before, and this is a blob since then. */
-  private async halfGiven(account: string, id: string): Promise<Upload | undefined> {
+  /** Returns an upload that an earlier, unfinished handover already converted to a blob. */
+  private async findInterrupted(account: string, id: string): Promise<Upload | undefined> {
     const file = await this.carried?.find(this.deps.store, account, id);
     return (
       file &&
@@ -95,7 +98,10 @@ export class MovingUploads {
     );
   }
 
-  /** It did not go, or has come back. What was made ready for another home is taken back when it is asked for. */
+  /**
+   * Accepts an account's uploads again, after a cancelled move or a return. Handed-over uploads are restored on
+   * request.
+   */
   stay(account: string): void {
     this.leaving.delete(account);
   }
@@ -104,14 +110,18 @@ export class MovingUploads {
     this.leaving.clear();
   }
 
-  /** Errors: `uploads/moving`. */
+  /**
+   * Checks that the account is not moving to another node.
+   * @throws `uploads/moving`
+   */
   assertStays(account: string): void {
     if (this.leaving.has(account)) throw uploadErrors('moving');
   }
 
   /**
-   * An account that is just leaving is elsewhere in a moment, or stays: who asks for her uploads is not refused but waits, so
-   * that the network's address can send the request to the new home. Errors: `uploads/moving`, those of `whenHere`.
+   * Waits for an account's handover to complete or be cancelled. Requests wait instead of failing, so that the gateway
+   * can resend them to the new home node.
+   * @throws `uploads/moving`, and the errors of `whenHere`
    */
   async whenSettled(account: string): Promise<void> {
     const { clock, carrying } = this.deps;
@@ -119,25 +129,26 @@ export class MovingUploads {
     while (this.leaving.has(account)) {
       if (carrying?.whenHere === undefined || clock.monotonic() >= end) throw uploadErrors('moving');
       await carrying.whenHere(account);
-      if (this.leaving.has(account)) await sleep(clock, MOVE_LOOK_MS);
+      if (this.leaving.has(account)) await sleep(clock, MOVE_POLL_MS);
     }
   }
 
   /**
-   * What came along from a former home is put here when it is asked for.
-   * Errors: `uploads/moving`, `uploads/arriving` when it takes long, those of `admitBytes`, and that no holder can be reached.
+   * Fetches an upload that a former home node handed over, if there is one with this id.
+   * @throws `uploads/moving`, `uploads/arriving` on timeout, the errors of `admitBytes`, or an error if no holder is
+   * reachable
    */
   async bring(account: string, id: string): Promise<void> {
     this.assertStays(account);
     const name = `${account}/${id}`;
-    let coming = this.coming.get(name);
+    let coming = this.fetching.get(name);
     if (coming === undefined) {
-      coming = this.fetch(account, id).finally(() => this.coming.delete(name));
-      this.coming.set(name, coming);
+      coming = this.fetch(account, id).finally(() => this.fetching.delete(name));
+      this.fetching.set(name, coming);
     }
     const arriving = coming;
     const late = () => uploadErrors('arriving', { id });
-    await within(this.deps.clock, BRING_WAIT_MS, undefined, (limit) => orAborted(arriving, limit, late));
+    await within(this.deps.clock, FETCH_WAIT_MS, undefined, (limit) => orAborted(arriving, limit, late));
   }
 
   private async fetch(account: string, id: string): Promise<void> {
@@ -149,9 +160,9 @@ export class MovingUploads {
     admitBytes(size ?? arrived, await freeBytes());
     declared.restore(id, { account, size, arrived, movedAtMs: clock.now() });
     await new Promise<void>((resolve, reject) =>
-      background.run('bring an upload from a former home', async (signal) => {
+      background.run('fetch an upload from a former home node', async (signal) => {
         const take = (limit: AbortSignal) => carried.take(store, account, id, file, limit);
-        await within(clock, BRING_MS, signal, take).then(resolve, reject);
+        await within(clock, FETCH_TIMEOUT_MS, signal, take).then(resolve, reject);
       }),
     );
   }

@@ -1,11 +1,9 @@
 /**
- * Files on their way in. Resumable ones speak TUS 1.0 (tus.io) through @tus/server; files inside a form are streamed to
- * the same folder. A file is handed on only when all of it is here, to its owner alone, and once: it is moved into
- * `claimed/` first, so that two requests cannot both take it.
- *
- * When an account goes to another home, its uploads go with it (moving-uploads.ts).
- *
- * Not here: sniffing, conversion, hashing. A job does these (`JobService.submitFetch`), with the file's path.
+ * This folder receives uploaded files. This file is the upload service. Resumable uploads use TUS 1.0 (tus.io) through
+ * @tus/server; multipart form files are streamed to the same folder. A file can be claimed only when complete, only by
+ * its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
+ * their account to a new home node (`MovingUploads`).
+ * Sniffing, conversion and hashing are done later, by a job (`JobService.submitFetch`).
  */
 
 import { createWriteStream } from 'node:fs';
@@ -29,55 +27,60 @@ import { handleTusRequest, type TusError, toTusError, uploadNotFound } from './t
 
 export interface UploadsDeps {
   clock: Clock;
-  /** Decides what has expired; see CautiousClock. It may lag, so times of use come from `clock`. */
+  /**
+   * Clock for deciding which uploads have expired; see `CautiousClock`. It may lag, so timestamps come from `clock`.
+   */
   expiryClock?: Pick<Clock, 'now'>;
   random: Random;
   log: Logger;
-  /** Free bytes of the disk that holds the folder; a test may fill it. */
+  /** Returns the free bytes on the folder's disk. Tests override this to simulate a full disk. */
   freeBytes?: (folder: string) => Promise<number>;
-  /** How uploads change their home; without it they stay. */
+  /** Dependencies for moving uploads to a new home node. If absent, uploads do not move. */
   carrying?: Carrying;
 }
 
 export interface UploadsOptions {
-  /** `<data folder>/uploads`. */
+  /** Folder for uploaded files: `<data folder>/uploads`. */
   folder: string;
   sizeMaxBytes: number;
   minFreeBytes: number;
 }
 
-/** A complete file of the caller's, hers to hand on. */
+/** A completely uploaded file that a request has claimed and can pass to a job. */
 export interface UploadedFile {
   path: string;
   name: string;
   size: number;
-  /** Puts it back: the request that took it was refused. */
+  /** Releases the file because the request that claimed it was rejected. */
   release(): Promise<void>;
-  /** It is a job's from here on. One of the two is called. */
+  /** Reports that a job now owns the file. Call either this or `release`. */
   accepted?(): void;
 }
 
-/** Where clients find it; both with and without a trailing slash. */
+/** URL path of the TUS endpoint, served with and without a trailing slash. */
 export const UPLOAD_PATH = '/api/upload/resumable_upload';
-/** Ends the name of a form's file that is not whole yet. */
+/** File name suffix of a multipart upload that is still being received. */
 const PART = '.part';
-/** An upload that nobody finished or used is removed after this long. */
+/** Days after which an unfinished or unused upload is removed. */
 const KEEP_DAYS = 7;
-/** A taken file belongs to a job, which removes it; this is for files whose request died before the job was accepted. */
+/**
+ * Days after which a claimed file is removed. Its job normally removes it, unless the request died before creating the
+ * job.
+ */
 const KEEP_CLAIMED_DAYS = 90;
 const DAY_MS = 24 * 60 * 60 * 1000;
 const SWEEP_INTERVAL_MS = 60 * 60 * 1000;
 const FORM_FILE_NAME_MAX = 255;
 const PER_ACCOUNT_MAX = 500;
-/** All uploads of an account together, in largest single ones: a pair of files, and the pair after it. */
+/** An account's total upload limit, as a multiple of the maximum file size. Enough for two pairs of files. */
 const LARGEST_PER_ACCOUNT = 4;
 const UPLOADS_MAX = 50_000;
 const UPLOAD_ID = /^[0-9a-f]{32}$/;
-/** In an upload's metadata: whose it is. */
+/** Upload metadata key that holds the owner's account id. */
 const ACCOUNT = 'galaxyAccount';
 
-/** A request and its account; and its upload, once that is known to be its account's. */
-interface Visit {
+/** A TUS request in progress. `id` is set once the upload is verified to belong to the account. */
+interface RequestContext {
   account: string;
   id?: string;
   request: IncomingMessage;
@@ -89,17 +92,17 @@ export class Uploads implements Part {
   private readonly store: FileStore;
   private readonly incoming: string;
   private readonly claimed: string;
-  private readonly declared: DeclaredUploads;
-  /** TUS's hooks see only the request. */
-  private readonly visits = new WeakMap<IncomingMessage, Visit>();
-  private readonly current = new Set<Visit>();
-  private readonly moving: MovingUploads;
-  /** Taken by a request that is not answered yet. */
+  private readonly reservations: DeclaredUploads;
+  /** Context of each request, for the TUS hooks, which receive only the request. */
+  private readonly contexts = new WeakMap<IncomingMessage, RequestContext>();
+  private readonly current = new Set<RequestContext>();
+  private readonly handover: MovingUploads;
+  /** Uploads claimed by requests that have not finished yet, by upload id. */
   private readonly claims = new Map<string, { account: string; ended: Promise<void> }>();
   private readonly background: Background;
   private cancelSweep: Cancel | undefined;
-  private closedFor: string | undefined;
-  /** Files inside forms. */
+  private closedReason: string | undefined;
+  /** Paths of the multipart form files being received. */
   private readonly receiving = new Set<string>();
 
   constructor(
@@ -109,7 +112,7 @@ export class Uploads implements Part {
     this.incoming = join(options.folder, 'incoming');
     this.claimed = join(options.folder, 'claimed');
     this.background = new Background(deps);
-    this.declared = new DeclaredUploads(deps, {
+    this.reservations = new DeclaredUploads(deps, {
       perAccountMax: PER_ACCOUNT_MAX,
       get bytesPerAccountMax() {
         return LARGEST_PER_ACCOUNT * options.sizeMaxBytes;
@@ -117,12 +120,12 @@ export class Uploads implements Part {
       uploadsMax: UPLOADS_MAX,
     });
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: KEEP_DAYS * DAY_MS });
-    this.moving = new MovingUploads(
+    this.handover = new MovingUploads(
       {
         carrying: deps.carrying,
         store: this.store,
-        declared: this.declared,
-        hush: (account) => this.hush(account),
+        declared: this.reservations,
+        hush: (account) => this.stopRequests(account),
         freeBytes: () => this.freeBytes(),
         admitBytes: (size, free) => this.admitBytes(size, free),
         background: this.background,
@@ -134,32 +137,32 @@ export class Uploads implements Part {
       path: UPLOAD_PATH,
       datastore: this.store,
       maxSize: () => options.sizeMaxBytes,
-      // Relative, so that it is right behind every proxy.
+      // A relative `Location` header is correct behind any proxy.
       relativeLocation: true,
       allowedOrigins: () => false,
       namingFunction: () => randomHex(this.deps.random, 16),
       getFileIdFromRequest: (_request, last) => (last !== undefined && UPLOAD_ID.test(last) ? last : undefined),
       onUploadCreate: async (request, upload) => {
-        const visit = this.visitOf(request);
-        await this.begin(upload.id, visit.account, upload.size);
-        visit.id = upload.id;
-        return { metadata: { ...upload.metadata, [ACCOUNT]: visit.account } };
+        const context = this.getContext(request);
+        await this.begin(upload.id, context.account, upload.size);
+        context.id = upload.id;
+        return { metadata: { ...upload.metadata, [ACCOUNT]: context.account } };
       },
       onIncomingRequest: async (request, id) => {
         if (request.method === 'POST') return;
-        const visit = this.visitOf(request);
-        await this.moving.bring(visit.account, id);
+        const context = this.getContext(request);
+        await this.handover.bring(context.account, id);
         const upload = await this.store.getUpload(id);
-        // Another account's upload is not even there.
-        if (upload.metadata?.[ACCOUNT] !== visit.account) throw uploadNotFound();
-        visit.id = id;
-        if (request.method === 'PATCH') await this.goOn(id, request.headers.get('upload-length'));
+        // Report another account's upload as not found.
+        if (upload.metadata?.[ACCOUNT] !== context.account) throw uploadNotFound();
+        context.id = id;
+        if (request.method === 'PATCH') await this.resume(id, request.headers.get('upload-length'));
       },
       onResponseError: (_request, error) => this.explain(error),
     });
-    this.tus.on(EVENTS.POST_RECEIVE, (_request, { id, offset }) => this.declared.arrived(id, offset));
-    // Before its sender knows that it is gone, and begins the next one.
-    this.tus.on(EVENTS.POST_TERMINATE, (_request, _response, id) => this.declared.forget(id));
+    this.tus.on(EVENTS.POST_RECEIVE, (_request, { id, offset }) => this.reservations.arrived(id, offset));
+    // Release the reservation before the client receives the response and starts its next upload.
+    this.tus.on(EVENTS.POST_TERMINATE, (_request, _response, id) => this.reservations.forget(id));
   }
 
   get sizeMaxBytes(): number {
@@ -169,7 +172,7 @@ export class Uploads implements Part {
   async start(): Promise<void> {
     await makeFolders(this.incoming);
     await makeFolders(this.claimed);
-    await this.dropHalves();
+    await this.removePartialFiles();
     await this.restore();
     this.cancelSweep = this.deps.clock.every(SWEEP_INTERVAL_MS, () => this.sweepInBackground());
     this.sweepInBackground();
@@ -180,60 +183,63 @@ export class Uploads implements Part {
     await this.background.stop();
   }
 
-  /** What has begun goes on, and nothing new is taken. */
+  /** Stops accepting new uploads. Uploads in progress continue. */
   close(reason: string): void {
-    this.closedFor = reason;
+    this.closedReason = reason;
   }
 
   reopen(): void {
-    this.closedFor = undefined;
-    this.moving.stayAll();
+    this.closedReason = undefined;
+    this.handover.stayAll();
   }
 
-  /** See `MovingUploads`. */
+  /** Hands over the unused uploads of an account that is moving to another home node. */
   leave(account: string, signal: AbortSignal): Promise<void> {
-    return this.moving.leave(account, signal);
+    return this.handover.leave(account, signal);
   }
 
   stay(account: string): void {
-    this.moving.stay(account);
+    this.handover.stay(account);
   }
 
   whenSettled(account: string): Promise<void> {
-    return this.moving.whenSettled(account);
+    return this.handover.whenSettled(account);
   }
 
-  /** Ends an erased account's uploads. The record of an upload holds the file's name, and outlives its use by a job. */
+  /**
+   * Deletes an erased account's uploads and their metadata files, which contain file names and outlive the upload's
+   * use.
+   */
   async erase(account: string): Promise<void> {
-    await this.hush(account);
+    await this.stopRequests(account);
     for (const name of await readdir(this.incoming)) {
       if (!name.endsWith('.json')) continue;
       const id = name.slice(0, -'.json'.length);
       if ((await this.store.configstore.get(id))?.metadata?.[ACCOUNT] !== account) continue;
       for (const folder of [this.incoming, this.claimed]) await rm(join(folder, id), { force: true });
       await rm(join(this.incoming, name), { force: true });
-      this.declared.forget(id);
+      this.reservations.forget(id);
     }
   }
 
-  /** Ends the account's requests that send bytes, and waits until those that use an upload are answered. */
-  private async hush(account: string): Promise<void> {
-    const visits = [...this.current].filter((visit) => visit.account === account);
+  /** Aborts the account's upload requests, and waits for the requests that have claimed an upload to finish. */
+  private async stopRequests(account: string): Promise<void> {
+    const visits = [...this.current].filter((context) => context.account === account);
     for (const { request } of visits) request.destroy();
     const claims = [...this.claims.values()].filter((claim) => claim.account === account);
     await Promise.all([...visits, ...claims].map(({ ended }) => ended));
   }
 
-  /** Uploads that no job has taken, finished or not: their bytes are on this disk alone. */
+  /** Number of uploads, finished or not, that no job has claimed. Their content exists only on this node. */
   get unused(): number {
-    return this.declared.size + this.receiving.size;
+    return this.reservations.size + this.receiving.size;
   }
 
   hasUnused(account: string): boolean {
-    return this.declared.idsOf(account).length > 0;
+    return this.reservations.idsOf(account).length > 0;
   }
 
-  /** The requests that are sending bytes now, and how many of them still are. */
+  /** Takes a snapshot of the upload requests in progress. `left` is the number of them that are still running. */
   underWay(): { readonly left: number } {
     const { current, receiving } = this;
     const [visits, forms] = [[...current], [...receiving]];
@@ -244,30 +250,30 @@ export class Uploads implements Part {
     };
   }
 
-  /** Answers one TUS request of `account` on the raw connection. */
+  /** Handles one TUS request of `account` on the raw connection. */
   async handle(account: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { ended, end } = ending();
-    const visit: Visit = { account, request, ended };
-    this.visits.set(request, visit);
-    this.current.add(visit);
+    const { ended, end } = createCompletion();
+    const context: RequestContext = { account, request, ended };
+    this.contexts.set(request, context);
+    this.current.add(context);
     try {
       await handleTusRequest(this.tus, request, response);
     } finally {
-      if (visit.id !== undefined) await this.settle(visit.id);
-      this.current.delete(visit);
+      if (context.id !== undefined) await this.settle(context.id);
+      this.current.delete(context);
       end();
     }
   }
 
   /**
-   * Takes a finished upload for use.
-   * Errors: `uploads/not-found`, `uploads/incomplete`, `uploads/moving`, `uploads/arriving`.
+   * Claims a finished upload for exclusive use by a job.
+   * @throws `uploads/not-found`, `uploads/incomplete`, `uploads/moving`, `uploads/arriving`
    */
   async claim(account: string, id: string, name?: string): Promise<UploadedFile> {
     const missing = () => uploadErrors('not-found', { id, days: KEEP_DAYS });
     if (!UPLOAD_ID.test(id)) throw missing();
     await this.whenSettled(account);
-    await this.moving.bring(account, id);
+    await this.handover.bring(account, id);
     const upload = await this.store.getUpload(id).catch(() => undefined);
     if (upload === undefined || upload.metadata?.[ACCOUNT] !== account) throw missing();
     if (upload.size === undefined || upload.offset !== upload.size) {
@@ -275,41 +281,41 @@ export class Uploads implements Part {
     }
     const from = join(this.incoming, id);
     const path = join(this.claimed, id);
-    // The rename decides: of two requests for one upload, one finds nothing to move.
+    // The rename is atomic, so only one of two concurrent claims succeeds.
     await rename(from, path).catch((cause: unknown) => {
       throw uploadErrors('not-found', { id, days: KEEP_DAYS }, { cause });
     });
-    const { ended, end } = ending();
+    const { ended, end } = createCompletion();
     this.claims.set(id, { account, ended });
     const settle = () => {
       this.claims.delete(id);
       end();
     };
-    const declared = this.declared.forget(id);
+    const declared = this.reservations.forget(id);
     const release = async () => {
       try {
         await rename(path, from);
-        if (declared !== undefined) this.declared.restore(id, declared);
+        if (declared !== undefined) this.reservations.restore(id, declared);
       } finally {
         settle();
       }
     };
     try {
       await this.touch(path);
-      // Whoever is told that the job was accepted must find the file after a power cut.
+      // Once the job is reported as accepted, its file must survive a power failure.
       await syncPath(path);
       await syncPath(this.claimed);
     } catch (error) {
       await release();
       throw error;
     }
-    const called = name || upload.metadata?.filename || 'Uploaded file';
-    return { path, name: called, size: upload.size, release, accepted: settle };
+    const fileName = name || upload.metadata?.filename || 'Uploaded file';
+    return { path, name: fileName, size: upload.size, release, accepted: settle };
   }
 
   /**
-   * Takes a file out of a form. Nothing remains of one that did not arrive whole.
-   * Errors: `uploads/too-large`, `uploads/no-space`, `uploads/space-taken`, `uploads/interrupted`, `uploads/closed`.
+   * Saves a file from a multipart form. An incomplete file is deleted.
+   * @throws `uploads/too-large`, `uploads/no-space`, `uploads/space-taken`, `uploads/interrupted`, `uploads/closed`
    */
   async receive(name: string, source: AsyncIterable<Uint8Array>): Promise<UploadedFile> {
     await this.admit(0);
@@ -340,50 +346,59 @@ export class Uploads implements Part {
     return { path, name: name.slice(0, FORM_FILE_NAME_MAX) || 'Uploaded file', size, release: discard };
   }
 
-  /** Errors: `uploads/closed`, `uploads/no-space`, `uploads/space-taken`. */
+  /**
+   * Checks that the node is accepting uploads and has space for `size` bytes.
+   * @throws `uploads/closed`, `uploads/no-space`, `uploads/space-taken`
+   */
   private async admit(size: number): Promise<void> {
-    if (this.closedFor !== undefined) throw uploadErrors('closed', { reason: this.closedFor });
+    if (this.closedReason !== undefined) throw uploadErrors('closed', { reason: this.closedReason });
     this.admitBytes(size, await this.freeBytes());
   }
 
-  /** Not async: of two that ask at once, the second finds what the first has taken. */
+  /**
+   * Throws if `size` more bytes do not fit on disk. Synchronous, so that concurrent uploads see each other's
+   * reservations.
+   */
   private admitBytes(size: number, free: number): void {
     const left = free - size - this.options.minFreeBytes;
     if (left < 0) throw uploadErrors('no-space', { free });
-    const bytesToCome = this.declared.bytesToCome();
+    const bytesToCome = this.reservations.bytesToCome();
     if (left < bytesToCome) throw uploadErrors('space-taken', { free, toCome: bytesToCome });
   }
 
   private async begin(id: string, account: string, size: number | undefined): Promise<void> {
-    if (this.closedFor !== undefined) throw uploadErrors('closed', { reason: this.closedFor });
+    if (this.closedReason !== undefined) throw uploadErrors('closed', { reason: this.closedReason });
     const free = await this.freeBytes();
-    // What begins after her uploads were packed would stay behind.
-    this.moving.assertStays(account);
+    // An upload that started after the account's uploads were handed over would be left on this node.
+    this.handover.assertStays(account);
     this.admitBytes(size ?? 0, free);
-    this.declared.declare(id, account, size);
+    this.reservations.declare(id, account, size);
   }
 
-  /** `length`: what its sender has just come to know. */
-  private async goOn(id: string, length: string | null): Promise<void> {
+  /**
+   * Reserves disk space for a resumed upload. `length` is the `Upload-Length` header, if the client declares the size
+   * late.
+   */
+  private async resume(id: string, length: string | null): Promise<void> {
     const size = length !== null && Number(length) <= this.options.sizeMaxBytes ? Number(length) : undefined;
     const free = await this.freeBytes();
-    const more = this.declared.moreSpaceFor(id, size);
-    // One that holds its space goes on whatever others have declared.
+    const more = this.reservations.moreSpaceFor(id, size);
+    // An upload that still has its reservation continues regardless of other reservations.
     if (more > 0) this.admitBytes(more, free);
     else if (free < this.options.minFreeBytes) throw uploadErrors('no-space', { free });
-    this.declared.goesOn(id, size);
+    this.reservations.goesOn(id, size);
   }
 
-  /** What is there of it after a request: all that came, or nothing when it was removed or could not be begun. */
+  /** Updates an upload's reservation after a request, or drops it if the upload was removed or never created. */
   private async settle(id: string): Promise<void> {
     const upload = await this.store.getUpload(id).catch(() => undefined);
-    if (upload === undefined) this.declared.forget(id);
-    else this.declared.arrived(id, upload.offset);
+    if (upload === undefined) this.reservations.forget(id);
+    else this.reservations.arrived(id, upload.offset);
   }
 
-  /** Those that were begun before this start count as well. */
+  /** Registers the uploads left by an earlier process, so that they count towards the limits. */
   private async restore(): Promise<void> {
-    await this.moving.restore();
+    await this.handover.restore();
     for (const id of await readdir(this.incoming)) {
       if (!UPLOAD_ID.test(id)) continue;
       const upload = await this.store.getUpload(id).catch(() => undefined);
@@ -391,7 +406,7 @@ export class Uploads implements Part {
       const account = upload?.metadata?.[ACCOUNT];
       if (upload === undefined || info === undefined || !account) continue;
       const { size, offset: arrived } = upload;
-      this.declared.restore(id, { account, size, arrived, movedAtMs: info.mtimeMs });
+      this.reservations.restore(id, { account, size, arrived, movedAtMs: info.mtimeMs });
     }
   }
 
@@ -399,10 +414,10 @@ export class Uploads implements Part {
     return (this.deps.freeBytes ?? freeBytesOf)(this.options.folder);
   }
 
-  private visitOf(request: { runtime?: { node?: { req: unknown } } }): Visit {
-    const visit = this.visits.get(request.runtime?.node?.req as IncomingMessage);
-    if (visit === undefined) throw new Error('an upload request without an account');
-    return visit;
+  private getContext(request: { runtime?: { node?: { req: unknown } } }): RequestContext {
+    const context = this.contexts.get(request.runtime?.node?.req as IncomingMessage);
+    if (context === undefined) throw new Error('the upload request has no associated account');
+    return context;
   }
 
   private async explain(error: Error | TusError): Promise<TusError | undefined> {
@@ -429,8 +444,8 @@ export class Uploads implements Part {
     return cause;
   }
 
-  /** What a form was sending when an earlier process died: nobody can go on with it. */
-  private async dropHalves(): Promise<void> {
+  /** Deletes partial multipart uploads left by an earlier process, which cannot be resumed. */
+  private async removePartialFiles(): Promise<void> {
     for (const name of await readdir(this.claimed)) {
       if (name.endsWith(PART)) await rm(join(this.claimed, name), { force: true });
     }
@@ -442,7 +457,7 @@ export class Uploads implements Part {
     });
   }
 
-  /** Removes what nobody finished or used in time. Returns how many files that was. */
+  /** Removes expired uploads, and returns the number of files removed. */
   async sweep(): Promise<number> {
     let removed = 0;
     for (const [folder, days] of [
@@ -454,16 +469,16 @@ export class Uploads implements Part {
         const path = join(folder, name);
         const info = await stat(path).catch(() => undefined);
         if (info === undefined || !info.isFile() || info.mtimeMs >= oldest) continue;
-        // The record of a resumable upload is as old as its beginning; it goes when its file does.
+        // An upload's metadata file dates from its creation, so it only expires together with the data file.
         const file = name.endsWith('.json') ? path.slice(0, -'.json'.length) : undefined;
         const fresh = file && (await stat(file).catch(() => undefined));
         if (fresh && fresh.mtimeMs >= oldest) continue;
         await rm(path, { force: true });
-        if (folder === this.incoming) this.declared.forget(name);
+        if (folder === this.incoming) this.reservations.forget(name);
         removed += 1;
       }
     }
-    if (removed > 0) this.deps.log.info({ removed }, 'abandoned uploads removed');
+    if (removed > 0) this.deps.log.info({ removed }, 'removed abandoned uploads');
     return removed;
   }
 
@@ -478,7 +493,7 @@ export class Uploads implements Part {
   }
 }
 
-function ending(): { ended: Promise<void>; end: () => void } {
+function createCompletion(): { ended: Promise<void>; end: () => void } {
   let end = () => {};
   const ended = new Promise<void>((resolve) => {
     end = resolve;

@@ -1,6 +1,6 @@
 /**
- * The XML beside a visualisation, as Galaxy's client and the visualisation itself read it: what it is called, which data
- * it shows, and the forms of its settings. The forms are passed on as they stand, elements as JSON.
+ * Parses a visualisation plugin's XML file: its name, the data that it can show, and its settings forms. The forms are
+ * converted to JSON and passed to Galaxy's client and the plugin otherwise unchanged.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { elements, isElement, parseXml, type XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
@@ -12,9 +12,9 @@ export interface DataTest {
 }
 
 export interface Plugin {
-  /** Its name in its package and in addresses. */
+  /** The plugin's identifier, as used in its package and in URLs. */
   name: string;
-  /** What a person reads. */
+  /** The plugin's display name. */
   title: string;
   description: string;
   embeddable: boolean;
@@ -23,7 +23,7 @@ export interface Plugin {
   tags: string[];
   dataSources: { modelClass: string; tests: DataTest[] }[];
   params: Record<string, { type: string; required: boolean; default?: string | null }>;
-  /** Paths of its script and its style, from its own folder. */
+  /** Paths of the plugin's script and stylesheet, relative to its folder. */
   entry: { src?: string; css?: string };
   specs: JsonObject | null;
   settings: JsonValue[] | null;
@@ -32,16 +32,17 @@ export interface Plugin {
 }
 
 /**
- * Undefined when it is switched off. `notShown`: extensions that it names in vain. Errors: `toolbox/wrapper` for what is no
- * such XML.
+ * Parses a plugin's XML; undefined if the plugin is disabled. `unsupported` lists datatypes that it declares but cannot
+ * show.
+ * @throws `toolbox/wrapper` if the XML is invalid
  */
 export function readPlugin(
   name: string,
   source: string,
   file: string,
-  notShown: readonly string[] = [],
+  unsupported: readonly string[] = [],
 ): Plugin | undefined {
-  // The document type that some of them name is not read by anybody.
+  // Strip the DOCTYPE that some plugins declare; it is not used.
   const root = parseXml(source.replace(/<!DOCTYPE[^[>]*>/, ''), file);
   if (root.attributes.disabled !== undefined) return undefined;
   const part = (wanted: string) => elements(root, wanted)[0];
@@ -63,7 +64,7 @@ export function readPlugin(
       modelClass: textOf(elements(one, 'model_class')[0]),
       tests: elements(one, 'test').flatMap((test) => {
         const result = textOf(test);
-        return result === '' || notShown.includes(result)
+        return result === '' || unsupported.includes(result)
           ? []
           : [{ attr: test.attributes.test_attr ?? '', type: test.attributes.type ?? 'eq', result }];
       }),
@@ -77,7 +78,7 @@ export function readPlugin(
   };
 }
 
-/** Whether it can show a dataset of a history with this extension. */
+/** Whether the plugin can show a history dataset of this datatype. */
 export function shows(plugin: Plugin, extension: string): boolean {
   return plugin.dataSources.some(
     ({ modelClass, tests }) =>
@@ -98,7 +99,7 @@ function paramOf({ attributes }: XmlElement): Plugin['params'][string] {
     : { type, required: false, default: attributes.default ?? null };
 }
 
-/** The children, one after the other. A child whose own children bear its name is a list again. */
+/** Converts an element's children to a JSON array. A child whose own children share its name becomes a nested array. */
 function listOf(element: XmlElement): JsonValue[] {
   return elements(element).flatMap((child): JsonValue[] => {
     if (elements(child).length > 0) return [jsonOf(child)];
@@ -107,7 +108,7 @@ function listOf(element: XmlElement): JsonValue[] {
   });
 }
 
-/** Attributes and children by name; the last one of a name counts. */
+/** Converts an element's attributes and children to a JSON object. For duplicate names, the last one wins. */
 function objectOf(element: XmlElement): JsonObject {
   const result: JsonObject = { ...element.attributes };
   for (const child of elements(element)) {

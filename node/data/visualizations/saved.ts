@@ -1,6 +1,6 @@
 /**
- * Visualisations that users saved. What one shows is a revision and stays; the newest one counts. All of it is in the log
- * of its owner, so it goes with her.
+ * Visualisations saved by users. Each saved configuration is a permanent revision, and the newest one is current. They
+ * are stored in the owner's account log, so they move with the account.
  */
 import type { EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -14,13 +14,21 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { ShownThings, type ShownThingsDeps } from '../sharing/shareables.js';
 
 export const savedErrors = defineErrors('saved-visualizations', {
-  'not-found': { kind: 'not-found', say: 'There is no visualization with id {id} here.', mend: 'Check the id.' },
+  'not-found': {
+    kind: 'not-found',
+    say: 'There is no visualization with id {id} on this node.',
+    mend: 'Check the id.',
+  },
   'not-accessible': {
     kind: 'forbidden',
     say: 'Visualization is not accessible by user.',
-    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+    mend: 'If you were sent a link to the visualization, open that link first. Otherwise ask its owner to share it.',
   },
-  'not-owner': { kind: 'not-owner', say: 'You do not own this visualization.', mend: 'Save a copy and change that.' },
+  'not-owner': {
+    kind: 'not-owner',
+    say: 'You do not own this visualization.',
+    mend: 'Save a copy of the visualization and change the copy.',
+  },
   'names-private-data': {
     kind: 'forbidden',
     say: 'This visualization refers to data of yours that its author may not read, and sharing a copy would reveal that data.',
@@ -29,22 +37,22 @@ export const savedErrors = defineErrors('saved-visualizations', {
   'no-title': {
     kind: 'bad-request',
     say: 'A visualization needs a title.',
-    mend: 'Send a title that is not empty.',
+    mend: 'Enter a title.',
   },
   'too-large': {
     kind: 'too-large',
-    say: 'The settings of the visualization take {bytes} bytes, and {max} can be kept.',
-    mend: 'Put the data itself into a dataset, and name that.',
+    say: "The visualization's settings take {bytes} bytes, but at most {max} can be saved.",
+    mend: 'Store the data in a dataset and refer to it, instead of embedding it in the settings.',
   },
   'too-many': {
     kind: 'bad-request',
-    say: 'There are {max} visualizations already.',
-    mend: 'Change one of them.',
+    say: 'You already have the maximum of {max} saved visualizations.',
+    mend: 'Edit an existing visualization instead.',
   },
   'bad-slug': {
     kind: 'bad-request',
-    say: 'The address "{slug}" cannot be used, or another of your visualizations has it.',
-    mend: 'Choose another, of lower-case letters, digits and single hyphens.',
+    say: 'The identifier "{slug}" is invalid, or you already use it for another visualization.',
+    mend: 'Choose a different identifier, using lower-case letters, digits and single hyphens.',
   },
 });
 
@@ -55,18 +63,18 @@ export interface SavedVisualizationsDeps extends ShownThingsDeps {
 
 export interface SavedVisualization {
   record: VisualizationRecord;
-  /** Oldest first; at least one. */
+  /** The visualisation's revisions, oldest first. Never empty. */
   revisions: readonly VisualizationRevisionRecord[];
 }
 
 export type SavedChange = Omit<EntryPayload<'visualization.updated'>, 'id'>;
 
-/** Room for the rest of the entry. */
+/** Maximum size of a visualisation's configuration, leaving space for the rest of the log entry. */
 const CONFIG_BYTES_MAX = 60 * 1024;
 const SAVED_MAX = 10_000;
 
 export class SavedVisualizations {
-  /** Who else sees them. */
+  /** Sharing and access checks for saved visualisations. */
   readonly shown: ShownThings<'visualization'>;
 
   constructor(private readonly deps: SavedVisualizationsDeps) {
@@ -80,7 +88,7 @@ export class SavedVisualizations {
     });
   }
 
-  /** `ids`: only those. */
+  /** Lists the account's saved visualisations, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): SavedVisualization[] {
     const revisions = revisionsOf(view);
     return [...view.list('visualization')].flatMap((record) => {
@@ -89,7 +97,10 @@ export class SavedVisualizations {
     });
   }
 
-  /** Errors: `saved-visualizations/not-found`. */
+  /**
+   * Returns a saved visualisation with its revisions.
+   * @throws `saved-visualizations/not-found`
+   */
   get(view: AccountView, id: string): SavedVisualization {
     const record = view.get('visualization', id);
     const revisions = record && revisionsOf(view).get(id);
@@ -97,7 +108,10 @@ export class SavedVisualizations {
     return { record, revisions };
   }
 
-  /** Errors: `saved-visualizations/…`. */
+  /**
+   * Saves a new visualisation with its first revision.
+   * @throws `saved-visualizations/…`
+   */
   async create(
     account: string,
     given: SavedChange & { type: string; title: string },
@@ -116,7 +130,10 @@ export class SavedVisualizations {
     return this.get(view, id);
   }
 
-  /** Another revision only when what is shown, its title or its build is another. Errors: `saved-visualizations/…`. */
+  /**
+   * Updates a visualisation. Adds a revision only if its configuration, title or genome build changed.
+   * @throws `saved-visualizations/…`
+   */
   async update(
     account: string,
     id: string,
@@ -165,7 +182,7 @@ export class SavedVisualizations {
   }
 }
 
-/** By visualisation, in the order in which they were made. */
+/** Groups revisions by visualisation id, oldest first. */
 function revisionsOf(view: AccountView): Map<string, VisualizationRevisionRecord[]> {
   const found = new Map<string, VisualizationRevisionRecord[]>();
   for (const one of view.list('visualizationRevision')) {

@@ -1,7 +1,7 @@
 /**
- * What a visualisation begins with, when a dataset is opened in it. Most need the dataset alone. The genome browser asks a
- * server of others for a genome unless it is told one: here it gets the sequence that the data was made with, so that it
- * works without the internet, and shows the very genome. A network without places for its nodes gets a layout.
+ * Builds a visualisation's initial configuration for a dataset. Most need only the dataset id. The genome browser would
+ * fetch a genome from a third-party server, so it is given the reference from which the data was produced: this works
+ * offline and shows the exact genome. A network graph without node positions gets a layout.
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -9,21 +9,21 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { DatasetFacts } from '../datasets/facts.js';
 
-/** Finds a dataset, and the newest ones of a history that are sequences. */
+/** Dataset lookups for finding a reference genome: by id, and the newest sequence datasets of a history. */
 export interface GenomeSource {
   find(id: string): DatasetFacts | undefined;
   sequences(history: string): DatasetFacts[];
 }
 
-/** Tables of the node in which the genome browser looks for a build by itself. */
+/** Tool data tables in which the genome browser looks up a build by itself. */
 export const GENOME_TABLES = ['fasta_indexes', 'twobit'] as const;
 
-/** The value of that choice. */
+/** Form value of the genome browser's option to load a genome from a third-party server. */
 const REMOTE = 'igv';
 const SEQUENCES: ReadonlySet<string> = new Set(['fasta', 'twobit']);
-/** From an alignment to its reference are few jobs: sorting, merging, marking. */
+/** How many jobs to trace back from an alignment to its reference (through sorting, merging, duplicate marking). */
 const JOBS_BETWEEN_MAX = 6;
-/** The browser reads a sequence without an index whole. */
+/** Maximum size of a reference genome, because the browser loads an unindexed sequence completely. */
 const SEQUENCE_BYTES_MAX = 256 * 2 ** 20;
 
 export function startOf(
@@ -33,7 +33,7 @@ export function startOf(
   tables: Pick<DataTables, 'table'>,
 ): JsonObject {
   const plain = { dataset_id: facts.id };
-  if (name === 'cytoscape' && !hasPlaces(facts)) return { ...plain, settings: { layout_name: 'cose' } };
+  if (name === 'cytoscape' && !hasNodePositions(facts)) return { ...plain, settings: { layout_name: 'cose' } };
   const genome = name === 'igv' ? genomeFor(facts, source, tables) : undefined;
   if (genome === undefined) return plain;
   const { id, hid, extension, record } = genome;
@@ -44,23 +44,23 @@ export function startOf(
   };
 }
 
-/** Cytoscape writes where the nodes of a network were; other programs do not, and it would draw them one on the other. */
-function hasPlaces({ content }: DatasetFacts): boolean {
+/** Whether a network graph has node positions. Without them, Cytoscape would draw all nodes on top of each other. */
+function hasNodePositions({ content }: DatasetFacts): boolean {
   return /"position"\s*:/.test(content?.peek ?? '');
 }
 
 /**
- * Whether the genome browser has its genome from a history. Then no other server needs to be asked, and none is: it would be
- * told the names of her files. The form then offers no genomes of others; it does for a dataset with the name of a public build.
+ * Whether the genome browser uses a genome from a history. Third-party servers, which would learn the user's file
+ * names, are then not contacted, and the form does not offer their genomes.
  */
 export function needsNobody(name: string, { settings }: JsonObject): boolean {
   const source = isObject(settings) ? settings.source : undefined;
   return name === 'igv' && isObject(source) && source.origin === 'history';
 }
 
-/** The genome browser's form without the choice of a genome from elsewhere. */
+/** Removes the third-party genome option from the genome browser's settings form. */
 export function closedSettings(settings: readonly JsonObject[]): JsonObject[] {
-  const isHere = (choice: JsonValue) => !isObject(choice) || choice.value !== REMOTE;
+  const isLocal = (choice: JsonValue) => !isObject(choice) || choice.value !== REMOTE;
   return settings.map((setting) => {
     const { test_param: choices, cases } = setting;
     if (!isObject(choices) || !Array.isArray(choices.data) || !Array.isArray(cases)) return setting;
@@ -70,9 +70,9 @@ export function closedSettings(settings: readonly JsonObject[]): JsonObject[] {
       test_param: {
         ...choices,
         value: value === REMOTE ? 'history' : (value ?? null),
-        data: choices.data.filter(isHere),
+        data: choices.data.filter(isLocal),
       },
-      cases: cases.filter(isHere),
+      cases: cases.filter(isLocal),
     };
   });
 }
@@ -81,31 +81,31 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Undefined: the browser finds it in the node's tables, or knows it by its build. */
+/** Finds the dataset to use as reference genome. If undefined, the browser looks up the genome by its build. */
 export function genomeFor(
   facts: DatasetFacts,
   source: GenomeSource,
   tables: Pick<DataTables, 'table'>,
 ): DatasetFacts | undefined {
   if (SEQUENCES.has(facts.extension)) return facts;
-  const made = madeWith(facts, source);
-  if (made !== undefined) return made;
+  const upstream = findUpstreamReference(facts, source);
+  if (upstream !== undefined) return upstream;
   const build = facts.genomeBuild;
   if (build !== '?' && GENOME_TABLES.some((table) => tables.table(table)?.rows.some((row) => row.includes(build)))) {
     return undefined;
   }
   const sequences = source.sequences(facts.record.history).filter(isUsable);
-  const named = sequences.find((one) => speaksOf(facts, one));
+  const named = sequences.find((one) => mentionsSequence(facts, one));
   if (named !== undefined || build !== '?') return named;
   return sequences.length === 1 ? sequences[0] : undefined;
 }
 
-/** The sequence that went into the job that made it, or into one before. */
-function madeWith(facts: DatasetFacts, source: GenomeSource): DatasetFacts | undefined {
-  let made = [facts];
+/** Finds the reference sequence among the inputs of the dataset's job, or of upstream jobs. */
+function findUpstreamReference(facts: DatasetFacts, source: GenomeSource): DatasetFacts | undefined {
+  let upstream = [facts];
   const seen = new Set<string>();
-  for (let jobs = 0; jobs < JOBS_BETWEEN_MAX && made.length > 0; jobs++) {
-    const inputs = made.flatMap(({ job }) =>
+  for (let jobs = 0; jobs < JOBS_BETWEEN_MAX && upstream.length > 0; jobs++) {
+    const inputs = upstream.flatMap(({ job }) =>
       Object.entries(job?.inputs ?? {}).flatMap(([parameter, items]) =>
         items.flatMap(({ kind, id }) => {
           const found = kind === 'dataset' && !seen.has(id) ? source.find(id) : undefined;
@@ -117,7 +117,7 @@ function madeWith(facts: DatasetFacts, source: GenomeSource): DatasetFacts | und
     const sequences = inputs.filter(({ found }) => SEQUENCES.has(found.extension) && isUsable(found));
     const reference = sequences.find(({ parameter }) => /ref|genome/i.test(parameter)) ?? sequences[0];
     if (reference !== undefined) return reference.found;
-    made = inputs.map(({ found }) => found);
+    upstream = inputs.map(({ found }) => found);
   }
   return undefined;
 }
@@ -126,8 +126,8 @@ function isUsable({ state, deleted, purged, size }: DatasetFacts): boolean {
   return state === 'ok' && !deleted && !purged && size <= SEQUENCE_BYTES_MAX;
 }
 
-/** Whether the first sequence's name stands in the header of alignments, or at the beginning of a text. */
-function speaksOf(facts: DatasetFacts, sequence: DatasetFacts): boolean {
+/** Whether the name of the first sequence in `sequence` appears in the dataset's alignment header or peek. */
+function mentionsSequence(facts: DatasetFacts, sequence: DatasetFacts): boolean {
   const name = /^>(\S+)/m.exec(sequence.content?.peek ?? '')?.[1];
   if (name === undefined) return false;
   const { reference_names: names } = facts.metadata;
@@ -135,7 +135,9 @@ function speaksOf(facts: DatasetFacts, sequence: DatasetFacts): boolean {
   return (facts.content?.peek ?? '').split(/\s+/).includes(name);
 }
 
-/** `mayRead`: who looks at one dataset of others may not read all that they have beside it. */
+/**
+ * Creates a reference genome lookup filtered by `mayRead`, since access to one dataset does not imply access to others.
+ */
 export function genomeSource(
   datasets: {
     find(view: AccountView, id: string): DatasetFacts | undefined;

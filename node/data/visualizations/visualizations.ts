@@ -1,6 +1,7 @@
 /**
- * The visualisations that this node offers: those that are on its disk. What is missing is fetched in the background,
- * less and less often when that fails; until then, and for what a registry does not have, nothing is offered.
+ * This folder implements visualisation plugins and saved visualisations. This file is the registry of the plugins
+ * installed on this node. Missing plugins are downloaded in the background, with increasing delays after failures, and
+ * are not offered until installed.
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
@@ -23,38 +24,38 @@ import { type Plugin, readPlugin, shows } from './plugin-xml.js';
 export interface VisualizationsDeps {
   clock: Clock;
   log: Logger;
-  /** Tests hand in their own. */
+  /** Downloads the missing plugins. Tests override this. */
   fetch?: (options: FetchVisualizationsOptions) => Promise<{ fetched: number }>;
 }
 
 export interface VisualizationsOptions {
-  /** Where copies may be, best first; the first that can be written takes what is fetched. */
+  /** Folders to search for plugins, in order of preference. Downloads go to the first writable one. */
   folders: readonly string[];
-  /** By default all that are known to work. */
+  /** The plugin versions to offer. Defaults to all that are known to work. */
   pins?: readonly VisualizationPin[];
 }
 
-interface Offered {
+interface InstalledPlugin {
   plugin: Plugin;
-  /** Its `static/`. */
+  /** Path of the plugin's `static/` folder. */
   files: string;
   logo: string | null;
 }
 
 const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
-/** Datatypes that a visualisation names and then shows nothing of; tried with these versions. */
-const NOT_SHOWN: Readonly<Record<string, readonly string[]>> = {
-  // Its library has no reader for it.
+/** Datatypes that a plugin declares but cannot display, as tested with the pinned versions. */
+const UNSUPPORTED_DATATYPES: Readonly<Record<string, readonly string[]>> = {
+  // The IGV library has no BCF reader.
   igv: ['bcf'],
-  // Its own script refuses the first; the second is a topology, which has no places of atoms.
+  // The Mol* plugin rejects `cml`, and `top` is a topology without atom coordinates.
   molstar: ['cml', 'top'],
-  // Chromium and Firefox cannot decode the first, and the tiles of the second are not asked for.
+  // Chromium and Firefox cannot decode TIFF, and the plugin does not request a DZI image's tiles.
   openseadragon: ['tiff', 'dzi'],
 };
 const LOGOS = ['logo.png', 'logo.svg'];
 
 export class Visualizations implements Part {
-  private offered: ReadonlyMap<string, Offered> = new Map();
+  private offered: ReadonlyMap<string, InstalledPlugin> = new Map();
   private readonly background: Background;
   private readonly pins: readonly VisualizationPin[];
 
@@ -66,11 +67,11 @@ export class Visualizations implements Part {
     this.pins = options.pins ?? VISUALIZATION_ASSETS;
   }
 
-  /** Waits for no fetching. */
+  /** Loads the installed plugins, and starts downloading missing ones without waiting for them. */
   async start(): Promise<void> {
-    await this.look();
+    await this.loadPlugins();
     if (this.offered.size < this.pins.length) {
-      this.background.run('fetch visualisations', (signal) => this.fetchUntilThere(signal));
+      this.background.run('fetch visualisations', (signal) => this.fetchWithRetries(signal));
     }
   }
 
@@ -78,12 +79,12 @@ export class Visualizations implements Part {
     await this.background.stop();
   }
 
-  /** By title. */
+  /** Lists the plugins that are not hidden, sorted by title. */
   list(): Plugin[] {
     return [...this.offered.values()].map(({ plugin }) => plugin).filter(({ hidden }) => !hidden);
   }
 
-  /** What can show data of this datatype. */
+  /** Lists the plugins that can show this datatype. */
   for(extension: string): Plugin[] {
     return this.list().filter((plugin) => shows(plugin, extension));
   }
@@ -92,27 +93,30 @@ export class Visualizations implements Part {
     return this.offered.get(name)?.plugin;
   }
 
-  /** The folder of its files, for whoever serves them. */
+  /** Returns the folder with a plugin's static files. */
   files(name: string): string | undefined {
     return this.offered.get(name)?.files;
   }
 
-  /** Name of the file with its picture. */
+  /** Returns the file name of a plugin's logo, if it has one. */
   logo(name: string): string | null {
     return this.offered.get(name)?.logo ?? null;
   }
 
-  private async fetchUntilThere(signal: AbortSignal): Promise<void> {
+  private async fetchWithRetries(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; failures++) {
       try {
         await this.fetchOnce(signal);
-        await this.look();
+        await this.loadPlugins();
         this.deps.log.info({ offered: this.offered.size }, 'visualisations are ready');
         return;
       } catch (error) {
         signal.throwIfAborted();
         const retryMs = pauseAfter(failures, RETRY);
-        this.deps.log.warn({ reason: describeError(error), retryMs }, 'visualisations could not be fetched');
+        this.deps.log.warn(
+          { reason: describeError(error), retryMs },
+          'failed to download visualisation plugins; will retry',
+        );
         await sleep(this.deps.clock, retryMs, signal);
       }
     }
@@ -133,8 +137,8 @@ export class Visualizations implements Part {
     throw unwritable;
   }
 
-  private async look(): Promise<void> {
-    const found = new Map<string, Offered>();
+  private async loadPlugins(): Promise<void> {
+    const found = new Map<string, InstalledPlugin>();
     for (const pin of this.pins) {
       const one = await this.read(pin);
       if (one !== undefined) found.set(pin.id, one);
@@ -144,29 +148,32 @@ export class Visualizations implements Part {
     this.offered = new Map(whole);
   }
 
-  private async read(pin: VisualizationPin): Promise<Offered | undefined> {
+  private async read(pin: VisualizationPin): Promise<InstalledPlugin | undefined> {
     for (const folder of this.options.folders) {
       if (!(await hasVisualization(folder, pin))) continue;
       const files = join(folderOfVisualization(folder, pin), 'static');
       const file = join(files, `${pin.id}.xml`);
       try {
-        const plugin = readPlugin(pin.id, await readFile(file, 'utf8'), file, NOT_SHOWN[pin.id]);
+        const plugin = readPlugin(pin.id, await readFile(file, 'utf8'), file, UNSUPPORTED_DATATYPES[pin.id]);
         return plugin && { plugin, files, logo: await logoIn(files) };
       } catch (error) {
-        this.deps.log.warn({ file, reason: describeError(error) }, 'a visualisation cannot be used');
+        this.deps.log.warn({ file, reason: describeError(error) }, 'failed to load a visualisation plugin');
       }
     }
     return undefined;
   }
 }
 
-/** The package's copies, which `npm ci` fetched and every node of this machine shares; else some in the data folder. */
+/**
+ * Returns the default plugin folders: the package's, filled by `npm ci` and shared by all local nodes, then one in the
+ * data folder.
+ */
 export function ownVisualizationFolders(dataFolder: string): string[] {
   return [visualizationsFolder(), join(dataFolder, 'visualizations')];
 }
 
-/** Some are a form alone, and run the script of another: that must be there, too. */
-function hasEntry({ plugin }: Offered, found: ReadonlyMap<string, Offered>): boolean {
+/** Whether a plugin's entry script is installed. Some plugins have only a form, and use another plugin's script. */
+function hasEntry({ plugin }: InstalledPlugin, found: ReadonlyMap<string, InstalledPlugin>): boolean {
   const { src } = plugin.entry;
   if (src === undefined) return false;
   const owner = dirname(normalize(join(plugin.name, 'static', src))).split('/')[0];
@@ -175,11 +182,11 @@ function hasEntry({ plugin }: Offered, found: ReadonlyMap<string, Offered>): boo
 
 async function logoIn(files: string): Promise<string | null> {
   for (const name of LOGOS) {
-    const there = await readFile(join(files, name)).then(
+    const exists = await readFile(join(files, name)).then(
       () => true,
       () => false,
     );
-    if (there) return name;
+    if (exists) return name;
   }
   return null;
 }

@@ -1,10 +1,10 @@
-/** Reads a cell as the type of its sample sheet column. Pure. */
+/** Parses a spreadsheet cell as the type of its sample sheet column. No I/O. */
 import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns.js';
 import { unfit } from './table.js';
 import type { Cell } from './xlsx-reader.js';
 
 const DECIMAL = /^[+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+)(?:e[+-]?\d+)?$/i;
-/** The sign in `1,234` or `1.000` may separate either decimals or thousands. */
+/** Matches numbers such as `1,234` or `1.000`, whose separator may mark either decimals or thousands. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
 
 export interface CellContext {
@@ -18,8 +18,9 @@ export function hasDecimalComma(text: string): boolean {
 }
 
 /**
- * A value that does not fit the type stays as it is: the user can correct it in the client's table, and the collection is
- * refused otherwise. Errors: `workbooks/unfit` for a number with two readings.
+ * Parses a cell as its column's type. An invalid value is returned unchanged, so that the user can correct it in the
+ * client's table before the collection is validated.
+ * @throws `workbooks/unfit` for an ambiguous number
  */
 export function cellValue(value: Cell, { name, type, optional }: SheetColumn, context: CellContext): SheetCell {
   if (value === null) return null;
@@ -35,7 +36,7 @@ export function cellValue(value: Cell, { name, type, optional }: SheetColumn, co
   if (typeof value !== 'string' || !DECIMAL.test(written)) return value;
   if (AMBIGUOUS.test(written) && (type === 'int' || written.includes(',') !== context.hasDecimalCommas)) {
     throw unfit(
-      `"${text}" in line ${context.line}, column "${name}", may have decimals or a thousands separator. ` +
+      `"${text}" in line ${context.line}, column "${name}", is ambiguous: the separator could mark decimals or thousands. ` +
         'Write numbers without thousands separators, and decimals with a point',
     );
   }

@@ -1,13 +1,15 @@
 /**
- * What a column of a workbook is for, by its title: people write "MD5 sum", "md5" and "Hash (MD5)". Names and order are
- * those that Galaxy goes by, so a title means the same in both.
+ * Infers a workbook column's purpose from its title, such as "MD5 sum", "md5" or "Hash (MD5)". The keywords and their
+ * order match Galaxy's, so a title means the same in both.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 
 export type ParsedColumn = components['schemas']['ParsedColumn'];
 export type Target = ParsedColumn['type'];
 
-/** A title as it is, then one that begins or ends with such a word; the first that fits counts. */
+/**
+ * Title keywords and their column types. An exact match is tried first, then a prefix or suffix; the first match wins.
+ */
 const TITLES: readonly (readonly [word: string, target: Target])[] = [
   ['name', 'name'],
   ['listname', 'collection_name'],
@@ -36,7 +38,7 @@ const TITLES: readonly (readonly [word: string, target: Target])[] = [
 ];
 
 export interface TitledColumn extends ParsedColumn {
-  /** Where it stands in the sheet. */
+  /** Zero-based position of the column in the sheet. */
   index: number;
 }
 
@@ -47,7 +49,7 @@ export function targetOf(title: string): Target | undefined {
   return found?.[1];
 }
 
-/** Those that say something to Galaxy; others are the user's own notes. `from`: the first that is looked at. */
+/** Returns the columns whose titles Galaxy recognises, starting at index `from`. Other columns are the user's notes. */
 export function titledColumns(titles: readonly string[], from = 0): TitledColumn[] {
   const seen = new Map<Target, number>();
   return titles.flatMap((title, index) => {
@@ -60,12 +62,12 @@ export function titledColumns(titles: readonly string[], from = 0): TitledColumn
   });
 }
 
-/** A second address that may lack makes pairs of some rows only. */
+/** Whether a column title marks it as optional. With an optional second URL, only some rows are pairs. */
 export function isOptional(title: string): boolean {
   return title.toLowerCase().includes('optional');
 }
 
-/** The key of its values in a row: `url`, `url_1`. */
+/** Returns the key of a column's value in a parsed row, such as `url` or `url_1`. */
 export function keyOf({ type, type_index: index }: Pick<ParsedColumn, 'type' | 'type_index'>): string {
   return index === 0 ? type : `${type}_${index}`;
 }
@@ -74,13 +76,13 @@ export function parsedColumn({ type, type_index, title }: ParsedColumn): ParsedC
   return { type, type_index, title };
 }
 
-/** Told with every template: titles that may be added to it. */
+/** Optional columns that users can add to a workbook, documented in every template. */
 export const EXTRA_COLUMNS: readonly { label: string; help: string; titles: string }[] = [
-  { label: 'Name', help: 'What the dataset is called in the history.', titles: 'Name' },
+  { label: 'Name', help: 'The name of the dataset in the history.', titles: 'Name' },
   { label: 'Genome', help: 'The genome build that the data belongs to, such as hg38.', titles: 'Genome, DBKey, Build' },
-  { label: 'Info', help: 'A remark that is shown with the dataset.', titles: 'Info' },
+  { label: 'Info', help: 'A note that is shown with the dataset.', titles: 'Info' },
   { label: 'Type', help: 'The datatype of the file, such as fastqsanger.gz.', titles: 'File Type, Extension' },
-  { label: 'Tags', help: 'Tags of the dataset, with commas between them.', titles: 'Tag' },
+  { label: 'Tags', help: 'Tags for the dataset, separated by commas.', titles: 'Tag' },
   {
     label: 'Group tags',
     help: 'Tags that results inherit, as key:value, for factors of an experiment.',
@@ -89,7 +91,7 @@ export const EXTRA_COLUMNS: readonly { label: string; help: string; titles: stri
   { label: 'Name tag', help: 'A tag that results inherit and that is shown with a #.', titles: 'Name Tag' },
   ...['MD5', 'SHA-1', 'SHA-256', 'SHA-512'].map((hash) => ({
     label: `${hash} sum`,
-    help: 'The file is refused when it arrives with another sum.',
+    help: 'The file is rejected if its checksum does not match this value.',
     titles: `${hash}, ${hash} Sum`,
   })),
 ];

@@ -1,6 +1,6 @@
 /**
- * Uploads by spreadsheet: a template with a line for each file, and what a filled one says. Its columns go to the client's
- * rule builder, which wants one address in a row; a pair becomes two rows.
+ * Uploads described by a spreadsheet: generates the template, with one row per file, and parses the completed one. The
+ * result goes to the client's rule builder, which expects one URL per row, so a pair becomes two rows.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
@@ -40,9 +40,9 @@ export function fetchTemplate(type: FetchType, collectionType: FetchCollectionTy
     title: 'Galaxy Data Import',
     columns: type === 'datasets' ? [uri('URI'), named('Name')] : collectionColumns(type, collectionType),
     instructions: [
-      'Write one line for each file, or for each pair of files.',
-      'Further columns may say more of the data. The second sheet has their titles.',
-      `Save the workbook and drop it on the page where you got it: Galaxy makes ${what} of it.`,
+      'Enter one row for each file, or for each pair of files.',
+      'You can add columns that describe the data. The second sheet lists the supported titles.',
+      `Save the workbook and drop it on the page where you downloaded it. Galaxy then creates ${what} from it.`,
     ],
     extraColumns: true,
   };
@@ -59,16 +59,19 @@ function collectionColumns(type: FetchType, collectionType: FetchCollectionType)
     : ['List Identifier'];
   const identifiers = lists.map((title) => ({
     title,
-    help: 'What the element is called, such as the name of a sample.',
+    help: 'The name of the element, such as a sample name.',
   }));
-  const collection = { title: 'Collection Name', help: 'Lines with the same name go into one collection.' };
+  const collection = { title: 'Collection Name', help: 'Rows with the same collection name go into one collection.' };
   return [...uris, ...identifiers, ...(type === 'collections' ? [collection] : [])];
 }
 
 const uri = (title: string) => addressColumn(title, 50);
-const named = (title: string): TemplateColumn => ({ title, help: 'What the dataset is called in the history.' });
+const named = (title: string): TemplateColumn => ({ title, help: 'The name of the dataset in the history.' });
 
-/** Errors: `workbooks/unfit`. */
+/**
+ * Parses a completed upload workbook into columns and rows for the rule builder.
+ * @throws `workbooks/unfit`
+ */
 export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | undefined): ParsedFetchWorkbook {
   const header = findHeader(sheet, (titles) => {
     const known = titledColumns(plausibleTitles(titles));
@@ -79,7 +82,7 @@ export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | 
   const [first, second] = uris;
   if (first === undefined) throw unfit('it has no column titled URI or URL');
   if (uris.length > 2) {
-    throw unfit(`it has more than two columns of addresses: ${uris.map(({ title }) => title).join(', ')}`);
+    throw unfit(`it has more than two URL columns: ${uris.map(({ title }) => title).join(', ')}`);
   }
   const { lines, notes } = dataLines(sheet, header, { key: first.index, used: columns.map(({ index }) => index) });
   const log: ParsedFetchWorkbook['parse_log'] = parseLog(sheet, columns, notes);
@@ -89,7 +92,7 @@ export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | 
   const split = second === undefined ? { rows, columns } : splitPairs(rows, columns, [first, second], inner);
   if (second !== undefined) {
     log.push({
-      message: 'Each pair became two rows, and a column tells which of the two a row is.',
+      message: 'Each pair was split into two rows, with a new column that marks them as forward or reverse.',
       old_forward_column: parsedColumn(first),
       old_reverse_column: parsedColumn(second),
       new_paired_status_column: split.columns.length - 1,
@@ -102,14 +105,16 @@ export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | 
   const ranks = [...lists.map(() => 'list'), ...(pairs ? [pairs.type.replace('_identifier', '')] : [])].join(':');
   const type = FETCH_COLLECTION_TYPES.find((one) => one === ranks);
   if (type === undefined)
-    throw unfit(`its columns describe a ${ranks}; possible are ${FETCH_COLLECTION_TYPES.join(', ')}`);
+    throw unfit(
+      `its columns describe a ${ranks} collection; the supported types are ${FETCH_COLLECTION_TYPES.join(', ')}`,
+    );
   const from = [...lists, ...(second ? uris : pairs ? [pairs] : [])].map(parsedColumn);
-  log.push({ message: `The columns describe a ${type}.`, from_columns: from });
-  // A pair has one name; files of pairs that stand in lines of their own would each get another.
+  log.push({ message: `The columns describe a ${type} collection.`, from_columns: from });
+  // Do not fill in identifiers for pairs: the two rows of a pair would get different names.
   if (fill?.fill_inner_list_identifiers && inner && pairs === undefined) {
     const key = keyOf(inner);
-    const said = rows.map((row) => ({ uri: row[keyOf(first)] ?? '', identifier: row[key] ?? null }));
-    for (const [index, identifier] of filledIdentifiers(said, fill).entries()) (rows[index] as Row)[key] = identifier;
+    const given = rows.map((row) => ({ uri: row[keyOf(first)] ?? '', identifier: row[key] ?? null }));
+    for (const [index, identifier] of filledIdentifiers(given, fill).entries()) (rows[index] as Row)[key] = identifier;
   }
   return { ...parsed, workbook_type: 'collection', collection_type: type };
 }
@@ -120,30 +125,30 @@ function splitPairs(
   [first, second]: readonly [TitledColumn, TitledColumn],
   inner: TitledColumn | undefined,
 ): { rows: Row[]; columns: ParsedColumn[] } {
-  // A sum for each file of the pair: the second goes where the first has its own.
+  // If there is a checksum column for each file of the pair, merge the second column into the first.
   const sums = HASHES.flatMap((hash) => {
     const [one, two, more] = columns.filter(({ type }) => type === hash);
     return one && two && !more ? [[one, two] as const] : [];
   });
   const merged = [[first, second] as const, ...sums];
-  const gone = new Set(merged.map(([, two]) => two));
+  const removed = new Set(merged.map(([, two]) => two));
   const maySingle = isOptional(second.title);
   const marker: ParsedColumn = {
     type: maySingle ? 'paired_or_unpaired_identifier' : 'paired_identifier',
     type_index: 0,
     title: maySingle ? 'Optional Paired Identifier' : 'Paired Identifier',
   };
-  const made = rows.flatMap((row) => {
+  const splitRows = rows.flatMap((row) => {
     const [forward, reverse] = [row[keyOf(first)], row[keyOf(second)]];
     const common: Row = { ...row };
-    for (const two of gone) delete common[keyOf(two)];
+    for (const two of removed) delete common[keyOf(two)];
     if (inner && !row[keyOf(inner)] && forward && reverse) common[keyOf(inner)] = pairIdentifier(forward, reverse);
     const one = { ...common, [keyOf(marker)]: '1' };
     if (!reverse && maySingle) return [one];
     const ofSecond = Object.fromEntries(merged.map(([kept, two]) => [keyOf(kept), row[keyOf(two)] ?? null]));
     return [one, { ...common, ...ofSecond, [keyOf(marker)]: '2' }];
   });
-  return { rows: made, columns: [...columns.filter((column) => !gone.has(column)), marker] };
+  return { rows: splitRows, columns: [...columns.filter((column) => !removed.has(column)), marker] };
 }
 
 const isUri = ({ type }: ParsedColumn) => type === 'url' || type === 'url_deferred';

@@ -1,4 +1,4 @@
-/** The parts in use of packages that ship no types. */
+/** Minimal type declarations for packages that ship none. */
 
 declare module 'sax' {
   export interface Parser {

@@ -1,4 +1,7 @@
-/** What a client tells its user about the file that it brought: which kind it was, and how its columns were understood. */
+/**
+ * Builds the parse log that the client shows for an uploaded workbook: its file type, and how its columns were
+ * interpreted.
+ */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { keyOf, parsedColumn, type TitledColumn } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
@@ -19,7 +22,7 @@ export function parseLog(
   const isText = delimiter !== undefined;
   const log: ParseLog = [
     {
-      message: `This is ${isText ? 'a text' : 'an Excel workbook'} of the type ${contentType}.`,
+      message: `The file was read as ${isText ? 'text' : 'an Excel workbook'} (${contentType}).`,
       content_type: contentType,
     },
   ];
@@ -32,7 +35,7 @@ export function parseLog(
       line_terminator: '\r\n',
       escape_character: null,
     };
-    log.push({ message: 'The sign between the fields was found in the line of titles.', dialect });
+    log.push({ message: 'The field delimiter was detected from the first rows.', dialect });
   }
   for (const column of columns) {
     log.push({ column_index: column.index, column_title: column.title, parsed_column: parsedColumn(column) });

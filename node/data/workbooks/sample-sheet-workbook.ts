@@ -1,6 +1,6 @@
 /**
- * Sample sheets as spreadsheets: the templates, and the reading of filled ones. Each line names files by their addresses, or an
- * existing element by its identifier, and has a value for each column of the sheet. Further columns may describe the files.
+ * Generates sample sheet templates and parses completed ones. Each row refers to files by URL, or to an existing
+ * element by identifier, and has a value for each sample sheet column. Additional columns may describe the files.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SheetColumn } from '../collections/sample-sheet-columns.js';
@@ -25,7 +25,7 @@ interface FileColumn extends TemplateColumn {
 const ELEMENT: FileColumn = {
   key: 'list_identifiers',
   title: 'Element identifier',
-  help: 'What the element is called, such as the name of a sample. Each has a name of its own.',
+  help: 'The name of the element, such as a sample name. Each name must be unique.',
 };
 const uri = (title: string, key = 'url'): FileColumn => ({ key, ...addressColumn(title, 80) });
 const FILE_COLUMNS: Record<SheetType, readonly FileColumn[]> = {
@@ -39,9 +39,9 @@ const FILE_COLUMNS: Record<SheetType, readonly FileColumn[]> = {
 };
 
 const INSTRUCTIONS = [
-  'Write one line for each sample. Keep the titles of the columns as they are.',
-  'Cells refuse what does not belong into them. What you paste is not checked: choose Data, Data Validation, Circle Invalid Data.',
-  'Save the workbook and drop it on the page where you got it: Galaxy goes on from there.',
+  'Enter one row for each sample. Do not change the column titles.',
+  'Cells reject invalid values that you type. To check pasted values, choose Data, Data Validation, Circle Invalid Data.',
+  'To continue, save the workbook and drop it on the Galaxy page where you downloaded it.',
 ];
 
 export function sampleSheetTemplate(
@@ -52,14 +52,17 @@ export function sampleSheetTemplate(
 ): Template {
   return {
     title,
-    columns: [...FILE_COLUMNS[type], ...columns.map(described)],
+    columns: [...FILE_COLUMNS[type], ...columns.map(toTemplateColumn)],
     rows,
-    instructions: [...INSTRUCTIONS, 'More columns may follow behind these. The second sheet has their titles.'],
+    instructions: [
+      ...INSTRUCTIONS,
+      'You can add more columns after these. The second sheet lists the supported titles.',
+    ],
     extraColumns: true,
   };
 }
 
-/** For what is in a collection already. */
+/** Builds a sample sheet template with one row for each element of an existing collection. */
 export function elementsTemplate(
   title: string,
   identifiers: readonly string[],
@@ -67,20 +70,20 @@ export function elementsTemplate(
 ): Template {
   const element: TemplateColumn = {
     title: 'Element Identifier',
-    help: 'The element of your collection. Leave these as they are.',
+    help: 'The name of the element in your collection. Do not change these values.',
     width: 40,
     rule: { type: 'kept', rows: identifiers.length },
   };
   return {
     title,
-    columns: [identifiers.length > 0 ? element : { ...element, rule: undefined }, ...columns.map(described)],
+    columns: [identifiers.length > 0 ? element : { ...element, rule: undefined }, ...columns.map(toTemplateColumn)],
     rows: identifiers.map((identifier) => [identifier]),
     instructions: INSTRUCTIONS,
     extraColumns: false,
   };
 }
 
-/** `named`: the lines name elements that are there, as in the template for them. */
+/** Parses a completed sample sheet. If `named` is set, rows refer to existing elements instead of URLs. */
 export function parsedSampleSheet(
   sheet: Spreadsheet,
   type: SheetType,
@@ -93,7 +96,10 @@ export function parsedSampleSheet(
   return { rows, extra_columns: extra.map(parsedColumn), parse_log: parseLog(sheet, extra, notes) };
 }
 
-/** Errors: `workbooks/unfit`, when a line is about no element, or two are about one. */
+/**
+ * Parses a sample sheet whose rows describe the elements of an existing collection.
+ * @throws `workbooks/unfit` if a row refers to an unknown element, or two rows refer to the same one
+ */
 export function parsedElements(
   sheet: Spreadsheet,
   identifiers: ReadonlySet<string>,
@@ -104,9 +110,9 @@ export function parsedElements(
   const rows = lines.map(({ number, cells, values }) => {
     const written = String(cells[key]);
     const name = identifiers.has(written) ? written : written.trim();
-    const where = `line ${number} is about "${name}"`;
-    if (!identifiers.has(name)) throw unfit(`${where}, which the collection does not have`);
-    if (named.has(name)) throw unfit(`${where}, as a line before it`);
+    const where = `line ${number} refers to "${name}"`;
+    if (!identifiers.has(name)) throw unfit(`${where}, which is not in the collection`);
+    if (named.has(name)) throw unfit(`${where}, which already has an earlier line`);
     named.add(name);
     return { ...values, list_identifiers: name };
   });
@@ -138,7 +144,7 @@ function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: re
   return { lines, key, extra, notes: [...notes, ...table.notes] };
 }
 
-function described(column: SheetColumn): TemplateColumn {
+function toTemplateColumn(column: SheetColumn): TemplateColumn {
   const rule = ruleOf(column);
   return { title: column.name, help: column.description ?? '', ...(rule ? { rule } : {}) };
 }

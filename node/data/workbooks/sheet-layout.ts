@@ -4,7 +4,7 @@ import { targetOf } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import { findHeader, type Header, unfit } from './table.js';
 
-/** A column with an address (`url`, `url_1`) or the element identifier (`list_identifiers`). */
+/** A workbook column that holds a file URL (`url`, `url_1`) or the element identifier (`list_identifiers`). */
 export interface FileTitle {
   key: string;
   title: string;
@@ -15,8 +15,8 @@ const plain = (title: string) => title.toLowerCase().replace(/[\s_\-?*:.()[\]]/g
 const withoutRemark = (title: string) => plain(title.replace(/[([].*/s, ''));
 const exact = (title: string) => title;
 /**
- * How a wanted and a given title are compared, strictest first. One of them may have a unit or remark, as in `dose (mg)`.
- * If both have one, it must be the same.
+ * Normalisers for comparing an expected title with an actual one, strictest first. Either may have a unit or remark, as
+ * in `dose (mg)`; if both have one, it must be the same.
  */
 const SPELLINGS = [
   [exact, exact],
@@ -26,8 +26,9 @@ const SPELLINGS = [
 ] as const;
 
 /**
- * `places` has an index for each file column and then for each sheet column; it is negative for an absent optional column.
- * Errors: `workbooks/unfit`.
+ * Locates the expected columns in a sheet. `places` has the index of each file column, then of each sample sheet
+ * column, or -1 for an absent optional column.
+ * @throws `workbooks/unfit`
  */
 export function sheetLayout(
   sheet: Spreadsheet,
@@ -35,10 +36,10 @@ export function sheetLayout(
   columns: readonly SheetColumn[],
 ): { header: Header; places: number[]; notes: string[] } {
   const wanted = [...files.map(({ title }) => title), ...columns.map(({ name }) => name)];
-  const header = findHeader(sheet, (titles) => placesOf(wanted, titles).filter((at) => at !== ABSENT).length);
+  const header = findHeader(sheet, (titles) => matchTitles(wanted, titles).filter((at) => at !== ABSENT).length);
   const { titles } = header;
-  const places = placesOf(wanted, titles);
-  // Without rows nothing can be misread, whatever the titles are.
+  const places = matchTitles(wanted, titles);
+  // A sheet without data rows cannot be misread, so its titles are not checked.
   if (sheet.rows.length <= 1) return { header, places, notes: ['The sheet has no rows below its titles.'] };
   const isFree = (at: number) => Boolean(titles[at]) && !places.includes(at);
   const missing = (title: string) =>
@@ -52,7 +53,7 @@ export function sheetLayout(
   const notes: string[] = [];
   for (const [index, file] of files.entries()) {
     if (places[index] !== ABSENT) continue;
-    // People retitle these columns freely ("Sample"), so an unknown title counts at its place in the template.
+    // Users often rename these columns ("Sample"), so accept an unknown title at the column's position in the template.
     const usual = titles.findIndex(Boolean) + index;
     const fitting = titles.findIndex((title, at) => isFree(at) && keyOfTitle(title) === file.key);
     const isUnknown = isFree(usual) && [undefined, 'url'].includes(keyOfTitle(titles[usual] ?? ''));
@@ -65,17 +66,17 @@ export function sheetLayout(
   const unread = titles.filter((title, at) => isFree(at) && (end < 0 || at < end) && targetOf(title) === undefined);
   for (const [index, { name, optional }] of columns.entries()) {
     if (places[files.length + index] !== ABSENT) continue;
-    // An unread column may be this one, misspelled.
+    // An unrecognised column may be a misspelling of this optional column.
     if (!optional || unread.length > 0) throw missing(name);
     const others = titles.filter((_, at) => isFree(at)).map((title) => `"${title}"`);
     notes.push(
-      `The optional column "${name}" is absent.${others.length > 0 ? ` Not read in its place: ${others.join(', ')}.` : ''}`,
+      `The optional column "${name}" is missing.${others.length > 0 ? ` These columns were not used for it: ${others.join(', ')}.` : ''}`,
     );
   }
-  return { header, places, notes: [...notes, ...unread.map((title) => `The column "${title}" was not read.`)] };
+  return { header, places, notes: [...notes, ...unread.map((title) => `The column "${title}" was ignored.`)] };
 }
 
-function placesOf(wanted: readonly string[], titles: readonly string[]): number[] {
+function matchTitles(wanted: readonly string[], titles: readonly string[]): number[] {
   const places = wanted.map(() => ABSENT);
   for (const [spellWanted, spellGiven] of SPELLINGS) {
     const given = titles.map((title, at) => (places.includes(at) ? '' : spellGiven(title)));

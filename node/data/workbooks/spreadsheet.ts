@@ -1,6 +1,6 @@
 /**
- * A sheet that somebody filled in elsewhere: an Excel workbook, or text with tabs, commas or semicolons. Which it is, its
- * first bytes say.
+ * This folder generates and parses workbooks: spreadsheets that describe uploads and sample sheets. This file reads an
+ * Excel workbook, or text delimited by tabs, commas or semicolons, detecting the format from the first bytes.
  */
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -12,14 +12,14 @@ import { type Cell, readXlsx } from './xlsx-reader.js';
 
 export interface Spreadsheet {
   contentType: string;
-  /** What separates the cells of a text; a workbook has none. */
+  /** Field delimiter of a text file; undefined for an Excel workbook. */
   delimiter?: string;
   rows: readonly (readonly Cell[])[];
 }
 
-/** What a collection may have, and the line of titles. */
+/** Maximum number of rows in a sheet, including the header row. */
 export const ROWS_MAX = 20_001;
-/** The titles are looked for in this many rows. */
+/** Number of leading rows that are searched for the header row. */
 export const HEADING_ROWS_MAX = 30;
 const SAMPLE_CHARS_MAX = 64 * 1024;
 const DELIMITERS = ['\t', ';', ','] as const;
@@ -27,12 +27,15 @@ const COLUMNS_MAX = 256;
 const ZIP = Buffer.from('PK\x03\x04', 'latin1');
 export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
 
-/** `content`: the file in Base64, as clients send it. Errors: `workbooks/unreadable`, `input/over-limit`. */
+/**
+ * Parses a Base64-encoded spreadsheet, as clients send it.
+ * @throws `workbooks/unreadable`, `input/over-limit`
+ */
 export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   const bytes = Buffer.from(content, 'base64');
   if (bytes.length === 0) throw workbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
   const sheet = bytes.subarray(0, ZIP.length).equals(ZIP) ? await workbook(bytes) : delimited(bytes);
-  // One more is read than may be there, to see that there is one.
+  // The readers return one row more than the limit, so that an oversized sheet can be detected.
   if (sheet.rows.length > ROWS_MAX) {
     throw workbookErrors('unfit', { reason: `it has more than ${ROWS_MAX - 1} rows below its titles` });
   }
@@ -40,7 +43,10 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   return sheet;
 }
 
-/** Counts the table as it is returned: every row has a cell for each title, and shared strings are written out. */
+/**
+ * Checks size limits on the table as it will be returned: a cell for each title in every row, with shared strings
+ * expanded.
+ */
 function checkSize(rows: Spreadsheet['rows']): void {
   const budget = new Budget('workbook', 'The sheet');
   budget.check('cells', rows.length * (rows[0]?.filter((title) => title !== null && title !== '').length ?? 0));
@@ -59,7 +65,7 @@ async function workbook(bytes: Buffer): Promise<Spreadsheet> {
     return { contentType: XLSX_TYPE, rows };
   } catch (error) {
     if (isDomainError(error)) throw error;
-    throw workbookErrors('unreadable', { reason: 'it is damaged, or no Excel workbook' }, { cause: error });
+    throw workbookErrors('unreadable', { reason: 'it is damaged, or is not an Excel workbook' }, { cause: error });
   }
 }
 
@@ -76,7 +82,9 @@ function delimited(bytes: Buffer): Spreadsheet {
   return { contentType, delimiter, rows };
 }
 
-/** The delimiter that splits the most of the first rows. The first row alone cannot tell, because it may be a heading. */
+/**
+ * Detects the delimiter that splits most of the leading rows. The first row is not enough, because it may be a heading.
+ */
 function delimiterOf(text: string): (typeof DELIMITERS)[number] {
   const counts = DELIMITERS.map((delimiter) => {
     const rows = [...readRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];

@@ -1,6 +1,6 @@
 /**
- * Finds the table in a sheet as people save it: below a heading, with a row of units, with empty rows and columns.
- * A row with values is read, refused, or named in a note; it is never dropped silently. Pure.
+ * Finds the table in a hand-edited sheet, which may have a heading, a row of units, and empty rows and columns. A row
+ * with values is read, rejected, or reported in a note; it is never dropped silently. No I/O.
  */
 import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { workbookErrors } from './errors.js';
@@ -8,13 +8,13 @@ import { HEADING_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
 import type { Cell } from './xlsx-reader.js';
 
 export interface Line {
-  /** Counted from 1, as a spreadsheet program shows it. */
+  /** One-based row number, as a spreadsheet program shows it. */
   number: number;
   cells: readonly Cell[];
 }
 
 export interface Header {
-  /** The index of its row. */
+  /** Zero-based index of the header row. */
   index: number;
   titles: string[];
 }
@@ -28,13 +28,13 @@ export interface Layout {
 }
 
 const TITLE_CHARS_MAX = 300;
-/** Templates have their instructions behind an empty column, where a longer text is therefore no title. */
+/** Maximum length of a title after an empty column. Longer text there is taken to be a template's instructions. */
 const DETACHED_TITLE_CHARS_MAX = 30;
 const BRACKETED = /^(?:\(.*\)|\[.*\]|-)$/;
 
 export const cellText = (cell: Cell | undefined) => String(cell ?? '').trim();
 
-/** The first of the rows in which `countKnown` finds the most titles. */
+/** Finds the header row: the first of the rows in which `countKnown` recognises the most titles. */
 export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[]) => number): Header {
   let best = { index: 0, titles: [] as string[], known: -1 };
   for (const [index, row] of rows.slice(0, HEADING_ROWS_MAX).entries()) {
@@ -45,7 +45,10 @@ export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[])
   return best;
 }
 
-/** Blanks addresses and instructions, which may begin or end with a word that is a title. */
+/**
+ * Replaces URLs and instructions in a header row with empty strings, because they may start or end with a title
+ * keyword.
+ */
 export function plausibleTitles(titles: readonly string[]): string[] {
   const gap = titles.indexOf('', titles.findIndex(Boolean));
   return titles.map((title, at) =>
@@ -53,7 +56,10 @@ export function plausibleTitles(titles: readonly string[]): string[] {
   );
 }
 
-/** The data rows, and notes about the other rows. Errors: `workbooks/unfit`, `input/over-limit`. */
+/**
+ * Returns a sheet's data rows, and notes about the rows that were skipped.
+ * @throws `workbooks/unfit`, `input/over-limit`
+ */
 export function dataLines(
   { rows, delimiter }: Spreadsheet,
   header: Header,

@@ -1,6 +1,6 @@
 /**
- * Workbooks to fill in: a line of titles, rules that the spreadsheet program holds cells to, and beside them what is wanted.
- * Reading stops at the first empty title, so the explanations are no part of the table.
+ * Writes workbook templates: a header row, data validation rules, and instructions beside the table. An empty column
+ * separates the instructions, so that they are not read as part of the table.
  */
 import type { Cell as WrittenCell } from 'write-excel-file/node';
 import { EXTRA_COLUMNS } from './column-titles.js';
@@ -16,7 +16,7 @@ export interface TemplateColumn {
 export type CellRule =
   | { type: 'whole' | 'decimal' | 'uri' | 'truth' }
   | { type: 'list'; values: readonly string[] }
-  /** The names that stand there already. */
+  /** Rule for prefilled element identifiers, which the user should not change. */
   | { type: 'kept'; rows: number };
 
 export interface Template {
@@ -24,22 +24,22 @@ export interface Template {
   columns: readonly TemplateColumn[];
   rows?: readonly (readonly Cell[])[];
   instructions: readonly string[];
-  /** A second sheet says which columns may be added. */
+  /** Whether to add a second sheet that lists the optional columns. */
   extraColumns: boolean;
 }
 
 const WIDTH = 20;
 const HELP_WIDTH = 90;
 const LAST_ROW = 1_048_576;
-/** Excel's own, for a list that stands in a rule. */
+/** Excel's length limit for an inline list in a data validation rule. */
 const LIST_CHARS_MAX = 255;
 const SHEET_XML = 'xl/worksheets/sheet{id}.xml';
 
-/** For the address of a file. */
+/** Creates a template column for a file's URL. */
 export function addressColumn(title: string, width: number): TemplateColumn {
   return {
     title,
-    help: 'Where the file is: an address with https://, ftp:// or another that this Galaxy knows.',
+    help: 'The URL of the file, starting with https://, ftp:// or another scheme that this Galaxy supports.',
     width,
     rule: { type: 'uri' },
   };
@@ -54,11 +54,11 @@ export async function writeTemplate({
 }: Template): Promise<Buffer> {
   const { default: writeXlsxFile } = await import('write-excel-file/node');
   const utility = await import('write-excel-file/utility');
-  const beside = explained(columns, instructions);
+  const beside = buildInstructionCells(columns, instructions);
   const lines = Array.from({ length: Math.max(rows.length, beside.length) }, (_, index) => {
     // Only the first lines have explanations on their right, and need the empty cells before them.
-    if (index >= beside.length) return (rows[index] ?? []).slice(0, columns.length).map(written);
-    const cells = columns.map((_, column) => written(rows[index]?.[column] ?? null));
+    if (index >= beside.length) return (rows[index] ?? []).slice(0, columns.length).map(toCell);
+    const cells = columns.map((_, column) => toCell(rows[index]?.[column] ?? null));
     return [...cells, null, ...(beside[index] ?? [])];
   });
   const rules = columns.flatMap(({ rule }, index) => {
@@ -89,7 +89,7 @@ export async function writeTemplate({
   const help = {
     sheet: 'More columns',
     data: [
-      ['What it says', 'Meaning', 'Titles that are understood'].map(bold),
+      ['Column', 'Meaning', 'Accepted titles'].map(bold),
       ...EXTRA_COLUMNS.map(({ label, help, titles }) => [label, help, titles]),
     ],
     columns: [{ width: WIDTH }, { width: HELP_WIDTH }, { width: 40 }],
@@ -98,7 +98,7 @@ export async function writeTemplate({
   return writeXlsxFile(extraColumns ? [sheet, help] : [sheet], { features }).toBuffer();
 }
 
-function explained(columns: readonly TemplateColumn[], instructions: readonly string[]): WrittenCell[][] {
+function buildInstructionCells(columns: readonly TemplateColumn[], instructions: readonly string[]): WrittenCell[][] {
   return [
     [],
     [bold('Instructions')],
@@ -111,12 +111,12 @@ function explained(columns: readonly TemplateColumn[], instructions: readonly st
 
 const bold = (value: string) => ({ value, fontWeight: 'bold' as const });
 
-/** A text stays one, whatever it begins with. */
-function written(value: Cell): WrittenCell {
+/** Converts a value to a cell. Strings are typed explicitly, so that they are never treated as formulas. */
+function toCell(value: Cell): WrittenCell {
   return typeof value === 'string' ? { value, type: String } : value;
 }
 
-/** Excel takes 31 characters, and not these. */
+/** Converts a title to a valid Excel sheet name: at most 31 characters, without forbidden ones. */
 function sheetName(title: string): string {
   const name = title
     .replace(/[[\]:*?/\\\p{Cc}]/gu, ' ')
@@ -128,28 +128,33 @@ function sheetName(title: string): string {
 function ruleXml(rule: CellRule, column: string, escaped: (text: string) => string): string {
   const cell = `${column}2`;
   const xml = (type: string, formula: string, message: string, last = LAST_ROW) =>
-    `<dataValidation type="${type}" allowBlank="1" showErrorMessage="1" errorTitle="Not possible here" error="${message}"` +
+    `<dataValidation type="${type}" allowBlank="1" showErrorMessage="1" errorTitle="Invalid value" error="${message}"` +
     ` sqref="${cell}:${column}${last}"${formula}</dataValidation>`;
   const formula = (text: string) => `><formula1>${escaped(text)}</formula1>`;
   switch (rule.type) {
     case 'uri':
-      return xml('custom', formula(`ISNUMBER(FIND("://",${cell}))`), 'An address has :// in it.');
+      return xml(
+        'custom',
+        formula(`ISNUMBER(FIND("://",${cell}))`),
+        'Enter a full URL, for example one starting with https://.',
+      );
     case 'truth':
-      return xml('list', formula('"TRUE,FALSE"'), 'TRUE or FALSE.');
+      return xml('list', formula('"TRUE,FALSE"'), 'Enter TRUE or FALSE.');
     case 'list': {
       const list = rule.values.join(',');
-      // A comma parts the values, and what is longer makes Excel call the file damaged.
+      // Omit the rule if it cannot be expressed: commas separate the values, and Excel reports a longer list as a
+      // damaged file.
       if (list.length > LIST_CHARS_MAX || rule.values.some((value) => /[",]/.test(value))) return '';
-      return xml('list', formula(`"${list}"`), 'Choose a value of the list.');
+      return xml('list', formula(`"${list}"`), 'Choose a value from the list.');
     }
     case 'kept': {
       const last = rule.rows + 1;
       const names = `$${column}$2:$${column}$${last}`;
-      return xml('custom', formula(`COUNTIF(${names},${cell})=1`), 'Leave the names as they are.', last);
+      return xml('custom', formula(`COUNTIF(${names},${cell})=1`), 'Do not change the element names.', last);
     }
     default: {
       const bound = rule.type === 'whole' ? 1e15 : 1e300;
-      return xml(rule.type, `${formula(String(-bound))}<formula2>${bound}</formula2>`, 'A number belongs here.');
+      return xml(rule.type, `${formula(String(-bound))}<formula2>${bound}</formula2>`, 'Enter a number.');
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The parts of an .xlsx file: XML in a zip archive. Anybody may have made it, so all that is unpacked is counted, and
- * nothing is held but what the reader keeps.
+ * Reads the parts of an .xlsx file, which are XML documents in a zip archive. The file is untrusted, so decompressed
+ * bytes count against a budget and parts are streamed instead of buffered.
  */
 
 import { posix } from 'node:path';
@@ -9,27 +9,27 @@ import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { Slices, STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 import { workbookErrors } from './errors.js';
 
-/** The XML parser takes a few milliseconds for this much. */
+/** Bytes of XML parsed per event-loop turn, which takes a few milliseconds. */
 const BYTES_PER_TURN = 16 * 1024;
 const PARTS_MAX = 2000;
 
 export interface XmlEvents {
-  /** Names are without the prefix of their namespace. */
+  /** Called for each opening tag. Element and attribute names have no namespace prefix. */
   open?(name: string, attributes: Readonly<Record<string, string>>): void;
   text?(text: string): void;
   close?(name: string): void;
-  /** True: nothing more is wanted of this part. */
+  /** Returns true to stop reading the XML part early. */
   isDone?(): boolean;
 }
 
 export interface Relation {
-  /** The last word of its type: `worksheet`, `styles`, `sharedStrings`. */
+  /** Last segment of the relationship's type URI: `worksheet`, `styles`, `sharedStrings`. */
   type: string;
   path: string;
 }
 
 export class XlsxParts {
-  private readonly budget = new Budget('workbook', 'The unpacked workbook');
+  private readonly budget = new Budget('workbook', 'The decompressed workbook');
 
   private constructor(
     private readonly zip: ZipFile,
@@ -45,7 +45,7 @@ export class XlsxParts {
     return new XlsxParts(zip, entries);
   }
 
-  /** Reads nothing where there is no such part. */
+  /** Streams an XML part to the event handlers. Does nothing if the part does not exist. */
   async read(path: string, events: XmlEvents): Promise<void> {
     const entry = this.entries.get(path);
     if (entry === undefined) return;
@@ -82,7 +82,7 @@ export class XlsxParts {
     xml.close();
   }
 
-  /** What a part refers to, by the id that it says. `path` empty: the file as a whole. */
+  /** Returns a part's relationships by id. An empty `path` returns those of the whole package. */
   async relations(path: string): Promise<Map<string, Relation>> {
     const folder = posix.dirname(path);
     const found = new Map<string, Relation>();

@@ -1,15 +1,15 @@
 /**
- * The first sheet of an .xlsx file as rows of values. Libraries that read such files hold a table as wide and as long as
- * its outermost cell, and one forgotten sign in the last row of a sheet ends the process; here what lies outside the bounds
- * is passed over.
+ * Reads the first sheet of an .xlsx file as rows of values, skipping cells beyond the row and column limits. Existing
+ * libraries allocate a table up to the outermost cell, so one stray character in a sheet's last row would crash the
+ * process.
  */
 import { isDateFormat, timeText } from './xlsx-dates.js';
 import { XlsxParts } from './xlsx-parts.js';
 
-/** Excel's own limit for a number format. */
+/** Excel's length limit for a number format string. */
 const FORMAT_CHARS_MAX = 255;
 
-interface Bounds {
+interface Limits {
   rowsMax: number;
   columnsMax: number;
 }
@@ -17,15 +17,18 @@ interface Bounds {
 interface Book {
   sheet: string;
   strings: readonly string[];
-  /** By the number of a style: whether its numbers are dates. */
+  /** Whether each cell style, by index, formats numbers as dates. */
   dates: readonly boolean[];
   since1904: boolean;
 }
 
-/** Rows that are empty stand as empty lists. Throws what yauzl and sax say of a damaged file. */
-export async function readXlsx(bytes: Buffer, bounds: Bounds): Promise<Cell[][]> {
+/**
+ * Reads the rows of the first sheet; an empty row is an empty array.
+ * @throws Errors from yauzl and sax if the file is damaged
+ */
+export async function readXlsx(bytes: Buffer, limits: Limits): Promise<Cell[][]> {
   const parts = await XlsxParts.open(bytes);
-  return sheetRows(parts, await bookOf(parts), bounds);
+  return sheetRows(parts, await bookOf(parts), limits);
 }
 
 async function bookOf(parts: XlsxParts): Promise<Book> {
@@ -43,7 +46,7 @@ async function bookOf(parts: XlsxParts): Promise<Book> {
   const all = [...relations.values()];
   const partOf = (type: string) => all.find((one) => one.type === type)?.path ?? '';
   const sheet = relations.get(first ?? '')?.path;
-  if (sheet === undefined) throw new Error('it has no sheet');
+  if (sheet === undefined) throw new Error('the workbook has no sheet');
   return {
     sheet,
     strings: await sharedStrings(parts, partOf('sharedStrings')),
@@ -54,13 +57,13 @@ async function bookOf(parts: XlsxParts): Promise<Book> {
 
 async function sharedStrings(parts: XlsxParts, path: string): Promise<string[]> {
   const strings: string[] = [];
-  const said = new SaidText();
+  const collector = new TextCollector();
   await parts.read(path, {
-    open: (name) => said.open(name),
-    text: (text) => said.add(text),
+    open: (name) => collector.open(name),
+    text: (text) => collector.add(text),
     close(name) {
-      said.close(name);
-      if (name === 'si') strings.push(said.take());
+      collector.close(name);
+      if (name === 'si') strings.push(collector.take());
     },
   });
   return strings;
@@ -83,29 +86,29 @@ async function dateStyles(parts: XlsxParts, path: string): Promise<boolean[]> {
   return dates;
 }
 
-async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: Bounds): Promise<Cell[][]> {
+async function sheetRows(parts: XlsxParts, book: Book, { rowsMax, columnsMax }: Limits): Promise<Cell[][]> {
   const rows: Cell[][] = [];
-  const said = new SaidText();
+  const collector = new TextCollector();
   let row = -1;
   let column = -1;
   let kind: { type: string; style: number } = { type: 'n', style: 0 };
   await parts.read(book.sheet, {
     isDone: () => row >= rowsMax,
-    open(name, { r: place, t: type = 'n', s: style }) {
-      said.open(name);
+    open(name, { r: reference, t: type = 'n', s: style }) {
+      collector.open(name);
       if (name === 'row') {
-        row = place === undefined ? row + 1 : Number(place) - 1;
+        row = reference === undefined ? row + 1 : Number(reference) - 1;
         column = -1;
       } else if (name === 'c') {
-        column = place === undefined ? column + 1 : columnOf(place);
+        column = reference === undefined ? column + 1 : columnOf(reference);
         kind = { type, style: Number(style ?? 0) };
       }
     },
-    text: (text) => said.add(text),
+    text: (text) => collector.add(text),
     close(name) {
-      said.close(name);
+      collector.close(name);
       if (name !== 'c') return;
-      const value = cellValue(said.take(), kind, book);
+      const value = cellValue(collector.take(), kind, book);
       if (value === null || !(row >= 0 && row < rowsMax && column >= 0 && column < columnsMax)) return;
       while (rows.length <= row) rows.push([]);
       const cells = rows[row] as Cell[];
@@ -126,31 +129,31 @@ function cellValue(text: string, { type, style }: { type: string; style: number 
   return book.dates[style] ? timeText(number, book.since1904) : number;
 }
 
-/** `AB12`: 27. */
-function columnOf(place: string): number {
+/** Returns the zero-based column index of a cell reference: `AB12` gives 27. */
+function columnOf(reference: string): number {
   let column = 0;
-  for (const letter of /^[A-Z]{0,3}/.exec(place)?.[0] ?? '') column = column * 26 + letter.charCodeAt(0) - 64;
+  for (const letter of /^[A-Z]{0,3}/.exec(reference)?.[0] ?? '') column = column * 26 + letter.charCodeAt(0) - 64;
   return column - 1;
 }
 
-/** What stands in `<v>` and `<t>`, in however many pieces; how Japanese is pronounced is left out. */
-class SaidText {
+/** Collects the text of `<v>` and `<t>` elements, skipping Japanese phonetic hints (`<rPh>`). */
+class TextCollector {
   private text = '';
-  private isSaying = false;
+  private isInText = false;
   private isPhonetic = false;
 
   open(name: string): void {
     if (name === 'rPh') this.isPhonetic = true;
-    this.isSaying = (name === 'v' || name === 't') && !this.isPhonetic;
+    this.isInText = (name === 'v' || name === 't') && !this.isPhonetic;
   }
 
   add(text: string): void {
-    if (this.isSaying) this.text += text;
+    if (this.isInText) this.text += text;
   }
 
   close(name: string): void {
     if (name === 'rPh') this.isPhonetic = false;
-    this.isSaying = false;
+    this.isInText = false;
   }
 
   take(): string {

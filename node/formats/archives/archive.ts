@@ -1,4 +1,7 @@
-/** An archive as the files in it: zip and tar, the latter packed with gzip or bzip2 too; and bags (RFC 8493) in them. */
+/**
+ * This folder reads and writes archives and compressed files. This file extracts zip and tar archives (the latter
+ * optionally compressed with gzip or bzip2), and BagIt bags (RFC 8493) inside them.
+ */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
@@ -11,26 +14,30 @@ import { unpack } from './unpack.js';
 import { filesInZip } from './zip.js';
 
 export interface ArchivedFile {
-  /** In the archive, with slashes. */
+  /** Path inside the archive, with forward slashes. */
   path: string;
-  /** Where it lies now. */
+  /** Path of the extracted file on disk. */
   file: string;
 }
 
 export interface ArchiveOptions {
-  /** There already. */
+  /** Existing folder into which the files are extracted. */
   folder: string;
   filesMax: number;
   write: (content: AsyncIterable<Buffer>, file: string) => Promise<void>;
 }
 
-/** What systems and people's programs add for themselves. */
-const NO_DATA = /^__MACOSX\/|(?:^|\/)(?:\.DS_Store|\._[^/]*)$/;
+/** Matches the metadata files that macOS adds to archives. */
+const MACOS_METADATA = /^__MACOSX\/|(?:^|\/)(?:\.DS_Store|\._[^/]*)$/;
 const HEAD_BYTES = 512;
-/** Room for long names of as many files as are taken. */
+/** Maximum size of a BagIt manifest, enough for long names at the maximum file count. */
 const MANIFEST_BYTES_MAX = 64 * 2 ** 20;
 
-/** In order of their paths. The names of the files are the node's own: no path of an archive is followed. Errors: plain ones. */
+/**
+ * Extracts an archive and returns its files, sorted by path. They get generated names on disk; archive paths are never
+ * used.
+ * @throws A plain `Error` with a message for the user
+ */
 export async function unpackArchive(
   file: string,
   { folder, filesMax, write }: ArchiveOptions,
@@ -38,7 +45,7 @@ export async function unpackArchive(
   const files: ArchivedFile[] = [];
   for await (const { path, content } of await filesInArchive(file)) {
     const parts = path.split('/').filter((part) => part !== '' && part !== '.');
-    if (parts.length === 0 || NO_DATA.test(parts.join('/'))) continue;
+    if (parts.length === 0 || MACOS_METADATA.test(parts.join('/'))) continue;
     if (files.length >= filesMax) throw new Error(`The archive has more than ${filesMax} files.`);
     const target = join(folder, String(files.length));
     await write(content, target);
@@ -47,52 +54,62 @@ export async function unpackArchive(
   return files.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** One after the other, each to be read, or not, before the next is asked for. Errors: `PackedDataError`. */
+/**
+ * Iterates over the files in a zip or tar archive. Read or skip each file before requesting the next.
+ * @throws `PackedDataError`
+ */
 export async function filesInArchive(file: string): Promise<AsyncIterable<TarFile>> {
   const { bytes } = await readPrefix(file, HEAD_BYTES);
   if (bytes.toString('latin1', 0, 2) === 'PK') return filesInZip(file);
   if (isTar(bytes)) return filesInTar(createReadStream(file));
-  const packing = compressionOf(bytes);
-  if (packing === 'gzip' || packing === 'bzip2') {
-    const inner = await readPackedPrefix(file, packing, HEAD_BYTES);
-    if (inner !== undefined && isTar(inner.bytes)) return filesInTar(unpack(file, packing));
+  const compression = compressionOf(bytes);
+  if (compression === 'gzip' || compression === 'bzip2') {
+    const inner = await readPackedPrefix(file, compression, HEAD_BYTES);
+    if (inner !== undefined && isTar(inner.bytes)) return filesInTar(unpack(file, compression));
   }
-  throw new PackedDataError('It is neither a zip nor a tar archive, packed with gzip or bzip2 or not.');
+  throw new PackedDataError('The file is not a zip, tar, tar.gz or tar.bz2 archive.');
 }
 
 function isTar(head: Buffer): boolean {
   return head.toString('latin1', 257, 262) === 'ustar';
 }
 
-/** Without the folder that all of them are in, where there is one. Pure. */
+/** Strips the top-level folder from the paths, if all files are in the same one. */
 export function withoutRoot(files: readonly ArchivedFile[]): ArchivedFile[] {
   const root = files[0]?.path.split('/')[0];
-  const isAround = files.every(({ path }) => path.startsWith(`${root}/`));
-  return isAround ? files.map(({ path, file }) => ({ file, path: path.slice((root?.length ?? 0) + 1) })) : [...files];
+  const isCommonRoot = files.every(({ path }) => path.startsWith(`${root}/`));
+  return isCommonRoot
+    ? files.map(({ path, file }) => ({ file, path: path.slice((root?.length ?? 0) + 1) }))
+    : [...files];
 }
 
 const ALGORITHMS = ['sha512', 'sha256', 'sha1', 'md5'] as const;
 
-/** The payload of a bag, compared with its manifest. Errors: plain ones. */
+/**
+ * Verifies a BagIt bag against its manifest, and returns its payload files.
+ * @throws A plain `Error` with a message for the user
+ */
 export async function bagContent(all: readonly ArchivedFile[]): Promise<ArchivedFile[]> {
   const files = all.some(({ path }) => path === 'bagit.txt') ? all : withoutRoot(all);
   const byPath = new Map(files.map((one) => [one.path, one.file]));
-  if (!byPath.has('bagit.txt')) throw new Error('The archive is no bag: it has no file bagit.txt.');
+  if (!byPath.has('bagit.txt')) throw new Error('The archive is not a BagIt bag: it has no bagit.txt file.');
   if (byPath.has('fetch.txt')) {
-    throw new Error('The bag names files that are elsewhere (fetch.txt). Complete it and upload it again.');
+    throw new Error(
+      'The BagIt bag refers to remote files (fetch.txt). Add those files to the bag and upload it again.',
+    );
   }
   const algorithm = ALGORITHMS.find((one) => byPath.has(`manifest-${one}.txt`));
-  if (algorithm === undefined) throw new Error('The bag has no manifest that this node can read.');
+  if (algorithm === undefined) throw new Error('The BagIt bag has no MD5, SHA-1, SHA-256 or SHA-512 manifest.');
   const list = byPath.get(`manifest-${algorithm}.txt`) ?? '';
-  if ((await stat(list)).size > MANIFEST_BYTES_MAX) throw new Error('The manifest of the bag is too long.');
+  if ((await stat(list)).size > MANIFEST_BYTES_MAX) throw new Error('The manifest of the BagIt bag is too large.');
   const manifest = await readFile(list, 'utf8');
   for (const line of manifest.split(/\r?\n/)) {
     const [, hash, path = ''] = /^([0-9a-fA-F]+)\s+\*?(.+)$/.exec(line) ?? [];
     if (hash === undefined) continue;
     const file = byPath.get(path);
-    if (file === undefined) throw new Error(`The bag is not complete: ${path} is missing.`);
+    if (file === undefined) throw new Error(`The BagIt bag is incomplete: ${path} is missing.`);
     if ((await hashOf(file, algorithm)) !== hash.toLowerCase()) {
-      throw new Error(`The bag is damaged: ${path} is not what its manifest says.`);
+      throw new Error(`The BagIt bag is damaged: the checksum of ${path} does not match the manifest.`);
     }
   }
   return files

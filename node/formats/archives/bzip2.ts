@@ -1,21 +1,24 @@
 /**
- * What a bzip2 file holds, block by block (at most 900 KB before its runs are written out), several streams one after the
- * other included: parallel programs write files so. Between two blocks the process is free for other work.
+ * Decompresses a bzip2 file block by block (at most 900 KB each, before run-length expansion), yielding to the event
+ * loop between blocks. Supports concatenated streams, which parallel compressors write.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Input } from 'seek-bzip';
 import { PackedDataError } from './packed-data-error.js';
 
-/** More than the longest block there can be: 900,050 symbols of 20 bits, and its tables. */
+/** Size of the input buffer. It exceeds the largest possible block: 900,050 symbols of 20 bits, plus tables. */
 const WINDOW_BYTES = 2.5 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
-/** Mark of a stream's end and its checksum, and up to 7 bits that fill the last byte. */
+/** Length of a stream's trailer: the end marker, the checksum, and up to 7 padding bits. */
 const END_BYTES = 11;
 const END_MARK = 0x177245385090n;
 
-/** Errors: `PackedDataError`. */
+/**
+ * Streams the decompressed content of a bzip2 file.
+ * @throws `PackedDataError`
+ */
 export async function* bunzip(file: string): AsyncGenerator<Buffer> {
-  // Few uploads are such files: a process that sees none does without the decoder.
+  // Load the decoder lazily, because few uploads use bzip2.
   const { default: Bunzip } = await import('seek-bzip');
   const handle = await open(file, 'r');
   try {
@@ -33,7 +36,7 @@ export async function* bunzip(file: string): AsyncGenerator<Buffer> {
       await input.fill();
     }
   } catch (error) {
-    // The decoder's own errors say what is wrong with the bits.
+    // The decoder reports corrupt data as a `TypeError`.
     if (error instanceof TypeError) throw PackedDataError.damaged('bzip2', { cause: error });
     throw error;
   } finally {
@@ -41,7 +44,7 @@ export async function* bunzip(file: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Whether the file ends as a stream does. Cheap: nothing is unpacked. */
+/** Whether the file ends with a bzip2 end-of-stream marker. Nothing is decompressed. */
 export async function endsAsBzip2(file: string): Promise<boolean> {
   const handle = await open(file, 'r');
   try {
@@ -56,7 +59,7 @@ export async function endsAsBzip2(file: string): Promise<boolean> {
   }
 }
 
-/** The part of the file that the decoder reads now. */
+/** A sliding input buffer from which the decoder reads the file. */
 class Window implements Input {
   private readonly bytes = Buffer.allocUnsafe(WINDOW_BYTES);
   private at = 0;
@@ -75,7 +78,7 @@ class Window implements Input {
     }
   }
 
-  /** What follows the last stream and is none is left aside, as `bzip2` does. */
+  /** Whether another bzip2 stream starts at the current position. Other trailing data is ignored, as `bzip2` does. */
   startsStream(): boolean {
     return this.bytes.toString('latin1', this.at, Math.min(this.at + 3, this.end)) === 'BZh';
   }

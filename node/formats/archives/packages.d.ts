@@ -1,4 +1,4 @@
-/** What is used here of packages that bring no types. */
+/** Minimal type declarations for packages that ship none. */
 
 declare module 'yauzl' {
   import type { Readable } from 'node:stream';
@@ -23,7 +23,10 @@ declare module 'yauzl' {
 
 declare module 'tar-stream/headers.js' {
   const codec: {
-    /** Returns null for an empty block, and throws on a wrong checksum. A malformed number is NaN or null. */
+    /**
+     * Decodes a tar header. Returns null for an empty block, and throws on a wrong checksum. A malformed number is NaN
+     * or null.
+     */
     decode(
       block: Buffer,
       encoding: BufferEncoding,
@@ -31,7 +34,7 @@ declare module 'tar-stream/headers.js' {
     ): { name: string; linkname: string | null; mode: number | null; size: number | null } | null;
     decodeLongPath(body: Buffer): string;
     decodePax(body: Buffer): Record<string, string>;
-    /** `name` must be at most 100 ASCII characters. */
+    /** Encodes a tar header. `name` must be at most 100 ASCII characters. */
     encode(header: {
       name: string;
       size: number;
@@ -47,14 +50,16 @@ declare module 'tar-stream/headers.js' {
 }
 
 declare module 'seek-bzip' {
-  /** Its `decode` is a loop over these, and holds the process until the last byte. */
+  /**
+   * The decoder's block-level interface, used because its `decode` blocks the process until the whole input is done.
+   */
   export default class Bunzip {
     constructor(input: Input, output: { writeByte(byte: number): void });
     reader: { read(bits: number): number };
     streamCRC: number;
     /** Decodes the next block; false at the end of a stream. */
     _init_block(): boolean;
-    /** Writes it, and throws when its checksum is wrong. */
+    /** Writes the decoded block to the output. Throws if its checksum is wrong. */
     _read_bunzip(): void;
   }
 

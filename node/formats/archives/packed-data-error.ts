@@ -1,15 +1,15 @@
-/** Why a packed file cannot be unpacked, in words for whom it belongs to. */
+/** The error for an archive or compressed file that cannot be read, with a message for the user. */
 export class PackedDataError extends Error {
-  static cutOff(packing: string, options?: ErrorOptions): PackedDataError {
+  static cutOff(format: string, options?: ErrorOptions): PackedDataError {
     return new PackedDataError(
-      `The ${packing} data is damaged: it ends too early, as after a download that was cut off. Download the file again and upload it whole.`,
+      `The ${format} file is incomplete: it ends too early, possibly because a download was interrupted. Download the file again and upload the complete file.`,
       options,
     );
   }
 
-  static damaged(packing: string, options?: ErrorOptions): PackedDataError {
+  static damaged(format: string, options?: ErrorOptions): PackedDataError {
     return new PackedDataError(
-      `The ${packing} data is damaged. Download or pack the file again and upload it.`,
+      `The ${format} file is damaged. Download or compress it again, then upload it.`,
       options,
     );
   }

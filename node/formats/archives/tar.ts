@@ -13,13 +13,13 @@ import { PackedDataError } from './packed-data-error.js';
 
 export interface TarFile {
   path: string;
-  /** To be read, or not, before the next file is asked for. */
+  /** The file's content. Read or skip it before requesting the next file. */
   content: AsyncIterable<Buffer>;
 }
 
 export interface TarEntry extends TarFile {
   kind: 'file' | 'folder' | 'link' | 'hard link' | 'other';
-  /** What a link points to. */
+  /** Target path, if the entry is a link. */
   link: string;
   mode: number;
 }
@@ -45,14 +45,17 @@ const KINDS: Readonly<Record<string, TarEntry['kind']>> = {
   5: 'folder',
   7: 'file',
 };
-/** Extended headers are held in memory. */
+/** Maximum size of an extended header, which is held in memory. */
 const EXTENSION_BYTES_MAX = 1024 * 1024;
 const USTAR_NAME_BYTES_MAX = 100;
 const USTAR_SIZE_MAX = 8 ** 11 - 1;
-/** Fixed, so that the same files give the same archive. */
+/** Fixed file attributes, so that the same files always produce the same archive. */
 const ATTRIBUTES = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
 
-/** Errors: `PackedDataError`, `input/over-limit`. */
+/**
+ * Iterates over the regular files in a tar stream.
+ * @throws `PackedDataError`, `input/over-limit`
+ */
 export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
   for await (const { kind, path, content } of entriesInTar(source)) {
     refuseEscapingPath(path);
@@ -60,7 +63,10 @@ export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator
   }
 }
 
-/** Errors: `PackedDataError`, `input/over-limit`. */
+/**
+ * Iterates over all entries in a tar stream, including folders and links.
+ * @throws `PackedDataError`, `input/over-limit`
+ */
 export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new ByteReader(source);
   const cursor = new TarCursor();
@@ -75,7 +81,8 @@ export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerat
       const bodyStart = cursor.offset + BLOCK_BYTES;
       const header = cursor.advance(bytes);
       budget.spend('entries');
-      // The caller limits the content of files. Everything else is unpacked here without the caller seeing it.
+      // The caller limits the size of file content. All other bytes are invisible to the caller, so they are limited
+      // here.
       budget.spend('headerBytes', (header?.kind === 'file' ? header.start : cursor.offset) - bodyStart);
       if (header === undefined) continue;
       budget.check('nameLength', header.path.length);
@@ -96,7 +103,7 @@ export async function* tarOf(members: Iterable<TarMember>): AsyncGenerator<Uint8
       sent += chunk.length;
       yield chunk;
     }
-    if (sent !== size) throw new Error('a file of an archive is not as long as it was said to be');
+    if (sent !== size) throw new Error('the size of an archive member differs from its declared size');
     yield Buffer.alloc(paddedSize(size) - size);
   }
   yield Buffer.alloc(2 * BLOCK_BYTES);
@@ -123,14 +130,18 @@ export class TarCursor {
   private sparse: TarHeader | undefined;
   private overrides: Overrides = {};
 
-  /** The body of an extended header is read together with the next header, which saves a read. */
+  /**
+   * Number of bytes to read next. An extended header's body is read together with the following header, to save a read.
+   */
   get length(): number {
     return paddedSize(this.extension?.size ?? 0) + BLOCK_BYTES;
   }
 
   /**
-   * @returns a member and the offset of its content, or undefined after an extended header, a sparse map or the end marker.
-   * @throws PackedDataError
+   * Parses the bytes read at `offset`, and moves to the next header.
+   * @returns A member and the offset of its content, or undefined after an extended header, a sparse map or the end
+   * marker
+   * @throws `PackedDataError`
    */
   advance(bytes: Buffer): (TarHeader & { start: number }) | undefined {
     this.offset += this.length;
@@ -160,8 +171,8 @@ export class TarCursor {
 }
 
 /**
- * @returns undefined for the end-of-archive marker.
- * @throws PackedDataError
+ * Decodes a tar header block. Returns undefined for the end-of-archive marker.
+ * @throws `PackedDataError`
  */
 export function decodeHeader(block: Buffer): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
@@ -184,7 +195,10 @@ export function paddedSize(size: number): number {
   return Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
-/** Some old programs summed a header as signed bytes. GNU tar accepts both sums, but the codec only the unsigned one. */
+/**
+ * Rewrites a header checksum that an old program computed from signed bytes. GNU tar accepts those, but the codec does
+ * not.
+ */
 function withUnsignedChecksum(block: Buffer): Buffer {
   if (isAscii(block)) return block;
   const copy = Buffer.from(block).fill(' ', 148, 156);
@@ -194,7 +208,7 @@ function withUnsignedChecksum(block: Buffer): Buffer {
   return copy;
 }
 
-/** The codec trusts the length of each pax record, so a wrong one would silently shorten a name. */
+/** Validates the lengths of pax records. The codec trusts them, so a wrong one would silently shorten a name. */
 function checkPaxLengths(body: Buffer): void {
   for (let offset = 0; body[offset]; ) {
     const length = Number.parseInt(body.toString('latin1', offset, offset + 20), 10);
@@ -216,7 +230,7 @@ function decodeExtension(header: TarHeader, bytes: Buffer): Overrides {
   return overrides;
 }
 
-/** A name or size that does not fit a ustar header goes into a pax header before it. */
+/** Returns a member's ustar name, plus pax records if its name or size does not fit in a ustar header. */
 function headerFields(path: string, size: number): { name: string; records?: Buffer } {
   // A shortened name must not end in a slash, which readers take for a folder, or in `/..`.
   const name = path.slice(0, USTAR_NAME_BYTES_MAX).replace(/[^ -~]|\/$|(?<=\/\.)\.$/g, '_');
@@ -254,7 +268,7 @@ export class ByteReader {
     for await (const _ of this.streamTo(end));
   }
 
-  /** Returns fewer bytes only at the end of the source. */
+  /** Reads `length` bytes, or fewer if the source ends. */
   async read(length: number): Promise<Buffer> {
     const parts: Buffer[] = [];
     for (const end = this.offset + length; this.offset < end; ) {

@@ -1,4 +1,4 @@
-/** What gzip and bzip2 files hold, as a stream: all of their members one after the other. */
+/** Streams the decompressed content of gzip and bzip2 files, including files with several concatenated members. */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createGunzip } from 'node:zlib';
@@ -11,9 +11,12 @@ const CHUNK_BYTES = 256 * 1024;
 /** An empty block, with which a BGZF file ends. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
 const BGZF_END = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
 
-/** Errors: `PackedDataError`. */
-export function unpack(file: string, packing: Packing): AsyncIterable<Buffer> {
-  return packing === 'gzip' ? gunzip(file) : bunzip(file);
+/**
+ * Streams the decompressed content of a gzip or bzip2 file.
+ * @throws `PackedDataError`
+ */
+export function unpack(file: string, compression: Packing): AsyncIterable<Buffer> {
+  return compression === 'gzip' ? gunzip(file) : bunzip(file);
 }
 
 async function* gunzip(file: string): AsyncGenerator<Buffer> {
@@ -34,11 +37,12 @@ async function* gunzip(file: string): AsyncGenerator<Buffer> {
 }
 
 /**
- * Throws when the end of a packed file is missing. Looks at the end where that says it, and unpacks at most `bytesMax`
- * where it does not. Errors: `PackedDataError`.
+ * Checks that a compressed file is not truncated. Looks for the end marker of bzip2 and BGZF; decompresses other gzip
+ * files, up to `bytesMax`.
+ * @throws `PackedDataError`
  */
-export async function checkWhole(file: string, packing: Packing, bytesMax: number): Promise<void> {
-  if (packing === 'bzip2') {
+export async function checkWhole(file: string, compression: Packing, bytesMax: number): Promise<void> {
+  if (compression === 'bzip2') {
     if (!(await endsAsBzip2(file))) throw PackedDataError.cutOff('bzip2');
     return;
   }
@@ -50,7 +54,7 @@ export async function checkWhole(file: string, packing: Packing, bytesMax: numbe
   }
 }
 
-/** Whether a file is made of BGZF's blocks: gzip whose header has a field `BC`. */
+/** Whether a file is BGZF: gzip with a `BC` extra field in its header. */
 export async function isBgzf(file: string): Promise<boolean> {
   const handle = await open(file, 'r');
   try {

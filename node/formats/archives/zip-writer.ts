@@ -1,7 +1,7 @@
 /**
- * A zip archive written as it is sent: nothing of it is kept, whatever its size. Files are stored as they are, because
- * what is large is packed already, and their checksums follow them. https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
- * Rejected: `yazl`, which needs about five times the CPU time and omits ZIP64 fields from local headers. See
+ * Streams a zip archive of any size without buffering it. Files are stored uncompressed, because large ones are usually
+ * compressed already, and each is followed by its checksum. https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
+ * `yazl` is not used: it needs about five times the CPU time and omits ZIP64 fields from local headers. See
  * docs/decisions/057-archive-libraries.md.
  */
 
@@ -9,10 +9,10 @@ import { crc32 } from 'node:zlib';
 import { safeMemberPath } from './member-path.js';
 
 export interface ZipMember {
-  /** With slashes between folders. */
+  /** Path inside the archive, with forward slashes. */
   path: string;
   size: number;
-  /** Asked when it is its turn. */
+  /** Opens the member's content. Called only when the stream reaches this member. */
   open(): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
 }
 
@@ -22,11 +22,13 @@ const CENTRAL = 0x02014b50;
 const END = 0x06054b50;
 const END_64 = 0x06064b50;
 const LOCATOR_64 = 0x07064b50;
-/** Sizes and checksum follow the file; the name is UTF-8. */
+/** General-purpose flags: sizes and checksum follow the file's data, and the name is UTF-8. */
 const FLAGS = 0x0808;
 const FULL = 0xffffffff;
 const COUNT_FULL = 0xffff;
-/** 1 January 1980, as far back as the format goes: an archive of the same files is the same. */
+/**
+ * Fixed date of 1 January 1980, the earliest that zip allows, so that the same files always produce the same archive.
+ */
 const DATE = 0x21;
 
 interface Written {
@@ -36,7 +38,7 @@ interface Written {
   offset: number;
 }
 
-/** `members` may be made while the archive is sent. */
+/** Streams a zip archive. `members` may be generated while the archive is being sent. */
 export async function* zipOf(
   members: Iterable<ZipMember> | AsyncIterable<ZipMember>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -44,9 +46,9 @@ export async function* zipOf(
   let offset = 0;
   for await (const { path, size: expected, open } of members) {
     const name = Buffer.from(safeMemberPath(path), 'utf8');
-    // Whether sizes take eight bytes is said before the file.
-    const isLong = expected >= FULL;
-    const header = localHeader(name, isLong);
+    // The local header must declare ZIP64 sizes before the file's data is written.
+    const isZip64 = expected >= FULL;
+    const header = localHeader(name, isZip64);
     yield header;
     let crc = 0;
     let size = 0;
@@ -55,8 +57,8 @@ export async function* zipOf(
       size += chunk.length;
       yield chunk;
     }
-    if (size >= FULL && !isLong) throw new Error('a file of an archive is longer than it was said to be');
-    const descriptor = descriptorOf(crc, size, isLong);
+    if (size >= FULL && !isZip64) throw new Error('an archive member is larger than its declared size');
+    const descriptor = descriptorOf(crc, size, isZip64);
     yield descriptor;
     written.push({ name, crc, size, offset });
     offset += header.length + size + descriptor.length;
@@ -70,25 +72,25 @@ export async function* zipOf(
   yield endOf(written.length, length, offset);
 }
 
-function localHeader(name: Buffer, isLong: boolean): Buffer {
+function localHeader(name: Buffer, isZip64: boolean): Buffer {
   const header = Buffer.alloc(30);
   header.writeUInt32LE(LOCAL, 0);
-  header.writeUInt16LE(isLong ? 45 : 20, 4);
+  header.writeUInt16LE(isZip64 ? 45 : 20, 4);
   header.writeUInt16LE(FLAGS, 6);
   header.writeUInt16LE(DATE, 12);
-  if (isLong) header.fill(0xff, 18, 26);
+  if (isZip64) header.fill(0xff, 18, 26);
   header.writeUInt16LE(name.length, 26);
-  const extra = isLong ? longExtra([0, 0]) : Buffer.alloc(0);
+  const extra = isZip64 ? zip64Extra([0, 0]) : Buffer.alloc(0);
   header.writeUInt16LE(extra.length, 28);
   return Buffer.concat([header, name, extra]);
 }
 
-function descriptorOf(crc: number, size: number, isLong: boolean): Buffer {
-  const descriptor = Buffer.alloc(isLong ? 24 : 16);
+function descriptorOf(crc: number, size: number, isZip64: boolean): Buffer {
+  const descriptor = Buffer.alloc(isZip64 ? 24 : 16);
   descriptor.writeUInt32LE(DESCRIPTOR, 0);
   descriptor.writeUInt32LE(crc, 4);
   for (const at of [0, 1]) {
-    if (isLong) descriptor.writeBigUInt64LE(BigInt(size), 8 + 8 * at);
+    if (isZip64) descriptor.writeBigUInt64LE(BigInt(size), 8 + 8 * at);
     else descriptor.writeUInt32LE(size, 8 + 4 * at);
   }
   return descriptor;
@@ -96,10 +98,10 @@ function descriptorOf(crc: number, size: number, isLong: boolean): Buffer {
 
 function centralHeader({ name, crc, size, offset }: Written): Buffer {
   const long = [...(size >= FULL ? [size, size] : []), ...(offset >= FULL ? [offset] : [])];
-  const extra = long.length > 0 ? longExtra(long) : Buffer.alloc(0);
+  const extra = long.length > 0 ? zip64Extra(long) : Buffer.alloc(0);
   const header = Buffer.alloc(46);
   header.writeUInt32LE(CENTRAL, 0);
-  // Made on a system whose files have permissions.
+  // Set "version made by" to Unix, so that readers apply the file permissions.
   header.writeUInt16LE((3 << 8) | 45, 4);
   header.writeUInt16LE(long.length > 0 ? 45 : 20, 6);
   header.writeUInt16LE(FLAGS, 8);
@@ -114,7 +116,7 @@ function centralHeader({ name, crc, size, offset }: Written): Buffer {
   return Buffer.concat([header, name, extra]);
 }
 
-function longExtra(values: readonly number[]): Buffer {
+function zip64Extra(values: readonly number[]): Buffer {
   const extra = Buffer.alloc(4 + 8 * values.length);
   extra.writeUInt16LE(1, 0);
   extra.writeUInt16LE(8 * values.length, 2);

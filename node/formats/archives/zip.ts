@@ -1,4 +1,4 @@
-/** The files in a zip archive, and the content of one of them. Folders and what macOS adds for itself are none. */
+/** Lists and reads the files in a zip archive, ignoring folders and macOS metadata files. */
 
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
@@ -8,20 +8,23 @@ import { refuseEscapingPath } from './member-path.js';
 import { PackedDataError } from './packed-data-error.js';
 
 export interface ZipContent {
-  /** How many files are in it. */
+  /** Number of files in the archive. */
   count: number;
-  /** The first of them. */
+  /** Path of the first file in the archive. */
   first: string | undefined;
-  /** What it says of itself: documents of OpenDocument, and others, have a first member for that. */
+  /** Content of the `mimetype` member, with which OpenDocument and similar formats identify themselves. */
   mimetype?: string;
 }
 
-/** An archive with more is not gone through: nobody takes it for a single file. */
+/** Entry count above which an archive is not scanned, because it clearly does not hold a single file. */
 const ENTRIES_MAX = 1000;
 const MIMETYPE_BYTES_MAX = 256;
-const NO_FILE = /\/$|^__MACOSX\/|(?:^|\/)\.DS_Store$/;
+const IGNORED_ENTRY = /\/$|^__MACOSX\/|(?:^|\/)\.DS_Store$/;
 
-/** Errors: `PackedDataError`. */
+/**
+ * Returns a zip archive's file count, first file and declared MIME type.
+ * @throws `PackedDataError`
+ */
 export async function zipContent(file: string): Promise<ZipContent> {
   return inZip(file, async (zip) => {
     let count = 0;
@@ -31,7 +34,7 @@ export async function zipContent(file: string): Promise<ZipContent> {
     for await (const entry of zip.eachEntry()) {
       const { fileName } = entry;
       if (fileName === 'mimetype') mimetype ??= await shortText(zip, entry);
-      if (NO_FILE.test(fileName)) continue;
+      if (IGNORED_ENTRY.test(fileName)) continue;
       first ??= fileName;
       count += 1;
     }
@@ -46,33 +49,39 @@ async function shortText(zip: ZipFile, entry: Entry): Promise<string | undefined
   return Buffer.concat(chunks).toString('latin1').trim();
 }
 
-/** Its first file. Errors: `PackedDataError`. */
+/**
+ * Streams the content of the first file in a zip archive.
+ * @throws `PackedDataError`
+ */
 export async function* unzipFirst(file: string): AsyncGenerator<Buffer> {
-  const zip = await opened(file);
+  const zip = await openZip(file);
   try {
     const entry = await firstFile(zip);
     if (entry !== undefined) yield* contentOf(zip, entry);
   } catch (error) {
-    throw inWords(error);
+    throw toArchiveError(error);
   } finally {
     zip.close();
   }
 }
 
-/** All of its files, each to be read, or not, before the next is asked for. Errors: `PackedDataError`. */
+/**
+ * Iterates over the files in a zip archive. Read or skip each file before requesting the next.
+ * @throws `PackedDataError`
+ */
 export async function* filesInZip(file: string): AsyncGenerator<{ path: string; content: AsyncIterable<Buffer> }> {
-  const zip = await opened(file);
+  const zip = await openZip(file);
   try {
     const budget = new Budget('archive', 'The archive');
     budget.check('entries', zip.entryCount);
     for await (const entry of zip.eachEntry()) {
       budget.check('nameLength', entry.fileName.length);
       refuseEscapingPath(entry.fileName);
-      if (NO_FILE.test(entry.fileName)) continue;
+      if (IGNORED_ENTRY.test(entry.fileName)) continue;
       yield { path: entry.fileName, content: contentOf(zip, entry) };
     }
   } catch (error) {
-    throw inWords(error);
+    throw toArchiveError(error);
   } finally {
     zip.close();
   }
@@ -80,51 +89,51 @@ export async function* filesInZip(file: string): AsyncGenerator<{ path: string; 
 
 async function* contentOf(zip: ZipFile, entry: Entry): AsyncGenerator<Buffer> {
   if (!entry.canDecodeFileData()) {
-    const reason = entry.isEncrypted() ? 'is protected by a password' : 'is packed in a way that is not known here';
-    throw new PackedDataError(`The zip archive ${reason}. Unpack it and upload the file in it.`);
+    const reason = entry.isEncrypted() ? 'is protected by a password' : 'uses an unsupported compression method';
+    throw new PackedDataError(`The zip archive ${reason}. Extract it on your computer and upload its contents.`);
   }
   try {
     const stream: Readable = await zip.openReadStreamPromise(entry);
     for await (const chunk of stream) yield chunk as Buffer;
   } catch (error) {
-    throw inWords(error);
+    throw toArchiveError(error);
   }
 }
 
 async function firstFile(zip: ZipFile): Promise<Entry | undefined> {
-  for await (const entry of zip.eachEntry()) if (!NO_FILE.test(entry.fileName)) return entry;
+  for await (const entry of zip.eachEntry()) if (!IGNORED_ENTRY.test(entry.fileName)) return entry;
   return undefined;
 }
 
 async function inZip<T>(file: string, use: (zip: ZipFile) => Promise<T>): Promise<T> {
-  const zip = await opened(file);
+  const zip = await openZip(file);
   try {
     return await use(zip);
   } catch (error) {
-    throw inWords(error);
+    throw toArchiveError(error);
   } finally {
     zip.close();
   }
 }
 
-async function opened(file: string): Promise<ZipFile> {
-  // Loaded with the first archive: few uploads are one.
+async function openZip(file: string): Promise<ZipFile> {
+  // Load the zip library lazily, because few uploads are zip archives.
   const { openPromise } = await import('yauzl');
   try {
     return await openPromise(file, { autoClose: false });
   } catch (error) {
-    // The list of its files stands at the end of an archive.
-    if (isOfSystem(error)) throw error;
+    // The central directory is at the end of a zip archive, so failing to read it suggests truncation.
+    if (isSystemError(error)) throw error;
     throw PackedDataError.cutOff('zip', { cause: error });
   }
 }
 
-function inWords(error: unknown): unknown {
-  return error instanceof PackedDataError || isDomainError(error) || isOfSystem(error)
+function toArchiveError(error: unknown): unknown {
+  return error instanceof PackedDataError || isDomainError(error) || isSystemError(error)
     ? error
     : PackedDataError.damaged('zip', { cause: error });
 }
 
-function isOfSystem(error: unknown): boolean {
+function isSystemError(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall !== undefined;
 }

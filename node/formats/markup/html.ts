@@ -1,14 +1,17 @@
-/** The little HTML that help is made of. Text is escaped, links go to the web or to a mailbox and nowhere else. */
+/**
+ * This folder renders tool help (Markdown and reStructuredText) as safe HTML, and neutralises markup in users' text.
+ * This file builds links, allowing only http, https and mailto URLs.
+ */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-export function safeAddress(address: string | undefined): string | undefined {
-  const trimmed = address?.trim();
+export function safeAddress(url: string | undefined): string | undefined {
+  const trimmed = url?.trim();
   return trimmed !== undefined && /^(?:https?:\/\/|mailto:)[^\s<>"'`]+$/i.test(trimmed) ? trimmed : undefined;
 }
 
-/** `shown` is HTML. Without an address that can be followed it stands alone. */
-export function anchor(address: string | undefined, shown: string): string {
-  const safe = safeAddress(address);
-  if (safe === undefined) return shown;
-  return `<a href="${escapeHtml(safe)}" target="_blank" rel="noopener noreferrer">${shown}</a>`;
+/** Wraps an HTML label in a link. Returns only the label if the URL is missing or unsafe. */
+export function anchor(url: string | undefined, labelHtml: string): string {
+  const safe = safeAddress(url);
+  if (safe === undefined) return labelHtml;
+  return `<a href="${escapeHtml(safe)}" target="_blank" rel="noopener noreferrer">${labelHtml}</a>`;
 }

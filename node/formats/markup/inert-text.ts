@@ -8,7 +8,9 @@ const TAG_START = /<[a-z]/i;
 const ACTIVE_ELEMENT =
   /<(?:script|style|link|meta|base|iframe|frame|frameset|object|embed|form|svg|math|template|noscript)(?:[\s/>]|$)/i;
 const ACTIVE_ATTRIBUTE = /[\s/"'](?:on[a-z]{3,}|srcdoc|form|formaction)\s*=/i;
-/** Character references can disguise a scheme, so a link counts as active unless it plainly begins like a harmless one. */
+/**
+ * Matches an `href` that does not clearly start like a harmless URL, since character references can disguise a scheme.
+ */
 const ACTIVE_URL = /[\s/"']href\s*=(?!\s*["']?(?:https?:|mailto:|[/#]))/i;
 
 function isActive(text: string): boolean {
@@ -18,7 +20,7 @@ function isActive(text: string): boolean {
   return ACTIVE_ELEMENT.test(markup) || ACTIVE_ATTRIBUTE.test(markup) || ACTIVE_URL.test(markup);
 }
 
-/** The text for a response. When it is parsed as HTML, it runs no script. */
+/** Escapes text for a response if it contains active markup, so that it cannot run scripts when rendered as HTML. */
 export function inertText(text: string): string;
 export function inertText(text: string | null): string | null;
 export function inertText(text: string | null): string | null {

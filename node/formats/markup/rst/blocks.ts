@@ -1,7 +1,7 @@
 /**
- * reStructuredText → blocks: the part of the language that tool help uses: sections, paragraphs, lists of all kinds,
- * literal blocks, quotations, line blocks, tables, admonitions, classes, code, substitutions, footnotes, targets. What is not
- * understood becomes a paragraph or is shown as it stands, never an error: help is read by people who did not write it.
+ * Parses the subset of reStructuredText that tool help uses into blocks: sections, paragraphs, lists, literal blocks,
+ * quotations, line blocks, tables, admonitions, classes, code, substitutions, footnotes and targets. Unsupported syntax
+ * becomes a paragraph or is shown verbatim. It never causes an error, because the reader cannot fix the help.
  */
 import { nameOf } from './inline.js';
 import { countWhile, directiveParts, indentedFrom, withRest } from './lines.js';
@@ -49,10 +49,10 @@ const ADMONITIONS = new Set([
   'admonition',
 ]);
 const LITERALS = new Set(['code', 'code-block', 'sourcecode', 'parsed-literal', 'math', 'highlight', 'csv-table']);
-/** Classes with a meaning for Galaxy's style sheet. */
+/** CSS classes that Galaxy's style sheet defines for help paragraphs. */
 const MARKS = new Set(['infomark', 'warningmark', 'errormark']);
-/** Would read files, run code or be raw HTML; or says something about the page alone. */
-const NOTHING = new Set([
+/** Ignored directives: they would read files, run code or insert raw HTML, or they only affect the page as a whole. */
+const IGNORED_DIRECTIVES = new Set([
   'include',
   'raw',
   'contents',
@@ -73,7 +73,7 @@ export function parseRst(text: string): Parsed {
 class Parser {
   readonly targets = new Map<string, string>();
   readonly substitutions = new Map<string, string>();
-  /** Kinds of underlines in the order in which they came: the first is the outermost heading. */
+  /** Heading underline styles in order of first appearance, which determines the heading levels. */
   private readonly adornments: string[] = [];
 
   parse(lines: readonly string[], depth: number): Block[] {
@@ -177,7 +177,10 @@ class Parser {
     return undefined;
   }
 
-  /** "A. Nobody wrote" is no list: what follows must be blank, indented, or the next item. */
+  /**
+   * Whether a line starts a numbered list, unlike "A. Smith wrote". The next line must be blank, indented, or another
+   * item.
+   */
   private isNumbered(lines: readonly string[], at: number): boolean {
     const next = lines[at + 1] ?? '';
     return next.trim() === '' || next.startsWith(' ') || NUMBER.test(next);
@@ -226,7 +229,7 @@ class Parser {
     return { used: to - at, found: [{ kind: 'definitions', items }] };
   }
 
-  /** A paragraph with what may belong to it: a definition, a literal block. */
+  /** Parses a paragraph, along with a definition or literal block that follows it. */
   private body(lines: readonly string[], at: number, depth: number): { used: number; found: Block[] } {
     const next = lines[at + 1] ?? '';
     const line = lines[at] as string;
@@ -250,9 +253,9 @@ class Parser {
       found.push({ kind: 'literal', text: literal.lines.join('\n') });
       return { used: used + blanks + literal.used, found };
     }
-    // A quoted literal block: every line begins with the same sign.
-    const sign = /^[!-/:-@[-`{-~]/.exec(lines[from] ?? '')?.[0];
-    const quoted = sign === undefined ? 0 : countWhile(lines, from, (one) => one.startsWith(sign));
+    // A quoted literal block: every line begins with the same punctuation character.
+    const prefix = /^[!-/:-@[-`{-~]/.exec(lines[from] ?? '')?.[0];
+    const quoted = prefix === undefined ? 0 : countWhile(lines, from, (one) => one.startsWith(prefix));
     if (quoted === 0) return { used, found };
     found.push({ kind: 'literal', text: lines.slice(from, from + quoted).join('\n') });
     return { used: used + blanks + quoted, found };
@@ -339,13 +342,15 @@ class Parser {
     if (name === 'topic' || name === 'sidebar') {
       return { found: [{ kind: 'admonition', type: 'topic', title: args, blocks: this.parse(content, depth + 1) }] };
     }
-    if (NOTHING.has(name)) return { found: [] };
-    // Containers, list tables and what nobody knows: what is inside is shown.
+    if (IGNORED_DIRECTIVES.has(name)) return { found: [] };
+    // For containers, list tables and unknown directives, show the content.
     return { found: this.parse(content, depth + 1) };
   }
 }
 
-/** What the numbers of one list have in common: digits, letters or #, and what stands around them. */
+/**
+ * Returns the numbering style shared by the items of one list: digits, letters or `#`, and the surrounding punctuation.
+ */
 function numberKind(line: string): string | undefined {
   const found = NUMBER.exec(line);
   if (!found) return undefined;
@@ -364,7 +369,7 @@ function numbering(found: RegExpExecArray): { start: number; style: '1' | 'a' | 
   return { start: 1, style: '1' };
 }
 
-/** Pictures lie in a folder of the wrapper that nobody serves; what they are is said in words. */
+/** Returns placeholder text for an image, because a wrapper's image folder is not served. */
 function imageText(path: string, options: ReadonlyMap<string, string>): string {
   const name =
     path

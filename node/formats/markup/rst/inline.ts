@@ -1,15 +1,15 @@
 /**
- * reStructuredText within a paragraph → HTML: emphasis, strong, literals, references, links. One pass; a mark without
- * its end is text. Whatever is not one of these is escaped.
+ * Renders inline reStructuredText as HTML in one pass: emphasis, strong text, literals, references and links. An
+ * unclosed delimiter is treated as text, and all text is escaped.
  */
 import { escapeHtml } from '../../../../protocol/runtime/text/text.js';
 import { anchor } from '../html.js';
 
-/** What explicit markup elsewhere in the text has defined. */
+/** The link targets and substitutions defined in the document. */
 export interface References {
-  /** Lower-case name → address. */
+  /** Link URLs, by lower-case target name. */
   targets: ReadonlyMap<string, string>;
-  /** `|name|` → its text. */
+  /** Replacement text for each `|name|` substitution. */
   substitutions: ReadonlyMap<string, string>;
 }
 
@@ -29,8 +29,11 @@ export function inlineHtml(text: string, references: References, depth = 0): str
 class Scanner {
   private at = 0;
   private html = '';
-  /** Marks that have no end in the rest of the text: not looked for again, or a text of marks takes for ever. */
-  private readonly endless = new Set<string>();
+  /**
+   * Delimiters with no closing match in the remaining text. They are not searched for again, which avoids quadratic
+   * time.
+   */
+  private readonly unclosed = new Set<string>();
 
   constructor(
     private readonly text: string,
@@ -53,7 +56,7 @@ class Scanner {
 
   private escape(): void {
     const next = this.text[this.at + 1];
-    // A backslash before a blank joins; before anything else it stands for that.
+    // An escaped whitespace character is removed; any other escaped character is output literally.
     if (next !== undefined && !/\s/.test(next)) this.html += escapeHtml(next);
     this.at += 2;
   }
@@ -90,7 +93,7 @@ class Scanner {
     return true;
   }
 
-  /** `text`, `text <address>`_, `name`_. */
+  /** Parses backquoted markup: `text`, `text <url>`_ or `name`_. */
   private quoted(role: string): boolean {
     if (this.text.startsWith('``', this.at)) return false;
     const from = this.at;
@@ -114,7 +117,7 @@ class Scanner {
     return true;
   }
 
-  /** A target may name another one: `name_`. */
+  /** Resolves a link target, which may refer to another target as `name_`. */
   private resolved(target: string | undefined): string | undefined {
     const name = /^(.*[^_])_$/.exec(target ?? '')?.[1];
     if (target === undefined || name === undefined || /^[a-z]+:/i.test(target)) return target?.replace(/\s+/g, '');
@@ -154,7 +157,7 @@ class Scanner {
     return true;
   }
 
-  /** An address, an e-mail address, `name_`, or just a word. */
+  /** Parses a URL, an e-mail address, a `name_` reference, or a plain word. */
   private word(): boolean {
     URL.lastIndex = this.at;
     const url = URL.exec(this.text)?.[0].replace(/(?<![.,;:!?'")\]}>*])[.,;:!?'")\]}>*]+$/, '');
@@ -179,7 +182,7 @@ class Scanner {
       this.at += rest.length;
       this.html += anchor(this.resolved(target), escapeHtml(word));
     } else this.html += escapeHtml(word);
-    // The rest of a word with an underscore or a star in it is no mark.
+    // An underscore or asterisk inside a word is not a delimiter.
     while (/[_*`|]/.test(this.text[this.at] ?? ' ') && rest === undefined) {
       this.html += escapeHtml(this.text[this.at] as string);
       this.at++;
@@ -187,10 +190,10 @@ class Scanner {
     return true;
   }
 
-  /** The text between two marks, when both stand as marks must; moves behind the second. */
+  /** Returns the text between two validly placed delimiters, and advances past the closing one. */
   private between(open: string, close: string, after = AFTER): string | undefined {
     const { text, at } = this;
-    if (!text.startsWith(open, at) || this.endless.has(open)) return undefined;
+    if (!text.startsWith(open, at) || this.unclosed.has(open)) return undefined;
     const first = text[at + open.length];
     if (first === undefined || /\s/.test(first)) return undefined;
     const before = text[at - 1];
@@ -199,7 +202,7 @@ class Scanner {
     for (;;) {
       end = text.indexOf(close, end + (end === at + open.length ? 1 : 0));
       if (end < 0) {
-        this.endless.add(open);
+        this.unclosed.add(open);
         return undefined;
       }
       const last = text[end - 1] as string;
@@ -237,7 +240,7 @@ function unescaped(text: string): string {
   return text.replace(/\\(\s|[\s\S])/g, (_, next: string) => (/\s/.test(next) ? '' : next));
 }
 
-/** References are found without regard to case and blanks. */
+/** Normalises a reference name, because references ignore case and differences in whitespace. */
 export function nameOf(text: string): string {
   return text.replace(/\s+/g, ' ').trim().toLowerCase();
 }

@@ -1,14 +1,14 @@
-/** Indentation, which is what reStructuredText is made of. */
+/** Helpers for parsing the indented blocks of reStructuredText. */
 
 export interface Indented {
-  /** Without their common indentation and the blank lines around them. */
+  /** The block's lines, without their common indentation and without surrounding blank lines. */
   lines: string[];
   used: number;
-  /** Blank lines come first. */
+  /** Whether blank lines precede the block. */
   gap: boolean;
 }
 
-/** Lines from `at` on that are indented, blank lines between them included. */
+/** Reads the block of indented lines that starts at index `at`, including blank lines within it. */
 export function indentedFrom(lines: readonly string[], at: number): Indented {
   let used = countWhile(lines, at, (one) => one.trim() === '' || one.startsWith(' '));
   while (used > 0 && (lines[at + used - 1] as string).trim() === '') used--;
@@ -17,14 +17,14 @@ export function indentedFrom(lines: readonly string[], at: number): Indented {
   return { lines: gap ? cut.slice(cut.findIndex((line) => line !== '')) : cut, used, gap };
 }
 
-/** Without what all of them are indented by, and without blanks at their ends. */
+/** Removes the lines' common indentation and trailing whitespace. */
 export function dedent(lines: readonly string[]): string[] {
   let indent = Number.POSITIVE_INFINITY;
   for (const line of lines) if (line.trim() !== '') indent = Math.min(indent, line.length - line.trimStart().length);
   return lines.map((line) => line.slice(Number.isFinite(indent) ? indent : 0).trimEnd());
 }
 
-/** An item's own line and what is indented below it. */
+/** Joins an item's first line with the indented block below it. */
 export function withRest(own: string, { lines, gap }: Indented): string[] {
   if (own.trim() === '') return lines;
   return gap ? [own, '', ...lines] : [own, ...lines];
@@ -40,7 +40,7 @@ export function countWhile(
   return count;
 }
 
-/** What stands on the directive's line, its `:options:`, and the lines after them. */
+/** Splits a directive into its arguments, its `:options:` and its content. */
 export function directiveParts(
   first: string,
   { lines, gap }: Indented,

@@ -1,4 +1,7 @@
-/** reStructuredText → HTML. Everything that a wrapper wrote is escaped; the tags are ours. */
+/**
+ * This folder parses the reStructuredText of tool help. This file renders it as HTML. All text from the wrapper is
+ * escaped, so only the renderer emits tags.
+ */
 import { escapeHtml } from '../../../../protocol/runtime/text/text.js';
 import { type Block, parseRst } from './blocks.js';
 import { inlineHtml, type References } from './inline.js';
@@ -55,7 +58,7 @@ class Renderer {
     return items.map((item) => `<li>${this.compact(item)}</li>`).join('');
   }
 
-  /** A paragraph alone needs no tag of its own. */
+  /** Renders blocks, omitting the `<p>` tag of a single paragraph that is followed by nothing but lists. */
   private compact(blocks: readonly Block[]): string {
     const [first, ...rest] = blocks;
     if (first?.kind !== 'paragraph' || first.mark !== undefined) return this.blocks(blocks);

@@ -1,6 +1,6 @@
 /**
- * Tables of reStructuredText as rows of cells. Cells that reach over several rows are not understood: such a table
- * is shown as it was drawn.
+ * Parses reStructuredText tables into rows of cells. Cells that span rows are not supported; such a table is shown
+ * verbatim.
  */
 
 export interface Cell {
@@ -19,7 +19,7 @@ const ROWS_MAX = 5000;
 export const SIMPLE_BORDER = /^={2,}(?: +={2,})* *$/;
 export const GRID_BORDER = /^\+(?:[-=]+\+)+$/;
 
-/** `====  ====`, rows, `====  ====`. Undefined when the lines are no such table. `used`: how many lines it takes. */
+/** Parses a simple table (with `==== ====` borders), or returns undefined. `used` is the number of lines consumed. */
 export function simpleTable(lines: readonly string[]): { table: Table; used: number } | undefined {
   const columns = [...(lines[0] ?? '').matchAll(/=+/g)].map(({ index, 0: run }) => ({
     from: index,
@@ -51,7 +51,7 @@ function simpleRows(lines: readonly string[], columns: readonly { from: number; 
   for (const line of lines) {
     if (line.trim() === '' || /^-+(?: +-+)* *$/.test(line)) continue;
     const texts = columns.map(({ from }, index) => line.slice(from, columns[index + 1]?.from ?? line.length));
-    // Text in the gap between two columns: no table after all.
+    // Text in the gap between two columns means that this is not a valid table.
     const broken = columns.some(({ to }, index) => {
       const next = columns[index + 1];
       return next !== undefined && line.slice(to, next.from).trim() !== '';
@@ -66,7 +66,7 @@ function simpleRows(lines: readonly string[], columns: readonly { from: number; 
   return rows;
 }
 
-/** `+---+---+`. */
+/** Parses a grid table (with `+---+---+` borders), or returns undefined. `used` is the number of lines consumed. */
 export function gridTable(lines: readonly string[]): { table: Table; used: number } | undefined {
   let used = 0;
   while (used < lines.length && /^[+|]/.test(lines[used] as string)) used++;
@@ -77,7 +77,7 @@ export function gridTable(lines: readonly string[]): { table: Table; used: numbe
   const edges = new Set<number>();
   for (const line of drawn) {
     if (GRID_BORDER.test(line)) for (const { index } of line.matchAll(/\+/g)) edges.add(index);
-    // A border that ends inside a row: a cell over several rows.
+    // A partial border indicates a cell that spans rows, which is not supported.
     else if (/\+[-=]{2,}\+|\+[-=]{2,}\||\|[-=]{2,}\+/.test(line)) return undefined;
   }
   const sorted = [...edges].sort((a, b) => a - b);
