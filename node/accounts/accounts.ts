@@ -1,10 +1,9 @@
 /**
- * Accounts: who may sign in, with what, and what belongs to the account itself (name, keys, preferences, current
- * history). Names and password hashes are the directory's, and are copied into the account's log so that a new home has
- * them; the directory's word counts at sign-in.
- *
- * An account whose name was claimed and whose first entries were not written (a crash between the two) is finished at
- * its first sign-in.
+ * This folder manages users: authentication, roles, groups, quotas, mail, notifications and the audit log. This file is
+ * the entry point for sign-up, sign-in and account settings (names, keys, preferences, current history).
+ * The directory is authoritative for names and password hashes. They are copied into the account log so that a new home
+ * node has them. If the node crashes between claiming a name and writing the first log entries, the account is
+ * completed at its first sign-in.
  */
 
 import { draftOf, type EntryPayload } from '../../protocol/account/entries.js';
@@ -45,7 +44,7 @@ import { Usage } from './usage.js';
 import { Visitors, type VisitorsDeps } from './visitors.js';
 
 export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'> {
-  /** The most that this node lets a user of another institution keep. Null for its own users, and without such a limit. */
+  /** Returns this node's storage limit for a user of another institution. Null for its own users or if unlimited. */
   hostedQuota?: (account: string) => number | null;
   store: Store;
   accountLog: AccountLog;
@@ -56,13 +55,13 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
   random: Random;
   signer: Signer;
   sealer: Pick<Sealer, 'seal' | 'open'>;
-  /** Who may sign sessions. Left out: this node alone. */
+  /** Returns the peers that may sign session tokens. Defaults to this node only. */
   trust?: () => SessionIssuers;
-  /** Whether people may work here without an account of their own. Left out: no. */
+  /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
   visitors?: Pick<VisitorsDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   userHomes?: RemoteUsersDeps['userHomes'];
   isErased?: (account: string) => boolean;
-  /** If absent, roles, groups and quotas are rows of the store. */
+  /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
   rights?: RightsStore;
   institutions?: Institutions;
   log?: Logger;
@@ -72,16 +71,16 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
 export interface AccountsOptions {
   passwordHashing: PasswordOptions;
   sessionHours: number;
-  /** If absent, anybody may sign up. */
+  /** Restrictions on sign-up and sign-in. If omitted, anyone may sign up. */
   rules?: AdmissionRules;
 }
 
 export interface SignedIn {
   account: string;
-  /** PeerId of the home; `here` is false when that is another node. */
+  /** PeerId of the account's home node; `here` is false when that is another node. */
   home: string;
   here: boolean;
-  /** In a network: what makes the browser known at its address too. */
+  /** Token that also signs the browser in at the network's address. Only set on member nodes. */
   handOff?: string;
 }
 
@@ -151,34 +150,37 @@ export class Accounts implements Part {
   }
 
   /**
-   * `visitor`: who has worked here without an account, and keeps what she made. `source`: who supplied the address.
-   * Errors: the policy's, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`, `accounts/busy`, `directory/away`.
+   * Creates an account and signs it in. `visitor` is an anonymous account to convert, retaining its data. `source` says
+   * who supplied the e-mail address.
+   * @throws admission policy errors, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`,
+   * `accounts/busy`, `directory/away`
    */
   async signUp(
-    wish: { email: string; username: string; password: string; confirm?: string | null },
+    request: { email: string; username: string; password: string; confirm?: string | null },
     visitor?: string,
     source: AddressSource = 'admin',
   ): Promise<SignedIn> {
-    const email = checkEmail(wish.email);
+    const email = checkEmail(request.email);
     this.admission.require({ action: 'sign-up', email, source });
-    const username = checkUsername(wish.username);
-    const password = checkPassword(wish.password, wish.confirm);
-    // Looked up first: a taken name must not cost a hash.
+    const username = checkUsername(request.username);
+    const password = checkPassword(request.password, request.confirm);
+    // Check for duplicate names first, to avoid an expensive password hash.
     if (await this.byLogin(email)) throw accountErrors('email-exists', { email });
     if (await this.byLogin(username)) throw accountErrors('username-exists');
     const passwordHash = await this.logins.hash(password);
     const account = visitor ?? this.deps.ids.next();
     const claimed = await this.deps.directory
       .claim({ account, email, username, passwordHash })
-      .catch((error: unknown) => Promise.reject(asTaken(error, email)));
+      .catch((error: unknown) => Promise.reject(toDuplicateNameError(error, email)));
     await this.ensureCreated(claimed, source);
     if (visitor !== undefined) await this.visitors.signedUp(visitor);
     return this.signedIn(account);
   }
 
   /**
-   * By e-mail or public name. `from` is the visitor's address.
-   * Errors: `accounts/provider-only`, `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`, `accounts/busy`, `directory/away`.
+   * Signs a user in by e-mail address or public name. `from` is the client's IP address.
+   * @throws `accounts/provider-only`, `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`,
+   * `accounts/busy`, `directory/away`
    */
   async signIn(attempt: { login: string; password: string; from: string }): Promise<SignedIn> {
     const { audit } = this.deps;
@@ -187,7 +189,7 @@ export class Accounts implements Part {
       await audit?.record({ type: 'sign-in', actor: signedIn.account, via: 'password' });
       return signedIn;
     } catch (error) {
-      // Throttled attempts are not recorded, because they cost their sender nothing.
+      // Throttled attempts are not audited, because they are free to send and could flood the log.
       if (audit && isDomainError(error) && ['unauthenticated', 'forbidden'].includes(error.kind)) {
         const owner = await this.heldByLogin(attempt.login);
         await audit.record({ type: 'sign-in-failed', owner, via: 'password', details: { reason: error.code } });
@@ -204,14 +206,14 @@ export class Accounts implements Part {
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
     }
-    // An administrator gets a session here too, so this node's rules for passwords apply to her.
+    // Administrators with another home node also get a session on this node, so its password rules apply.
     if (!here && this.isAdmin(found.account)) this.admission.require({ action: 'use-password' }, found.account);
     return { account: found.account, home: found.home, here, ...(handOff === undefined ? {} : { handOff }) };
   }
 
   /**
-   * The session in a cookie, with its account's view, when it holds. `whenHere` waits for an account that is arriving
-   * and throws for one that is at home elsewhere: a copy of its log here must not pass for it.
+   * Returns the session and account view for a valid session cookie. `whenHere` waits for an account that is moving to
+   * this node and throws if its home is another node, so that a replica of its log is never served.
    */
   async sessionOf(
     token: string,
@@ -233,25 +235,26 @@ export class Accounts implements Part {
   }
 
   async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
-    // Renewed copies of the session may live longer than this one, and sessionHours may have been higher when they were made.
+    // Retain the revocation for the maximum lifetime: renewed tokens of this session may expire later than this one.
     const expiresAt = this.deps.clock.now() + LIFE_MS_MAX;
     await this.append(session.account, 'session.revoked', { id: session.id, expiresAt });
   }
 
-  /** Issues a new session that holds until the account's sessions are next revoked. */
+  /** Issues a new session, which stays valid until the account's sessions are next revoked. */
   async openSession(account: string, actor?: Session['actor']): Promise<{ token: string; session: Session }> {
     return this.sessions.issue(account, undefined, actor, sessionCutoff(await this.deps.accountLog.view(account)));
   }
 
-  /** Ends every sign-in there is. */
+  /** Revokes all sessions of the account. */
   async signOutEverywhere(account: string): Promise<void> {
     const sessionsNotBefore = await nextCutoff(this.deps, account, 1);
     await this.append(account, 'account.updated', { id: account, sessionsNotBefore });
   }
 
   /**
-   * Revokes all API keys and sessions. `networkSessionsEnded` is false if the coordinator is too old to end the sessions at
-   * the network's address. Errors: `directory/away`.
+   * Revokes all API keys and sessions. `networkSessionsEnded` is false if the coordinator's version cannot revoke the
+   * sessions at the network's address.
+   * @throws `directory/away`
    */
   async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
     // The order matters: a network session can open a session here, and a session here can create a key.
@@ -262,7 +265,10 @@ export class Accounts implements Part {
     return { keys, networkSessionsEnded };
   }
 
-  /** Ends every sign-in but those issued from now on. Errors: `accounts/invalid`, `accounts/wrong-password`. */
+  /**
+   * Changes the password and revokes all existing sessions.
+   * @throws `accounts/invalid`, `accounts/wrong-password`
+   */
   async changePassword(
     account: string,
     change: { current?: string; password: string; confirm?: string | null },
@@ -270,11 +276,11 @@ export class Accounts implements Part {
     const password = checkPassword(change.password, change.confirm);
     const known = await acrossTakeover(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
-    // Without `current` the caller is an administrator; the door has made sure of it.
+    // The current password is omitted only for an authorised reset, which the caller has already checked.
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
     const passwordHash = await this.logins.hash(password);
     await this.deps.directory.update(account, { passwordHash });
-    // The address's real owner may be taking the account over, so whoever registered it must lose every way in.
+    // The real owner of an unverified address may be reclaiming the account, so revoke the registrant's credentials.
     const record = (await this.deps.accountLog.view(account)).get('account', account);
     if (change.current === undefined && record && isUnverified(record)) {
       await this.identities.unlink(account);
@@ -287,7 +293,10 @@ export class Accounts implements Part {
     });
   }
 
-  /** Errors: the policy's, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`. */
+  /**
+   * Changes the account's e-mail address or public name.
+   * @throws admission policy errors, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`
+   */
   async rename(
     account: string,
     change: { email?: string; username?: string },
@@ -300,21 +309,21 @@ export class Accounts implements Part {
     if (email !== before.email) this.admission.require({ action: 'change-email', email, source }, account);
     await this.deps.directory
       .update(account, { email, username })
-      .catch((error: unknown) => Promise.reject(asTaken(error, email)));
+      .catch((error: unknown) => Promise.reject(toDuplicateNameError(error, email)));
     await this.append(account, 'account.updated', { id: account, email, username });
   }
 
-  /** Null removes a preference. */
+  /** Merges values into the user's preferences. A null value removes that preference. */
   async setPreferences(account: string, preferences: JsonObject): Promise<void> {
     await this.append(account, 'account.updated', { id: account, preferences });
   }
 
-  /** Roles that datasets in histories made from now on will ask for. */
+  /** Sets the default access roles for datasets in the user's future histories. */
   async setNewAccess(account: string, newAccess: string[]): Promise<void> {
     await this.append(account, 'account.updated', { id: account, newAccess });
   }
 
-  /** Read, decide, write of one preference, with nothing of the account between. */
+  /** Atomically reads, modifies and writes one preference. */
   async changePreference<T extends JsonValue>(account: string, key: string, change: (old: JsonValue) => T): Promise<T> {
     let value: T | undefined;
     await this.deps.accountLog.append(account, (view) => {
@@ -336,17 +345,21 @@ export class Accounts implements Part {
     return this.administration.purge(account);
   }
 
-  /** Brings the rights that decide a request up to date: those of this node's institution, and of the user's. */
+  /** Refreshes the roles, groups and quotas of this node's institution and of the user's institution. */
   async refreshRights(account: string | undefined): Promise<void> {
     const { institutions } = this.deps;
     await Promise.all([institutions?.refresh(), account && institutions?.refresh(account)]);
   }
 
+  /** Applies key and session revocations that this node missed for the account. */
   takeBack(account: string, ask: AskRevocations): Promise<void> {
     return applyMissedRevocations(this.deps.accountLog, account, ask);
   }
 
-  /** An account that is at home here, by id. Errors: `accounts/not-found`, `accounts/elsewhere`. */
+  /**
+   * Returns the view of an account whose home is this node.
+   * @throws `accounts/not-found`, `accounts/elsewhere`
+   */
   async viewOf(account: string): Promise<AccountView> {
     const view = await this.knownView(account);
     if (view) await this.mustBeHere(account);
@@ -354,14 +367,14 @@ export class Accounts implements Part {
     return view;
   }
 
-  /** As `viewOf`, for answers to requests: a purged account counts as missing. */
+  /** Like `viewOf`, but treats a purged account as not found. Use it for API responses. */
   async servedViewOf(account: string): Promise<AccountView> {
     const view = await this.viewOf(account);
     if (isPurged(view)) throw accountErrors('not-found', { id: account });
     return view;
   }
 
-  /** The record of a purged account is redacted. */
+  /** Returns the account record, redacted if the account was purged. */
   async record(account: string): Promise<AccountRecord> {
     return redacted((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
@@ -370,12 +383,12 @@ export class Accounts implements Part {
     return acrossTakeover(this.deps.directory, () => this.deps.directory.find(login));
   }
 
-  /** Whose name or address this is by the logs that are here, without asking the directory. */
+  /** Resolves a public name or e-mail address to an account id from local logs, without querying the directory. */
   heldByLogin(login: string): Promise<string | undefined> {
     return this.logins.homed.accountNamed(login);
   }
 
-  /** The account with this public name, wherever it is at home. */
+  /** Returns the id of the account with this public name, on any home node. */
   async named(username: string): Promise<string | undefined> {
     const found = await this.byLogin(username);
     return found?.username === username ? found.account : undefined;
@@ -385,9 +398,9 @@ export class Accounts implements Part {
     return this.people.find(addressOrId);
   }
 
-  /** The accounts at home here that can have what is sought. */
-  views(sought?: Sought): AsyncIterable<AccountView> {
-    return this.homed.views(sought);
+  /** Yields the views of this node's accounts that may match the filter. */
+  views(filter?: Sought): AsyncIterable<AccountView> {
+    return this.homed.views(filter);
   }
 
   list(filter: UserFilter): Promise<AccountRecord[]> {
@@ -414,14 +427,14 @@ export class Accounts implements Part {
     return this.deps.leases.current(account) !== undefined;
   }
 
-  /** For somebody who has shown by other means than her password that the account is hers. At its home. */
+  /** Completes a sign-in that was authenticated without a password. This node must be the account's home. */
   async signedIn(account: string, via?: 'provider' | 'password-link'): Promise<SignedIn> {
     await this.mustBeHere(account);
     if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
   }
 
-  /** A sign-up holds whether or not the network's address hears of it at once. */
+  /** Requests the token for signing in at the network's address. A failure does not fail the local sign-in. */
   private async handOff(account: string): Promise<{ handOff?: string }> {
     try {
       const handOff = await this.deps.directory.handOff(account);
@@ -436,7 +449,7 @@ export class Accounts implements Part {
     if (!this.isHome(account)) throw accountErrors('elsewhere');
   };
 
-  /** Ids come from outside: only one that the directory knows, or granted, may load a view. */
+  /** Loads a view only if the account has a lease or is in the directory, because ids are untrusted input. */
   private async knownView(account: string): Promise<AccountView | undefined> {
     const known = isGranted(this.deps.leases, account) || (await this.deps.directory.byId(account)) !== undefined;
     return known ? this.deps.accountLog.view(account) : undefined;
@@ -472,8 +485,8 @@ export class Accounts implements Part {
   }
 }
 
-/** The directory's refusal in the words Galaxy's clients know. */
-function asTaken(error: unknown, email: string): DomainError | unknown {
+/** Translates the directory's duplicate-name errors into the errors that Galaxy's clients expect. */
+function toDuplicateNameError(error: unknown, email: string): DomainError | unknown {
   if (isDomainError(error, 'directory/email-taken')) return accountErrors('email-exists', { email }, { cause: error });
   if (isDomainError(error, 'directory/username-taken')) return accountErrors('username-exists', {}, { cause: error });
   return error;

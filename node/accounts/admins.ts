@@ -1,5 +1,5 @@
 /**
- * Who administers this node. Kept in the node's own store and in no log: admin rights never travel.
+ * The administrators of this node. Stored locally and in no log, so admin rights are never replicated.
  * Namespace `admin`: account → JSON {grantedAt}.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -21,7 +21,7 @@ export class Admins {
     return this.accounts.has(account);
   }
 
-  /** Oldest account first. */
+  /** Returns the administrators' account ids, oldest account first. */
   list(): string[] {
     return [...this.accounts].sort();
   }

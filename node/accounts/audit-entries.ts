@@ -5,9 +5,9 @@
 import type { Entry, JsonObject } from '../../protocol/account/entry.js';
 import type { AuditEvent } from './audit-log.js';
 
-/** The values of these fields are flags or lists of ids. */
+/** Payload fields that hold permissions, as flags or lists of ids. */
 const PERMISSION_FIELDS = ['published', 'importable', 'access', 'grants', 'newAccess', 'manage', 'modify', 'add'];
-/** Only the names of these fields are recorded. */
+/** Account fields whose changes are audited. Only the field names are recorded, never the values. */
 const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted', 'sessionsNotBefore'];
 const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation'];
 
@@ -21,7 +21,7 @@ export function auditEventOf({
   if (CREDENTIAL_KINDS.includes(kind) || type === 'account.purged') return { type: 'account', ...subject };
   const changed = type === 'account.updated' ? ACCOUNT_FIELDS.filter((field) => payload[field] !== undefined) : [];
   if (changed.length > 0) return { type: 'account', ...subject, details: { changed } };
-  const details = kind === 'role' ? { users: idsIn(payload.users) } : permissionsIn(verb, payload);
+  const details = kind === 'role' ? { users: idsIn(payload.users) } : extractPermissions(verb, payload);
   return details && { type: 'permission', ...subject, details };
 }
 
@@ -30,7 +30,7 @@ export function idsIn(value: unknown): string[] {
   return [value].flat().filter((one): one is string => typeof one === 'string' && /^[0-9a-f]{16}$/.test(one));
 }
 
-function permissionsIn(verb: string | undefined, payload: JsonObject): AuditEvent['details'] {
+function extractPermissions(verb: string | undefined, payload: JsonObject): AuditEvent['details'] {
   if (verb === 'shared') {
     const users = payload.with as JsonObject;
     const ids = Object.keys(users);
@@ -39,7 +39,8 @@ function permissionsIn(verb: string | undefined, payload: JsonObject): AuditEven
   let details: AuditEvent['details'];
   for (const field of PERMISSION_FIELDS) {
     const value = payload[field];
-    // The roles of a new record are its defaults, so its creation counts only if it is published at once.
+    // A new record's roles are only defaults, so audit its creation only if it is published or importable from the
+    // start.
     if (value === undefined || (verb === 'created' && value !== true)) continue;
     details ??= {};
     details[field] = typeof value === 'boolean' ? value : idsIn(value);

@@ -17,7 +17,7 @@ import { NODE_NAMESPACE } from '../namespaces.js';
 export const AUDIT_TYPES = ['sign-up', 'sign-in', 'sign-in-failed', 'account', 'admin', 'permission', 'read'] as const;
 export type AuditType = (typeof AUDIT_TYPES)[number];
 
-/** No field may hold text that a user wrote. A `read` has `actor`, `owner`, `kind` and `id`. */
+/** An event for the audit log. No field may hold user-written text. A `read` has `actor`, `owner`, `kind` and `id`. */
 export interface AuditEvent {
   type: AuditType;
   /** The account that acted. Undefined for an anonymous caller, the master key and the command line. */
@@ -37,9 +37,9 @@ export interface AuditEvent {
 export type Actor = Pick<AuditEvent, 'actor' | 'via'>;
 
 export interface AuditRecord extends AuditEvent {
-  /** Increases with each event of this node. */
+  /** Sequence number, which increases with each audit event on this node. */
   seq: number;
-  /** Milliseconds since 1970. */
+  /** When the event happened, in milliseconds since 1970. */
   at: number;
 }
 
@@ -61,20 +61,20 @@ export interface AuditLogDeps {
 export const AUDIT_EVENTS_MAX = 200_000;
 /** The web client polls, so identical reads within this time are recorded once. */
 export const FOLD_MS = 3_600_000;
-const FOLDED_MAX = 10_000;
+const DEDUP_KEYS_MAX = 10_000;
 const TRIM_BATCH = 5000;
 const NS = NODE_NAMESPACE.audit;
 
 export class AuditLog implements Part {
   /** The position of the newest event of each type. */
   private readonly positions = new Map<AuditType, number>();
-  private readonly foldedUntil = new Recent<string, number>(FOLDED_MAX);
+  private readonly suppressedUntil = new Recent<string, number>(DEDUP_KEYS_MAX);
   private readonly scope = new AsyncLocalStorage<{ actor: Actor | undefined }>();
   private openScopes = 0;
   private seq = 0;
   private lastWrite: Promise<void> = Promise.resolve();
 
-  /** `eventsMax` applies to each type of event. */
+  /** `eventsMax` is the number of events to retain for each event type. */
   constructor(
     private readonly deps: AuditLogDeps,
     private readonly options = { eventsMax: AUDIT_EVENTS_MAX },
@@ -101,8 +101,8 @@ export class AuditLog implements Part {
   }
 
   /**
-   * Resolves when the event is on disk. It never rejects, because an administrator must be able to sign in when the disk is
-   * full. An event that cannot be stored goes to the process log.
+   * Records an audit event and resolves when it is on disk. Never rejects, because an administrator must be able to
+   * sign in when the disk is full. An event that cannot be stored goes to the process log.
    */
   record(event: AuditEvent, { fold = event.type === 'read' } = {}): Promise<void> {
     const { store, clock, log } = this.deps;
@@ -115,11 +115,13 @@ export class AuditLog implements Part {
     const ops: StoreOp[] = [{ ns: NS, key: keyOf(event.type, position), value: JSON.stringify(record) }];
     const expired = position - this.options.eventsMax;
     if (expired > 0) ops.push({ ns: NS, key: keyOf(event.type, expired), delete: true });
-    this.lastWrite = store.commit(ops).catch((err: unknown) => log.error({ err, record }, 'audit event not stored'));
+    this.lastWrite = store
+      .commit(ops)
+      .catch((err: unknown) => log.error({ err, record }, 'failed to store an audit event'));
     return this.lastWrite;
   }
 
-  /** Events that `work` causes name `actor` unless they name their own. This lasts until `work` calls `end`, once. */
+  /** Attributes the audit events of `work` to `actor` by default, until `work` calls `end` (exactly once). */
   withActor<T>(actor: Actor, work: (end: () => void) => T): T {
     const scope: { actor: Actor | undefined } = { actor };
     this.openScopes += 1;
@@ -149,12 +151,12 @@ export class AuditLog implements Part {
 
   private isRepeated(event: AuditEvent, now: number): boolean {
     const key = JSON.stringify(event);
-    if (now < (this.foldedUntil.get(key) ?? 0)) return true;
-    this.foldedUntil.set(key, now + FOLD_MS);
+    if (now < (this.suppressedUntil.get(key) ?? 0)) return true;
+    this.suppressedUntil.set(key, now + FOLD_MS);
     return false;
   }
 
-  /** Deletes the events up to `position`, which remain after the bound was lowered or a write failed. */
+  /** Deletes the events up to `position`, which are left over after the limit was lowered or a write failed. */
   private async trim(type: AuditType, position: number): Promise<void> {
     const range = { gt: keyOf(type, 0), lte: keyOf(type, Math.max(0, position)), limit: TRIM_BATCH };
     for (;;) {

@@ -1,10 +1,7 @@
 /**
- * The directory in force: this node's own while it is alone, the network's from the moment it has joined. Whoever holds
- * this need not know which.
- *
- * An account whose name was taken in the network when this node joined stays with this node: the network's directory
- * does not know it, and this node's own goes on answering for it. Never the other way round: what the network knows is
- * the network's word.
+ * Delegates to the active user directory: the local one on a standalone node, the network's after joining.
+ * An account whose name was already taken when this node joined stays in the local directory, which continues to serve
+ * it. For every account that the network's directory knows, that directory is authoritative.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
@@ -23,7 +20,7 @@ export class CurrentDirectory implements Directory {
 
   constructor(
     private readonly own: Directory,
-    /** Accounts that this node alone answers for, also in a network. */
+    /** Whether the account stays in the local directory even after this node has joined a network. */
     private readonly staysHere: (account: string) => boolean = () => false,
   ) {}
 
@@ -31,7 +28,7 @@ export class CurrentDirectory implements Directory {
     this.network = network;
   }
 
-  /** `listener` is called before each change is asked for: one whose answer is lost may have been made. */
+  /** Calls `listener` before each change request, because a change may succeed even if its response is lost. */
   beforeChange(listener: () => void): void {
     this.changing = listener;
   }
@@ -42,18 +39,18 @@ export class CurrentDirectory implements Directory {
   }
 
   find(login: string): Promise<DirectoryAccount | undefined> {
-    return this.ask((directory) => directory.find(login));
+    return this.lookUp((directory) => directory.find(login));
   }
 
   byId(account: string): Promise<DirectoryAccount | undefined> {
-    return this.of(account).byId(account);
+    return this.directoryFor(account).byId(account);
   }
 
   async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
     let isRevoked = false;
-    const found = await this.ask(async (directory) => {
-      const said = await directory.byKeyHash(hash);
-      if (said !== 'revoked') return said;
+    const found = await this.lookUp(async (directory) => {
+      const result = await directory.byKeyHash(hash);
+      if (result !== 'revoked') return result;
       isRevoked = true;
       return undefined;
     });
@@ -62,12 +59,12 @@ export class CurrentDirectory implements Directory {
 
   putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
     this.changing();
-    return this.retryDuringTakeover(() => this.of(key.account).putKey(key));
+    return this.retryDuringTakeover(() => this.directoryFor(key.account).putKey(key));
   }
 
   update(account: string, change: Change): Promise<void> {
     this.changing();
-    return this.retryDuringTakeover(() => this.of(account).update(account, change));
+    return this.retryDuringTakeover(() => this.directoryFor(account).update(account, change));
   }
 
   async signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn> {
@@ -85,32 +82,32 @@ export class CurrentDirectory implements Directory {
 
   async endSessions(account: string): Promise<boolean> {
     this.changing();
-    return this.retryDuringTakeover(async () => (await this.of(account).endSessions?.(account)) ?? true);
+    return this.retryDuringTakeover(async () => (await this.directoryFor(account).endSessions?.(account)) ?? true);
   }
 
   handOff(account: string): Promise<string | undefined> {
-    return this.of(account).handOff(account);
+    return this.directoryFor(account).handOff(account);
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
     return acrossTakeover(this.network, request);
   }
 
-  private of(account: string): Directory {
+  private directoryFor(account: string): Directory {
     return this.network === undefined || this.staysHere(account) ? this.own : this.network;
   }
 
-  /** The network's word first, then this node's for what is its alone. */
-  private async ask(
-    question: (directory: Directory) => Promise<DirectoryAccount | undefined>,
+  /** Queries the network's directory, then falls back to the local one for accounts that exist only on this node. */
+  private async lookUp(
+    query: (directory: Directory) => Promise<DirectoryAccount | undefined>,
   ): Promise<DirectoryAccount | undefined> {
-    if (this.network === undefined) return question(this.own);
+    if (this.network === undefined) return query(this.own);
     const local = async () => {
-      const found = await question(this.own);
+      const found = await query(this.own);
       return found !== undefined && this.staysHere(found.account) ? found : undefined;
     };
     try {
-      return (await question(this.network)) ?? (await local());
+      return (await query(this.network)) ?? (await local());
     } catch (error) {
       const found = isDomainError(error, 'directory/away') ? await local() : undefined;
       if (found === undefined) throw error;

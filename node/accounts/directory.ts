@@ -1,6 +1,7 @@
 /**
- * Who owns which name, and who is at home where. A stand-alone node is its own directory (local-directory.ts); a node
- * in a network asks the coordinator (peers/remote-directory.ts). Core owns the interface, the root injects the door.
+ * The user directory maps names to accounts and accounts to home nodes. A standalone node has its own
+ * (local-directory.ts); a member queries the coordinator (peers/remote-directory.ts). The composition root injects the
+ * implementation.
  */
 
 export interface DirectoryAccount {
@@ -8,14 +9,14 @@ export interface DirectoryAccount {
   email: string;
   username: string;
   passwordHash: string;
-  /** PeerId of the home. */
+  /** PeerId of the account's home node. */
   home: string;
   epoch: number;
-  /** PeerId of the node that claimed it, as far as the network's directory says. */
+  /** PeerId of the node that registered the account, if the network's directory reports it. */
   origin?: string | undefined;
 }
 
-/** How a directory that keeps hashes itself checks a password: bounded, and as slow for a name that nobody has. */
+/** Password verification for a directory that stores hashes. Concurrency is limited, and unknown names take as long. */
 export interface PasswordCheck {
   verify(passwordHash: string, password: string): Promise<boolean>;
   verifyNobody(password: string): Promise<false>;
@@ -23,39 +24,48 @@ export interface PasswordCheck {
 
 export interface VerifiedSignIn {
   account: DirectoryAccount;
-  /** Takes the browser's sign-in to the network's address; absent outside a network. */
+  /** Token that signs the browser in at the network's address. Absent on a standalone node. */
   handOff?: string;
 }
 
 export interface Directory {
   /**
-   * Claims e-mail and name for a new account, atomically, with this node as its home.
-   * Errors: `directory/email-taken`, `directory/username-taken`, `directory/away`.
+   * Atomically reserves the e-mail address and name for a new account, with this node as its home.
+   * @throws `directory/email-taken`, `directory/username-taken`, `directory/away`
    */
   claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount>;
-  /** By e-mail or username (both case-insensitive). `directory/away` when it cannot be asked. */
+  /**
+   * Finds an account by e-mail address or username, ignoring case.
+   * @throws `directory/away` if the directory is unreachable
+   */
   find(login: string): Promise<DirectoryAccount | undefined>;
   byId(account: string): Promise<DirectoryAccount | undefined>;
-  /** By SHA-256 of an API key; undefined: nobody ever had it. */
+  /** Finds an account by the SHA-256 of an API key. Returns undefined if the key was never issued. */
   byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined>;
-  /** Remembers (or, with `revoked`, forgets for ever) a key's hash; acknowledged once durable. */
+  /** Registers an API key's hash, or permanently revokes it. Resolves once the change is durable. */
   putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void>;
   update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void>;
   /**
-   * Whose name and password these are. Whether they match is the directory's word: a network's shows nobody the hashes of
-   * accounts at home elsewhere. Errors: `directory/wrong-password` (also for an unknown name), `directory/busy`,
-   * `directory/away`.
+   * Verifies a login and password and returns the account. The directory does the check, because the network's
+   * directory reveals a password hash only to the account's home node.
+   * @throws `directory/wrong-password` (also for an unknown name), `directory/busy`, `directory/away`
    */
   signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn>;
-  /** Ends the sessions at the network's address. False if the coordinator is too old for that. Errors: `directory/away`. */
+  /**
+   * Revokes the sessions at the network's address. Returns false if the coordinator's version cannot do so.
+   * @throws `directory/away`
+   */
   endSessions?(account: string): Promise<boolean>;
-  /** For somebody who is signed in here, at her home; undefined outside a network. Errors: `directory/away`. */
+  /**
+   * Returns a token that signs a user of this node in at the network's address. Undefined on a standalone node.
+   * @throws `directory/away`
+   */
   handOff(account: string): Promise<string | undefined>;
   /** Repeats an idempotent request that fails with `directory/away` while the coordinator's standby may be taking over. */
   retryDuringTakeover?<T>(request: () => Promise<T>): Promise<T>;
 }
 
-/** For a user's request that only the directory can answer. A request that has a fallback should use that at once instead. */
+/** Runs a directory request, retrying while the standby takes over. Use only for requests that have no fallback. */
 export function acrossTakeover<T>(
   directory: Pick<Directory, 'retryDuringTakeover'> | undefined,
   request: () => Promise<T>,

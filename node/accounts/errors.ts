@@ -1,4 +1,4 @@
-/** What can go wrong with accounts. The sentences are Galaxy's own where its clients show or test them. */
+/** Account errors. The messages match Galaxy's where its clients display or test them. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const accountErrors = defineErrors('accounts', {
@@ -12,10 +12,14 @@ export const accountErrors = defineErrors('accounts', {
     say: 'Too many failed sign-ins for this account or from this address.',
     mend: 'Wait a few minutes and try again.',
   },
-  busy: { kind: 'unavailable', say: 'Too many sign-ins wait to be checked.', mend: 'Try again in a few seconds.' },
+  busy: {
+    kind: 'unavailable',
+    say: 'The server is busy with too many sign-in attempts.',
+    mend: 'Try again in a few seconds.',
+  },
   'institution-frozen': {
     kind: 'unavailable',
-    say: "This node is being drained, and no longer changes its institution's rights or libraries.",
+    say: "This node is being drained, so it cannot change its institution's roles, groups, quotas or libraries.",
     mend: 'Make the change at another node of the institution, or cancel the drain.',
   },
   'no-registration': {
@@ -36,7 +40,7 @@ export const accountErrors = defineErrors('accounts', {
   'email-domain': {
     kind: 'forbidden',
     say: 'This Galaxy accepts only e-mail addresses at {domains}.',
-    mend: 'Use such an address, or ask the administrator.',
+    mend: 'Use an address at one of these domains, or ask the administrator.',
   },
   'email-fixed': {
     kind: 'forbidden',
@@ -46,17 +50,17 @@ export const accountErrors = defineErrors('accounts', {
   'verify-email': {
     kind: 'forbidden',
     say: 'The e-mail address of this account has not been confirmed.',
-    mend: 'Open the link that was mailed to it, or sign in with a browser to get a new link.',
+    mend: 'Open the link in the confirmation e-mail, or sign in with a browser to get a new link.',
   },
   'accept-terms': {
     kind: 'forbidden',
     say: 'This account has not accepted the terms of use.',
-    mend: 'Open or reload this Galaxy in a browser, and accept them.',
+    mend: 'Open or reload this Galaxy in a browser and accept the terms of use.',
   },
   'bad-verification': {
     kind: 'bad-request',
     say: 'This link has expired, is incomplete, or belongs to another account.',
-    mend: 'Sign in to the account that asked for it, or ask for a new link.',
+    mend: 'Sign in to the account that requested the link, or request a new one.',
   },
   'already-verified': { kind: 'bad-request', say: 'The address of this account needs no confirmation.', mend: '' },
   'cannot-verify': {
@@ -71,23 +75,23 @@ export const accountErrors = defineErrors('accounts', {
   },
   'unverified-admin': {
     kind: 'conflict',
-    say: 'Somebody registered {email} without confirming the address, so the account was not made an administrator.',
+    say: 'The address {email} was registered but never confirmed, so the account was not made an administrator.',
     mend: 'If the account belongs to the right person, run `galaxy-node user verify` first.',
   },
   'no-mail': {
     kind: 'not-implemented',
     say: 'This Galaxy cannot send e-mail.',
-    mend: 'Ask its administrator for a link with which you choose a new password.',
+    mend: 'Ask the administrator for a password reset link.',
   },
   'bad-link': {
     kind: 'bad-request',
-    say: 'This link to choose a new password is not good: it was used, is too old, or is incomplete.',
-    mend: 'Ask for a new one.',
+    say: 'This password reset link has already been used, has expired or is incomplete.',
+    mend: 'Request a new link.',
   },
   'identity-taken': {
     kind: 'conflict',
-    say: 'This identity opens another account already.',
-    mend: 'Sign in to that one and disconnect it there first.',
+    say: 'This external identity is already connected to another account.',
+    mend: 'Sign in to that account and disconnect the identity first.',
   },
   'identity-not-linked': {
     kind: 'forbidden',
@@ -96,13 +100,13 @@ export const accountErrors = defineErrors('accounts', {
   },
   'identity-worn': {
     kind: 'conflict',
-    say: 'This identity was connected and disconnected {max} times; it cannot be connected any more.',
-    mend: 'Use another one, or your password.',
+    say: 'This external identity has been connected and disconnected {max} times and cannot be connected again.',
+    mend: 'Sign in with another identity or with your password.',
   },
-  'no-identity': { kind: 'not-found', say: 'No identity of "{provider}" opens this account.', mend: '' },
+  'no-identity': { kind: 'not-found', say: 'No "{provider}" identity is connected to this account.', mend: '' },
   acts: {
     kind: 'bad-request',
-    say: 'You cannot act as this user: it is you, or you act as somebody already.',
+    say: 'You cannot impersonate yourself, or impersonate a user while already impersonating another.',
     mend: 'Go back to your own account first.',
   },
   deleted: {
@@ -112,32 +116,36 @@ export const accountErrors = defineErrors('accounts', {
   },
   'too-many-visitors': {
     kind: 'too-many',
-    say: 'This node keeps the histories of {max} visitors already.',
+    say: 'This node has reached its limit of {max} anonymous users.',
     mend: 'Sign up, or sign in.',
   },
-  'not-found': { kind: 'not-found', say: 'There is no user with id {id} here.', mend: '' },
+  'not-found': { kind: 'not-found', say: 'There is no user with id {id} on this node.', mend: '' },
   'not-deleted': {
     kind: 'bad-request',
     say: "User '{email}' has not been deleted, so they cannot be purged.",
     mend: 'Delete the user first.',
   },
   'is-purged': { kind: 'conflict', say: "User '{email}' has been purged, so they cannot be undeleted.", mend: '' },
-  'no-role': { kind: 'not-found', say: 'There is no role with id {id} here.', mend: '' },
-  'no-group': { kind: 'not-found', say: 'There is no group with id {id} here.', mend: '' },
-  'no-quota': { kind: 'not-found', say: 'There is no quota with id {id} here.', mend: '' },
+  'no-role': { kind: 'not-found', say: 'There is no role with id {id} on this node.', mend: '' },
+  'no-group': { kind: 'not-found', say: 'There is no group with id {id} on this node.', mend: '' },
+  'no-quota': { kind: 'not-found', say: 'There is no quota with id {id} on this node.', mend: '' },
   'over-quota': {
     kind: 'forbidden',
-    say: 'You are over your disk quota: you keep {used} and may keep {limit}.',
-    mend: 'Delete datasets that you do not need permanently, or ask the administrator for more room.',
+    say: 'You are over your disk quota: you are using {used} of {limit}.',
+    mend: 'Permanently delete datasets that you no longer need, or ask the administrator for a larger quota.',
   },
-  // Galaxy takes it for a wrong parameter, where for roles and groups it is a conflict.
+  // Galaxy reports a duplicate quota name as a bad request, but a duplicate role or group name as a conflict.
   'quota-exists': {
     kind: 'bad-request',
-    say: 'There is a quota with the name "{name}" already.',
-    mend: 'Choose another.',
+    say: 'A quota named "{name}" already exists.',
+    mend: 'Choose a different name.',
   },
-  'name-taken': { kind: 'conflict', say: 'There is a {kind} with the name "{name}" already.', mend: 'Choose another.' },
-  'too-many': { kind: 'conflict', say: 'There are {max} of the kind {kind} already.', mend: 'Remove some first.' },
+  'name-taken': { kind: 'conflict', say: 'A {kind} named "{name}" already exists.', mend: 'Choose a different name.' },
+  'too-many': {
+    kind: 'conflict',
+    say: 'Cannot create another {kind}: the limit of {max} has been reached.',
+    mend: 'Remove those that are no longer needed, then try again.',
+  },
   'other-institution': {
     kind: 'forbidden',
     say: 'This user belongs to another institution; nothing was changed.',
@@ -145,27 +153,27 @@ export const accountErrors = defineErrors('accounts', {
   },
   unconfirmed: {
     kind: 'unavailable',
-    say: 'This account is at home on another node, and no node that holds its log responds.',
-    mend: 'Try again later. The master key and the command line still administer this node.',
+    say: 'This account is served by another node, and no node that holds its log is responding.',
+    mend: 'Try again later. You can still administer this node with the master key or the command line.',
   },
   'home-silent': {
     kind: 'unavailable',
     say: "The user's home node did not confirm the change.",
-    mend: 'Check the account and try again, or bring it to this node with `galaxy-coordinator rehome`.',
+    mend: 'Check the account and try again, or move it to this node with `galaxy-coordinator rehome`.',
   },
   'older-home': {
     kind: 'conflict',
-    say: 'The user is at home at {home}, whose version takes no changes from other nodes; nothing was changed.',
-    mend: 'Upgrade that node, or bring the account to this node with `galaxy-coordinator rehome`.',
+    say: "The user's home node, {home}, runs a version that does not accept changes from other nodes; nothing was changed.",
+    mend: 'Upgrade that node, or move the account to this node with `galaxy-coordinator rehome`.',
   },
   elsewhere: {
     kind: 'unavailable',
-    say: 'This account is at home on another node at the moment.',
-    mend: "Open the network's address; it leads there.",
+    say: 'This account is currently served by another node.',
+    mend: "Open the network's address to be redirected to that node.",
   },
   'key-file': {
     kind: 'corrupt',
     say: 'The key file {file} cannot be used: {reason}.',
-    mend: 'Restore it from a backup of the data folder. Without it stored API keys work on, and cannot be shown again.',
+    mend: 'Restore the file from a backup of the data folder. Without it, existing API keys still work but cannot be displayed.',
   },
 });

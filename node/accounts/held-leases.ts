@@ -1,13 +1,11 @@
 /**
- * The leases of this node: which accounts are at home here, by whose word. Alone, every account is (epoch 0, signed by
- * this node itself). In a network the coordinator grants; what it granted is persisted before it is used, and a higher
- * epoch for another node, once heard of, is never forgotten.
- *
- * An account made before joining stays at home here under epoch 0 until the directory has taken it (`grant`), also when
- * its e-mail address is taken elsewhere: accounts are never merged by address.
- *
- * Two things that must be done also after a crash stand in the same rows: what follows a take-over (`arriving`), and that
- * a new home gets what only this node has (`given`). homes.ts does them.
+ * Tracks this node's leases, which determine the accounts that it is home to. A standalone node signs its own leases
+ * with epoch 0. In a network the coordinator grants them. A grant is persisted before use, and so is any higher epoch
+ * reported for another node.
+ * An account created before joining stays on epoch 0 until the directory accepts it (`grant`), even if its e-mail
+ * address is in use on another node: accounts are never merged by address.
+ * The same rows record two tasks that homes.ts must resume after a crash: completing a takeover (`arriving`) and
+ * sending unreplicated entries to the new home (`given`).
  */
 import { z } from 'zod';
 import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
@@ -26,29 +24,32 @@ const held = z.object({
 const gone = z.object({
   epoch: z.number().int().nonnegative(),
   home: z.string(),
-  /** The new home has everything that is here. */
+  /** Whether the new home node has received all of this node's entries for the account. */
   given: z.boolean().default(false),
 });
-type Gone = z.output<typeof gone>;
-type Held = WriteLease & { arriving: boolean };
+type LostLease = z.output<typeof gone>;
+type HeldLease = WriteLease & { arriving: boolean };
 
 export class HeldLeases implements LeaseSource, Part {
-  private readonly held = new Map<string, Held>();
-  private readonly gone = new Map<string, Gone>();
-  /** Grants on their way to the disk. */
+  private readonly held = new Map<string, HeldLease>();
+  private readonly gone = new Map<string, LostLease>();
+  /** Lease grants that are still being written to disk. */
   private readonly granting = new Map<string, { epoch: number; granted: Promise<boolean> }>();
-  /** Lost, and the disk did not take it. */
+  /** Accounts whose lease was lost, but whose loss could not be written to disk. */
   private readonly unsaved = new Set<string>();
   private readonly listeners = new Listeners<string>();
 
   constructor(
     private readonly deps: {
       store: Store;
-      /** What this node grants itself. */
+      /** Source of the self-signed leases of this node. */
       own: LeaseSource;
-      /** Whether accounts without any word of the coordinator are at home here: alone, or made here before joining. */
+      /**
+       * Whether this node is home to the account without a grant: it is standalone, or created the account before
+       * joining.
+       */
       isOwn: (account: string) => boolean;
-      /** An erased account has no lease, and is never granted one. */
+      /** Whether the account was erased. An erased account has no lease and is never granted one. */
       isErased?: (account: string) => boolean;
     },
   ) {}
@@ -69,18 +70,18 @@ export class HeldLeases implements LeaseSource, Part {
     return this.deps.own.current(account);
   }
 
-  /** Where the account went, as far as this node knows. */
+  /** Returns the last known home node and epoch of an account that moved away. */
   movedTo(account: string): { epoch: number; home: string } | undefined {
     const known = this.held.has(account) ? undefined : this.gone.get(account);
     return known && { epoch: known.epoch, home: known.home };
   }
 
-  /** Accounts held by the coordinator's grant. */
+  /** Returns the accounts for which the coordinator has granted this node a lease. */
   accounts(): string[] {
     return [...this.held.keys()];
   }
 
-  /** The highest epoch heard of; -1 when none was. */
+  /** Returns the highest known lease epoch of the account, or -1 if there is none. */
   knownEpoch(account: string): number {
     if (this.deps.isErased?.(account)) return Number.POSITIVE_INFINITY;
     return Math.max(
@@ -91,20 +92,20 @@ export class HeldLeases implements LeaseSource, Part {
   }
 
   /**
-   * The coordinator made this node the home. False for an epoch that is not above what is known; true also when this very
-   * lease is held already. `arriving`: what follows a take-over is still to be done, see `arrived`.
+   * Stores a lease that makes this node the account's home. Returns false for a stale epoch, and true if the lease is
+   * new or already held. `arriving` marks the takeover as unfinished until `arrived` is called.
    */
   async grant(account: string, epoch: number, token: string, arriving = false): Promise<boolean> {
     if (this.held.get(account)?.epoch === epoch && this.knownEpoch(account) === epoch) return true;
     const before = this.granting.get(account);
     if (before?.epoch === epoch) return before.granted;
     if (epoch <= this.knownEpoch(account)) return false;
-    const mine = { epoch, granted: this.grantNow(account, epoch, token, arriving) };
-    this.granting.set(account, mine);
+    const pending = { epoch, granted: this.grantNow(account, epoch, token, arriving) };
+    this.granting.set(account, pending);
     try {
-      return await mine.granted;
+      return await pending.granted;
     } finally {
-      if (this.granting.get(account) === mine) this.granting.delete(account);
+      if (this.granting.get(account) === pending) this.granting.delete(account);
     }
   }
 
@@ -113,7 +114,7 @@ export class HeldLeases implements LeaseSource, Part {
       { ns: NS_HELD, key: account, value: JSON.stringify({ epoch, token, arriving }) },
       { ns: NS_GONE, key: account, delete: true },
     ]);
-    // Heard meanwhile that somebody else is the home under a higher epoch: that is on its way to the disk behind this.
+    // Another node got a higher epoch during the commit. That change is queued for the disk after this one.
     if (this.knownEpoch(account) > epoch) return false;
     this.gone.delete(account);
     this.unsaved.delete(account);
@@ -122,7 +123,7 @@ export class HeldLeases implements LeaseSource, Part {
     return true;
   }
 
-  /** Accounts whose take-over was begun and not finished. */
+  /** Returns the leases of accounts that this node has not finished taking over. */
   arriving(): WriteLease[] {
     return [...this.held.values()].filter(({ arriving }) => arriving);
   }
@@ -131,7 +132,7 @@ export class HeldLeases implements LeaseSource, Part {
     return this.held.get(account)?.arriving ?? false;
   }
 
-  /** Everything that follows a take-over under this epoch is done. */
+  /** Marks the takeover of the account under this epoch as complete. */
   async arrived(account: string, epoch: number): Promise<void> {
     const lease = this.held.get(account);
     if (lease?.epoch !== epoch || !lease.arriving) return;
@@ -140,15 +141,15 @@ export class HeldLeases implements LeaseSource, Part {
     await this.deps.store.commit([{ ns: NS_HELD, key: account, value: JSON.stringify({ epoch, token }) }]);
   }
 
-  /** Another node is the home since `epoch`: this one writes no more. False for an epoch not above what is known. */
+  /** Gives up the lease because another node became the home at `epoch`. Returns false for a stale epoch. */
   async lose(account: string, epoch: number, home: string): Promise<boolean> {
-    const isAgain = this.unsaved.has(account) && this.knownEpoch(account) === epoch;
-    if (epoch <= this.knownEpoch(account) && !isAgain) return false;
+    const isRetry = this.unsaved.has(account) && this.knownEpoch(account) === epoch;
+    if (epoch <= this.knownEpoch(account) && !isRetry) return false;
     this.unsaved.delete(account);
-    // In memory first: from this moment on nothing is written here, whatever the disk does.
+    // Update memory first, so that writes to the account stop immediately even if the commit fails.
     this.held.delete(account);
     this.gone.set(account, { epoch, home, given: false });
-    if (!isAgain) this.emit(account);
+    if (!isRetry) this.emit(account);
     try {
       await this.deps.store.commit([
         { ns: NS_HELD, key: account, delete: true },
@@ -161,14 +162,14 @@ export class HeldLeases implements LeaseSource, Part {
     return true;
   }
 
-  /** Accounts that went elsewhere, whose new home may lack something that is here. */
+  /** Returns the accounts that moved away and whose new home may still lack entries from this node. */
   toGive(): { account: string; epoch: number; home: string }[] {
     return [...this.gone]
       .filter(([, { given }]) => !given)
       .map(([account, { epoch, home }]) => ({ account, epoch, home }));
   }
 
-  /** The home of that epoch has everything that is here; `given` false: something more has come. */
+  /** Records whether the home node of `epoch` has received all of this node's entries for the account. */
   async given(account: string, epoch: number, given = true): Promise<void> {
     const known = this.gone.get(account);
     if (known?.epoch !== epoch || known.given === given) return;

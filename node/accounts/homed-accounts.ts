@@ -1,6 +1,6 @@
 /**
- * Passes over the accounts that are at home here, for administrators. Each begins with the small rows of the census, loads
- * only the accounts that can have what is looked for, and pushes nobody who is at work out of memory.
+ * Scans the accounts whose home is this node, for administrators. A scan reads the account summaries first, loads only
+ * accounts that may match, and does not evict active users from the cache.
  */
 import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
@@ -8,17 +8,17 @@ import type { Counted } from '../../protocol/log/census.js';
 import type { Tally } from '../../protocol/log/tally.js';
 import { nextTurn } from '../../protocol/runtime/clock.js';
 
-const VIEWS_PER_TURN = 32;
+const VIEWS_PER_YIELD = 32;
 
-/** Which accounts can have what is looked for. */
+/** Filter that narrows a scan to the accounts that may contain a match. */
 export interface Sought {
-  /** Only the owner of the thing with this id. */
+  /** Selects only the account that owns the record with this id. */
   ownerOf?: string | null | undefined;
-  /** Only those with such totals. */
+  /** Selects only accounts whose aggregate counts satisfy this predicate. */
   has?: (tally: Tally) => boolean;
   /**
-   * Only those in which something has changed at this time or later. They are then given with the last changed first, and it
-   * is asked before each: who wants the newest few raises it as they are found.
+   * Selects only accounts changed at or after the returned time, most recent first. Called before each account, so a
+   * caller that wants only the newest results can raise the cutoff during the scan.
    */
   changedSince?: (() => number) | undefined;
 }
@@ -28,7 +28,7 @@ export class HomedAccounts {
     private readonly deps: { accountLog: Pick<AccountLog, 'census' | 'view' | 'ownerOf'>; leases: LeaseSource },
   ) {}
 
-  /** Everybody but visitors, oldest first. `includes` adds accounts that are at home elsewhere. */
+  /** Yields this node's registered users, oldest first. `includes` adds accounts that have another home node. */
   async *users(
     includes?: (account: string) => boolean,
   ): AsyncIterable<{ record: AccountRecord; tally: Tally | undefined }> {
@@ -50,8 +50,8 @@ export class HomedAccounts {
     if (changedSince) found.sort((a, b) => b.changedUntil - a.changedUntil);
     for (const [index, { account, changedUntil }] of found.entries()) {
       if (changedSince && changedUntil < changedSince()) return;
-      // Accounts that are in memory come without a wait, and others must get their turn.
-      if (index % VIEWS_PER_TURN === VIEWS_PER_TURN - 1) await nextTurn();
+      // Cached accounts load without I/O, so yield to the event loop periodically.
+      if (index % VIEWS_PER_YIELD === VIEWS_PER_YIELD - 1) await nextTurn();
       yield* this.unlessPurged(account);
     }
   }

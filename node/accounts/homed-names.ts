@@ -1,7 +1,7 @@
 /**
- * E-mail and public name → account, for the accounts at home here, out of their own logs: so that people can sign in at
- * their home while the network's directory is away. The list is made when it is first asked for, from one small row of each
- * account. After that only the accounts whose names have changed are read again.
+ * Index from e-mail address and public name to account, built from local account logs so that users can sign in at
+ * their home node while the network's directory is unreachable. It is built on first use from the account summaries;
+ * afterwards only renamed accounts are re-read.
  */
 import { type AccountRecord, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, Applied, LeaseSource } from '../../protocol/log/account-log.js';
@@ -9,26 +9,26 @@ import type { Counted } from '../../protocol/log/census.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 
 export class HomedNames {
-  /** The accounts that have or had a name. Those that have given it up are passed over when it is asked for. */
+  /** Maps a name to the accounts that use or once used it. Lookups skip stale entries. */
   private readonly names = new Map<string, string[]>();
-  /** Accounts whose names are to be read again. Undefined: all are. */
+  /** Accounts whose names must be re-read. Undefined means that the whole index must be rebuilt. */
   private renamed: Set<string> | undefined;
-  private readonly turns = new Limit(1);
+  private readonly mutex = new Limit(1);
 
   constructor(private readonly deps: { accountLog: AccountLog; leases: LeaseSource }) {}
 
-  /** Among all logs that are here, copies too. */
+  /** Finds the account with this login among all logs on this node, including replicas. */
   async accountNamed(login: string): Promise<string | undefined> {
     const { accountLog, leases } = this.deps;
-    await this.turns.run(() => this.catchUp());
+    await this.mutex.run(() => this.catchUp());
     const name = login.trim().toLowerCase();
-    const bearers: string[] = [];
+    const matches: string[] = [];
     for (const account of this.names.get(name) ?? []) {
-      if ((await this.namesOf(await accountLog.census.of(account))).includes(name)) bearers.push(account);
+      if ((await this.namesOf(await accountLog.census.of(account))).includes(name)) matches.push(account);
     }
-    // A name may be both a copy's and that of an account which this node made before it joined.
-    bearers.sort();
-    return bearers.findLast((account) => leases.current(account) !== undefined) ?? bearers[0];
+    // A replica may share its name with an account that this node created before joining. Prefer the leased account.
+    matches.sort();
+    return matches.findLast((account) => leases.current(account) !== undefined) ?? matches[0];
   }
 
   async find(login: string): Promise<AccountRecord | undefined> {
@@ -49,15 +49,15 @@ export class HomedNames {
     const { renamed } = this;
     this.renamed = new Set();
     try {
-      if (renamed === undefined) for await (const counted of census.all()) await this.note(counted);
-      else for (const account of renamed) await this.note(await census.of(account));
+      if (renamed === undefined) for await (const counted of census.all()) await this.addToIndex(counted);
+      else for (const account of renamed) await this.addToIndex(await census.of(account));
     } catch (error) {
       this.renamed = undefined;
       throw error;
     }
   }
 
-  private async note(counted: Counted): Promise<void> {
+  private async addToIndex(counted: Counted): Promise<void> {
     for (const name of await this.namesOf(counted)) {
       const known = this.names.get(name) ?? [];
       if (!known.includes(counted.account)) this.names.set(name, known.concat(counted.account));

@@ -1,13 +1,11 @@
 /**
- * The directory of a node that is alone: names, keys and passwords in its own store. Claims run one after another, so
- * that looking and taking are one step; each ends in one fsynced batch.
- *
- * | namespace          | key                   | value                                        |
- * |--------------------|-----------------------|----------------------------------------------|
- * | directory.account  | account               | JSON: DirectoryAccount                       |
- * | directory.email    | lower-case e-mail     | account                                      |
- * | directory.username | lower-case name       | account                                      |
- * | directory.key      | SHA-256 of the key    | JSON: account, revoked (kept for ever)       |
+ * The user directory of a standalone node: names, keys and password hashes in the local store. Claims are serialised,
+ * so that checking and reserving a name is atomic; each commits one fsynced batch.
+ * Namespaces:
+ * - `directory.account`: account → JSON of a `DirectoryAccount`
+ * - `directory.email`: lower-case e-mail address → account
+ * - `directory.username`: lower-case name → account
+ * - `directory.key`: SHA-256 of an API key → JSON {account, revoked}, retained after revocation
  */
 
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
@@ -23,7 +21,7 @@ const NS = {
   key: 'directory.key',
 } as const;
 
-/** The namespaces whose keys are addresses and names. */
+/** Store namespaces that are keyed by e-mail address or username. */
 export const NAME_NAMESPACES = [NS.email, NS.username];
 
 interface StoredKey {
@@ -32,12 +30,12 @@ interface StoredKey {
 }
 
 export class LocalDirectory implements Directory {
-  private readonly turns = new Limit(1);
+  private readonly mutex = new Limit(1);
 
   constructor(private readonly deps: { store: Store; peerId: string; onClaimed?: (account: string) => void }) {}
 
   claim(claim: { account: string; email: string; username: string; passwordHash: string }): Promise<DirectoryAccount> {
-    return this.turns.run(async () => {
+    return this.mutex.run(async () => {
       const record: DirectoryAccount = { ...claim, home: this.deps.peerId, epoch: 0 };
       const before = await this.byId(claim.account);
       if (before) {
@@ -52,7 +50,7 @@ export class LocalDirectory implements Directory {
     });
   }
 
-  /** Every account ever claimed here. */
+  /** Yields the id of every account registered in this directory. */
   async *accounts(): AsyncIterable<string> {
     for await (const [account] of this.deps.store.iterate(NS.account)) yield account;
   }
@@ -73,7 +71,7 @@ export class LocalDirectory implements Directory {
   }
 
   putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
-    return this.turns.run(async () => {
+    return this.mutex.run(async () => {
       const before = readJson<StoredKey>(await this.deps.store.get(NS.key, key.hash));
       if (before?.revoked && !key.revoked) throw directoryErrors('key-revoked');
       const stored: StoredKey = { account: key.account, revoked: key.revoked };
@@ -82,7 +80,7 @@ export class LocalDirectory implements Directory {
   }
 
   update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void> {
-    return this.turns.run(async () => {
+    return this.mutex.run(async () => {
       const before = await this.byId(account);
       if (!before) throw directoryErrors('not-found');
       const after: DirectoryAccount = {
@@ -103,7 +101,7 @@ export class LocalDirectory implements Directory {
 
   /** Deletes the rows of an erased account, which frees its address and name. */
   erase(account: string): Promise<void> {
-    return this.turns.run(async () => {
+    return this.mutex.run(async () => {
       for (const ns of NAME_NAMESPACES) await deleteRows(this.deps.store, ns, {}, (_name, owner) => owner === account);
       await deleteRows(this.deps.store, NS.key, {}, (_hash, value) => value.includes(`"${account}"`));
       await this.deps.store.commit([{ ns: NS.account, key: account, delete: true }]);
@@ -112,8 +110,8 @@ export class LocalDirectory implements Directory {
 
   async signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn> {
     const account = await this.find(login);
-    const right = account ? await check.verify(account.passwordHash, password) : await check.verifyNobody(password);
-    if (!account || !right) throw directoryErrors('wrong-password');
+    const isCorrect = account ? await check.verify(account.passwordHash, password) : await check.verifyNobody(password);
+    if (!account || !isCorrect) throw directoryErrors('wrong-password');
     return { account };
   }
 

@@ -1,6 +1,6 @@
 /**
- * A node that never joined a network is its own directory and gives itself its leases: epoch 0, signed by itself. Any
- * lease of a coordinator is above them, so joining ends them.
+ * Self-signed leases with epoch 0, for a node that has never joined a network. Any lease from a coordinator has a
+ * higher epoch and supersedes them.
  */
 import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -22,13 +22,13 @@ export class LocalLeases implements LeaseSource {
     const lease = {
       account,
       epoch: 0,
-      // Most callers only ask whether the account is at home, some of them for every account: that must not cost a signature.
+      // Sign lazily: most callers only check that a lease exists, and some do so for every account.
       get token(): string {
         token ??= issueLease(signer, { account, epoch: 0, node: signer.peerId }, clock.now());
         return token;
       },
     };
-    // A lease given up here is simply issued anew: all of epoch 0 are equal.
+    // Clearing the cache is safe, because leases with epoch 0 are interchangeable and are reissued on demand.
     if (this.held.size >= HELD_MAX) this.held.clear();
     this.held.set(account, lease);
     return lease;

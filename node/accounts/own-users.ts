@@ -1,19 +1,19 @@
-/** Decides whether a user signed up at this node's institution. Her present home does not matter. */
+/** Determines whether a user signed up at this node's institution, regardless of the current home node. */
 import type { MemberList } from '../../protocol/trust/members.js';
 import { nodeNumberOf } from '../../protocol/wire/ids.js';
 
 export interface OwnUserFacts {
-  /** This node's name and number in its network. Undefined while it stands alone. */
+  /** This node's name and number in its network. Undefined on a standalone node. */
   self: { name: string; nodeNumber: number } | undefined;
   /** Whether this node created the account before it joined. Such an id carries a randomly drawn number. */
   isFromBeforeJoining: boolean;
   /** PeerId of the node that registered the account, if a lease of the coordinator has named it. */
   origin: string | undefined;
-  /** Undefined until the network client has started. */
+  /** The network's member list. Undefined until the network client has started. */
   members: Pick<MemberList, 'list' | 'institutionOf'> | undefined;
 }
 
-/** Nodes with the same name are one institution. If the facts do not tell, the answer is false. */
+/** Whether the user signed up at this node's institution (any node with the same name). False if unknown. */
 export function isOwnUser(account: string, { self, isFromBeforeJoining, origin, members }: OwnUserFacts): boolean {
   if (self === undefined || isFromBeforeJoining) return true;
   if (origin !== undefined && members !== undefined) return members.institutionOf(origin) === self.name;

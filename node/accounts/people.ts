@@ -1,4 +1,4 @@
-/** Looks up the users whom data can be shared with, wherever their homes are. */
+/** Looks up users to share data with, on any home node. */
 import { isPurged } from '../../protocol/account/records.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts, AccountsDeps } from './accounts.js';
@@ -11,7 +11,7 @@ export interface PeopleDeps extends Pick<AccountsDeps, 'accountLog' | 'directory
 export class People {
   constructor(private readonly deps: PeopleDeps) {}
 
-  /** A user who is at home here and disabled counts as missing. */
+  /** Finds a user by e-mail address or id. A disabled user whose home is this node is treated as not found. */
   async find(addressOrId: string): Promise<{ account: string; email: string } | undefined> {
     const { accounts, directory } = this.deps;
     const isId = /^[0-9a-f]{16}$/.test(addressOrId);
@@ -20,7 +20,7 @@ export class People {
       ? directory.byId(addressOrId)
       : acrossTakeover(directory, () => directory.find(addressOrId))
     ).catch(async (error: unknown) => {
-      // While the directory is away, a log that is held here still shows whose an id is.
+      // If the directory is unreachable, fall back to a local copy of the account log to resolve the id.
       const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));
       if (!email) throw error;
       return { account: addressOrId, email };
@@ -30,12 +30,12 @@ export class People {
     return isGone ? undefined : { account: found.account, email: found.email };
   }
 
-  /** Whether a user was erased, or purged according to the log that is held here. */
+  /** Whether a user was erased, or purged according to the local copy of the account log. */
   async isRemoved(account: string): Promise<boolean> {
     return this.deps.isErased?.(account) || isPurged(await this.deps.accountLog.view(account, { inPassing: true }));
   }
 
-  /** The present address of a user of any node. While the directory is away, only the logs held here can tell it. */
+  /** Returns the current e-mail address of a user of any node. Uses local logs if the directory is unreachable. */
   async addressOf(account: string): Promise<string | undefined> {
     try {
       return (await this.deps.directory.byId(account))?.email;

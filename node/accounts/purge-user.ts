@@ -1,4 +1,4 @@
-/** Removes a deleted user's keys, identities and histories for good. It may be repeated after a crash. */
+/** Permanently removes a deleted user's keys, identities and histories. Safe to repeat after a crash. */
 import type { Accounts } from './accounts.js';
 
 export interface PurgeDeps {
@@ -6,9 +6,12 @@ export interface PurgeDeps {
   histories: { delete(account: string, id: string, options: { purge: boolean }): Promise<unknown> };
 }
 
-/** Errors: `accounts/not-deleted`. */
+/**
+ * Purges a deleted account and all its histories.
+ * @throws `accounts/not-deleted`
+ */
 export async function purgeUser({ accounts, histories }: PurgeDeps, account: string): Promise<void> {
   await accounts.purge(account);
-  const kept = [...(await accounts.viewOf(account)).list('history')].filter(({ purged }) => !purged);
-  for (const { id } of kept) await histories.delete(account, id, { purge: true });
+  const remaining = [...(await accounts.viewOf(account)).list('history')].filter(({ purged }) => !purged);
+  for (const { id } of remaining) await histories.delete(account, id, { purge: true });
 }

@@ -1,8 +1,8 @@
 /**
- * Galaxy's quotas: how much a user may keep. The quotas of her own institution apply, wherever she is hosted. Methods without an
- * account work on the quotas of this node's institution.
- *
- * Her limit is the largest amount that is given to her or her groups with `=`, or else the default, plus all of `+` and `-`.
+ * Galaxy's disk quotas. The quotas of the user's own institution apply on every node. Methods that take no account
+ * operate on the quotas of this node's institution.
+ * A user's limit is the largest `=` quota assigned to the user or the user's groups (or else the default), adjusted by
+ * all `+` and `-` quotas.
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
@@ -49,12 +49,15 @@ export class Quotas {
     return this.rights.own().quota.get(id);
   }
 
-  /** In order of creation. */
+  /** Lists the active or the deleted quotas in order of creation. */
   list({ deleted }: { deleted: boolean }): Quota[] {
     return listed(this.rights.own().quota, deleted);
   }
 
-  /** Bytes that an account may have; undefined: as many as there are. If her institution is unknown, this node's quotas apply. */
+  /**
+   * Returns the account's quota in bytes, or undefined if unlimited. This node's quotas apply if the user's institution
+   * is unknown.
+   */
   limitOf(account: string, kind: UserKind = 'registered'): number | undefined {
     const own = this.rights.own();
     const rights = this.rights.of(account) ?? own;
@@ -62,24 +65,32 @@ export class Quotas {
     const memberships = rights === own ? this.deps.roles.groupsOf(account) : groupsIn(rights, account);
     const groups = new Set(memberships.map(({ id }) => id));
     const active = listed(rights.quota, false);
-    const given = active.filter(({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)));
+    const assigned = active.filter(
+      ({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)),
+    );
     const nodes = { origin: this.rights.nodeOf(account), self: this.rights.self };
-    const { quotas, byDefault } = applicableQuotas({ active, given }, kind, nodes);
+    const { quotas, byDefault } = applicableQuotas({ active, given: assigned }, kind, nodes);
     return limitOf(quotas, byDefault);
   }
 
-  /** The default of the users who sign up at this node. Imports from siblings can leave an institution with several. */
+  /**
+   * Returns the default quota for users who sign up at this node. An institution can have several defaults, imported
+   * from its different nodes.
+   */
   defaultFor(kind: UserKind): Quota | undefined {
     return defaultQuota(this.list({ deleted: false }), kind, this.rights.self);
   }
 
-  /** False for a hosted user who has her own institution's quotas. */
+  /** Whether this institution's quotas apply to the account. False for a user covered by another institution's. */
   applyTo(account: string): boolean {
     const own = this.rights.own();
     return (this.rights.of(account) ?? own) === own;
   }
 
-  /** Errors: `accounts/quota-exists`, `accounts/too-many`. */
+  /**
+   * Creates a quota.
+   * @throws `accounts/quota-exists`, `accounts/too-many`
+   */
   async create(fields: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
     const after = { ...fields, id: this.deps.ids.next(), deleted: false };
     await this.rights.update((own) => {
@@ -89,11 +100,14 @@ export class Quotas {
     return after;
   }
 
-  /** Errors: `accounts/no-quota`, `accounts/quota-exists`. */
+  /**
+   * Updates a quota.
+   * @throws `accounts/no-quota`, `accounts/quota-exists`
+   */
   async change(id: string, change: Partial<Omit<Quota, 'id'>>): Promise<Quota> {
     const before = this.get(id);
     if (before === undefined) throw accountErrors('no-quota', { id });
-    // An administrator who says whom an imported quota is for says so for the whole institution.
+    // Reassigning an imported quota makes it apply across the whole institution.
     const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
     const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
     await this.rights.update((own) => {
@@ -108,15 +122,15 @@ export class Quotas {
     return this.rights.update((own) => [{ kind: 'quota', id }, ...duplicatesOf(own, id)]);
   }
 
-  /** Removes the user from all quotas, and purges her own. */
+  /** Removes the user from all quotas and purges the user's personal quota. */
   async removeUser(account: string): Promise<void> {
-    const hers = [...this.rights.own().quota.values()].find(({ name }) => name === ownQuotaName(account));
-    if (hers !== undefined) await this.remove(hers.id);
+    const personal = [...this.rights.own().quota.values()].find(({ name }) => name === ownQuotaName(account));
+    if (personal !== undefined) await this.remove(personal.id);
     await this.rights.update((own) => withoutUser(own, 'quota', account));
   }
 }
 
-/** A new default replaces the other defaults of its kind. */
+/** Returns the changes that unset the previous defaults when `quota` becomes the default for a kind of user. */
 function formerDefaults(own: Rights, quota: Quota): RightsChange[] {
   if (quota.defaultFor === null || quota.deleted) return [];
   return [...own.quota.values()]
@@ -124,7 +138,10 @@ function formerDefaults(own: Rights, quota: Quota): RightsChange[] {
     .map((before) => ({ kind: 'quota', id: before.id, before, after: { ...before, defaultFor: null } }));
 }
 
-/** Two nodes may each have set a user's own quota. Changing or removing it purges the other, which would still apply. */
+/**
+ * Returns changes that purge duplicates of a personal quota. Two nodes may each have created one for the same user, and
+ * the duplicate would otherwise still apply.
+ */
 function duplicatesOf(own: Rights, id: string): RightsChange[] {
   const quota = own.quota.get(id);
   if (!quota?.users.some((user) => quota.name === ownQuotaName(user))) return [];
@@ -135,20 +152,20 @@ function duplicatesOf(own: Rights, id: string): RightsChange[] {
 
 type Amount = Pick<Quota, 'amount' | 'operation'>;
 
-/** Pure. Undefined: unlimited. */
-export function limitOf(given: readonly Amount[], byDefault: Amount | undefined): number | undefined {
-  const whole = given.filter(({ operation }) => operation === '=');
+/** Combines the assigned quotas and the default into a limit in bytes. Returns undefined if unlimited. */
+export function limitOf(assigned: readonly Amount[], byDefault: Amount | undefined): number | undefined {
+  const whole = assigned.filter(({ operation }) => operation === '=');
   const bases = whole.length > 0 ? whole : byDefault ? [byDefault] : [];
   if (bases.length === 0 || bases.some(({ amount }) => amount === null)) return undefined;
   let limit = Math.max(...bases.map(({ amount }) => amount ?? 0));
-  for (const { operation, amount } of given) {
+  for (const { operation, amount } of assigned) {
     if (operation === '+' && amount === null) return undefined;
     if (operation !== '=') limit += operation === '+' ? (amount ?? 0) : -(amount ?? 0);
   }
   return Math.max(0, limit);
 }
 
-/** '99 gb', '0.2T', '10000MB', 'unlimited' (null), or bytes; undefined when it is none of these. */
+/** Parses a size such as '99 gb', '0.2T' or '1000' into bytes. Returns null for 'unlimited', undefined if invalid. */
 export function parseAmount(text: string): number | null | undefined {
   const clean = text.trim().toLowerCase();
   if (['unlimited', 'none', 'no limit'].includes(clean)) return null;

@@ -1,7 +1,7 @@
 /**
- * The roles and groups that administrators create, for permissions and quotas. They belong to an institution
- * (docs/decisions/078-institution-log.md), and methods without an account work on those of this node's institution. Each user
- * also has a private role with her account's id, and creates roles by sharing (kinds/role.ts).
+ * The roles and groups that administrators create for permissions and quotas. They belong to an institution
+ * (docs/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each user
+ * also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
@@ -11,13 +11,13 @@ import { RowRights } from './institution/row-rights.js';
 export type Role = Right<'role'>;
 export type Group = Right<'group'>;
 
-/** There may be so many of each: they are held in memory. */
+/** Maximum number of roles, of groups and of quotas, all of which are held in memory. */
 const ENTRIES_MAX = 10_000;
 
 export class Roles {
   private readonly rights: RightsStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
-  private readonly given = new WeakMap<Rights, Map<string, string[]>>();
+  private readonly roleCache = new WeakMap<Rights, Map<string, string[]>>();
 
   constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RightsStore }) {
     this.rights = deps.rights ?? new RowRights(deps.store);
@@ -27,21 +27,21 @@ export class Roles {
     return this.rights.start();
   }
 
-  /** The roles that a user has, directly or through groups, as they count for the data of `owner`. */
+  /** Returns the user's role ids, direct or through groups, that are valid for accessing the data of `owner`. */
   of(account: string, owner = account): ReadonlySet<string> {
     const found = new Set<string>();
-    // Only these logs are refreshed for a request. An old copy of another could still list a removed member.
+    // Use only the institution logs that each request refreshes. A stale log could still list a removed member.
     for (const rights of new Set([this.rights.own(), this.rights.of(account), this.rights.of(owner)])) {
-      for (const id of rights ? this.givenIn(rights, account) : []) {
+      for (const id of rights ? this.getAssignedRoles(rights, account) : []) {
         if (this.rights.defining(id, owner) === rights) found.add(id);
       }
     }
     return found;
   }
 
-  /** The names for this node's job rules. Another institution's role of the same name must not match them. */
+  /** Returns the user's role and group names for job routing rules. Only this institution's names are included. */
   namesOf(account: string): { roles: string[]; groups: string[] } {
-    const roles = this.givenIn(this.rights.own(), account).flatMap((id) => this.get(id)?.name ?? []);
+    const roles = this.getAssignedRoles(this.rights.own(), account).flatMap((id) => this.get(id)?.name ?? []);
     return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
   }
 
@@ -49,7 +49,7 @@ export class Roles {
     return groupsIn(this.rights.own(), account);
   }
 
-  /** With `owner`, this returns the role that the id means in the permissions of her data. */
+  /** Returns a role of this institution or, given `owner`, the role that the id denotes in that user's permissions. */
   get(id: string, owner?: string): Role | undefined {
     return (owner === undefined ? this.rights.own() : this.rights.defining(id, owner))?.role.get(id);
   }
@@ -58,12 +58,12 @@ export class Roles {
     return this.rights.own().group.get(id);
   }
 
-  /** In order of creation. */
+  /** Lists the active or the deleted roles in order of creation. */
   list({ deleted }: { deleted: boolean }): Role[] {
     return listed(this.rights.own().role, deleted);
   }
 
-  /** The active roles of a user's own institution, wherever she is hosted. */
+  /** Lists the active roles of the user's own institution, whichever node serves the user. */
   listFor(account: string): Role[] {
     const rights = this.rights.of(account);
     return rights ? listed(rights.role, false) : [];
@@ -73,14 +73,17 @@ export class Roles {
     return listed(this.rights.own().group, deleted);
   }
 
-  /** Errors: `accounts/name-taken`, `accounts/too-many`. */
+  /**
+   * Creates a role.
+   * @throws `accounts/name-taken`, `accounts/too-many`
+   */
   async create(fields: Omit<Role, 'id' | 'deleted'>): Promise<Role> {
     const role = { ...fields, id: this.deps.ids.next(), deleted: false };
-    await this.rights.update((own) => [creation(own, 'role', role)]);
+    await this.rights.update((own) => [buildCreateChange(own, 'role', role)]);
     return role;
   }
 
-  /** `ownRole` also creates a role of the group's name. Both are created, or neither. */
+  /** Creates a group. With `ownRole`, atomically creates a role of the same name too. */
   async createGroup(fields: Omit<Group, 'id' | 'deleted'>, { ownRole = false } = {}): Promise<Group> {
     const { name } = fields;
     const role = { name, description: `Role for group ${name}`, type: 'admin', users: [], deleted: false };
@@ -88,8 +91,8 @@ export class Roles {
     const roles = [...fields.roles, ...created.map(({ id }) => id)];
     const group = { ...fields, roles, id: this.deps.ids.next(), deleted: false };
     await this.rights.update((own) => [
-      creation(own, 'group', group),
-      ...created.map((one) => creation(own, 'role', one)),
+      buildCreateChange(own, 'group', group),
+      ...created.map((one) => buildCreateChange(own, 'role', one)),
     ]);
     return group;
   }
@@ -102,7 +105,7 @@ export class Roles {
     return this.edit('group', id, change);
   }
 
-  /** Purges the role. Data that asks for it is then open to its owner alone. */
+  /** Purges the role. Data that requires the role is then accessible only to its owner. */
   remove(id: string): Promise<void> {
     return this.rights.update(() => [{ kind: 'role', id }]);
   }
@@ -115,7 +118,7 @@ export class Roles {
     return this.rights.update((own) => [...withoutUser(own, 'role', account), ...withoutUser(own, 'group', account)]);
   }
 
-  /** The change is compared with the record as the caller saw it, so concurrent changes of its members are all kept. */
+  /** Updates a role or group by diffing against the record that the caller saw, so concurrent member changes merge. */
   private async edit<K extends 'role' | 'group'>(kind: K, id: string, change: Partial<Right<K>>): Promise<Right<K>> {
     const before = this.rights.own()[kind].get(id) as (Right<K> & Right) | undefined;
     if (before === undefined) throw accountErrors(kind === 'role' ? 'no-role' : 'no-group', { id });
@@ -127,25 +130,28 @@ export class Roles {
     return after;
   }
 
-  private givenIn(rights: Rights, account: string): string[] {
-    const cache = this.given.get(rights) ?? new Map<string, string[]>();
+  private getAssignedRoles(rights: Rights, account: string): string[] {
+    const cache = this.roleCache.get(rights) ?? new Map<string, string[]>();
     const known = cache.get(account);
     if (known) return known;
     const direct = [...rights.role.values()].filter(({ users }) => users.includes(account)).map(({ id }) => id);
     const byGroups = groupsIn(rights, account).flatMap(({ roles }) => roles);
     const found = [...new Set([...direct, ...byGroups])].filter((id) => rights.role.get(id)?.deleted === false);
     if (cache.size >= ENTRIES_MAX) cache.clear();
-    this.given.set(rights, cache.set(account, found));
+    this.roleCache.set(rights, cache.set(account, found));
     return found;
   }
 }
 
-function creation(own: Rights, kind: 'role' | 'group', after: Right) {
+function buildCreateChange(own: Rights, kind: 'role' | 'group', after: Right) {
   refuseTaken(kind, own[kind], after.name);
   return { kind, id: after.id, after };
 }
 
-/** Errors: `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`. */
+/**
+ * Checks that a role, group or quota name is unused, and that a new record does not exceed the count limit.
+ * @throws `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`
+ */
 export function refuseTaken(
   kind: string,
   known: ReadonlyMap<string, { id: string; name: string }>,

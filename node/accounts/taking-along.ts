@@ -1,8 +1,7 @@
 /**
- * What a visitor made, as entries of the account that she signed in to: everything that her own log says of her
- * things, with other ids, because an id is one thing in one account. The new ids follow from the old, so who begins
- * again after a crash finds what is there. Jobs that have not ended start again; the bytes of an upload are with its job
- * alone, so these are waited for.
+ * Copies an anonymous user's data into the account that the user signs in to, by replaying the log entries with new ids
+ * (an id belongs to only one account). The new ids derive from the old ones, so the copy can be repeated after a crash.
+ * Unfinished jobs restart, except uploads: only the upload job has the file, so callers wait for it.
  */
 
 import type { Draft, Entry, JsonObject } from '../../protocol/account/entry.js';
@@ -14,8 +13,8 @@ import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { derivedId } from '../../protocol/wire/ids.js';
 import { isUpload } from '../data/datasets/job-state.js';
 
-/** What is about the account itself stays with it; every other kind goes. */
-const STAYING: readonly RecordKind[] = [
+/** Record kinds that describe the account itself and are not copied. */
+const EXCLUDED_KINDS: readonly RecordKind[] = [
   'account',
   'key',
   'session',
@@ -24,26 +23,26 @@ const STAYING: readonly RecordKind[] = [
   'upload',
   'jobNotice',
 ];
-const GOING = (Object.keys(KINDS) as RecordKind[]).filter((kind) => !STAYING.includes(kind));
-const STAYING_ENTRIES = new Set(STAYING.flatMap((kind) => Object.keys(KINDS[kind].entries)));
+const COPIED_KINDS = (Object.keys(KINDS) as RecordKind[]).filter((kind) => !EXCLUDED_KINDS.includes(kind));
+const EXCLUDED_ENTRY_TYPES = new Set(EXCLUDED_KINDS.flatMap((kind) => Object.keys(KINDS[kind].entries)));
 const ENTITY_ID = /\b[0-9a-f]{16}\b/g;
 
 export function hasUploadUnderWay(view: AccountView): boolean {
   return view.openJobs().some(isUpload);
 }
 
-/** For `AccountLog.append` of `to`: nothing when it is there already. */
+/** Prepares an `AccountLog.append` callback that copies the data of `from` into `to`, unless already copied. */
 export async function takingAlong(
   log: Pick<AccountLog, 'vector' | 'entry' | 'view'>,
   from: string,
   to: string,
 ): Promise<(now: AccountView) => Draft[]> {
-  const entries = (await entriesOf(log, from)).filter(({ type }) => !STAYING_ENTRIES.has(type));
+  const entries = (await readAllEntries(log, from)).filter(({ type }) => !EXCLUDED_ENTRY_TYPES.has(type));
   const view = await log.view(from);
   const ids = new Map<string, string>();
-  for (const kind of GOING) for (const { id } of view.list(kind)) ids.set(id, takenId(id, to));
+  for (const kind of COPIED_KINDS) for (const { id } of view.list(kind)) ids.set(id, deriveCopyId(id, to));
   ids.set(from, to);
-  // Ids also stand inside texts: what a form sent is kept as it came.
+  // Replace ids inside strings too, because form input is stored verbatim.
   const renamed = (payload: JsonObject): JsonObject =>
     JSON.parse(JSON.stringify(payload).replace(ENTITY_ID, (id) => ids.get(id) ?? id));
   const current = view.get('account', from)?.currentHistory ?? [...view.list('history')].at(-1)?.id;
@@ -52,7 +51,7 @@ export async function takingAlong(
     if (histories.some((id) => now.get('history', id))) return [];
     const access = now.get('account', to)?.newAccess;
     const drafts = entries.map(({ type, payload }) => ({ type, payload: renamed(payload) }));
-    // As in what she makes herself.
+    // Apply the target account's default access roles, as for data that its user creates.
     if (access?.length) {
       for (const id of histories) drafts.push({ type: 'history.updated', payload: { id, newAccess: [...access] } });
       for (const { id } of view.list('dataset')) {
@@ -74,15 +73,15 @@ export async function* visitorsTakenAlongBy(
     const record = await log.census.recordOf(counted);
     if (record === undefined || !isVisitor(record)) continue;
     const histories = [...(await log.view(record.id, { inPassing: true })).list('history')];
-    if (histories.some(({ id }) => view.get('history', takenId(id, view.account)))) yield record.id;
+    if (histories.some(({ id }) => view.get('history', deriveCopyId(id, view.account)))) yield record.id;
   }
 }
 
-function takenId(id: string, by: string): string {
+function deriveCopyId(id: string, by: string): string {
   return derivedId(id, 'taken along by', by);
 }
 
-async function entriesOf(log: Pick<AccountLog, 'vector' | 'entry'>, account: string): Promise<Entry[]> {
+async function readAllEntries(log: Pick<AccountLog, 'vector' | 'entry'>, account: string): Promise<Entry[]> {
   const entries: Entry[] = [];
   for (const [text, { seq: last }] of Object.entries(await log.vector(account))) {
     const key = parseSegmentKey(text);

@@ -1,4 +1,4 @@
-/** What an account uses, and how much it may keep. Derived from its log, never counted up. */
+/** Checks an account's disk usage against its quota. Usage is derived from the account log, not from a counter. */
 
 import { type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -17,20 +17,23 @@ export class Usage {
     },
   ) {}
 
-  /** Bytes that she may keep; undefined: as many as there are. */
+  /** Returns the account's quota in bytes, or undefined if unlimited. */
   limitOf(view: AccountView): number | undefined {
     const record = view.get('account', view.account);
     return this.limitFor(view.account, record && isVisitor(record) ? 'unregistered' : 'registered');
   }
 
-  /** The lower of her own institution's quota and this node's quota for hosted users. */
+  /** Returns the lower of the quota from the user's institution and this node's quota for hosted users. */
   limitFor(account: string, kind: 'registered' | 'unregistered'): number | undefined {
     const own = this.deps.quotas.limitOf(account, kind);
     const hosted = this.deps.hostedQuota?.(account) ?? undefined;
     return hosted === undefined ? own : Math.min(hosted, own ?? hosted);
   }
 
-  /** Before something is begun that takes room; `more`: bytes that are known to come. Errors: `accounts/over-quota`. */
+  /**
+   * Checks the quota before an operation that uses storage. `more` is the expected size in bytes, if known.
+   * @throws `accounts/over-quota`
+   */
   async requireRoom(account: string, more = 0): Promise<void> {
     await this.deps.institutions?.refresh(account);
     const view = await this.deps.accountLog.view(account);

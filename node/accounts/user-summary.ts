@@ -1,4 +1,4 @@
-/** Storage use, with one row for each user of the institution or at home here, for the administrator's commands and page. */
+/** Per-user storage summaries for the admin commands and page, covering the institution's users and hosted users. */
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
@@ -6,21 +6,21 @@ export interface UserSummary {
   id: string;
   email: string;
   username: string;
-  /** Galaxy's API calls a disabled user "deleted", and a deleted one "purged". */
+  /** State of the account. Galaxy's API calls a disabled user "deleted", and a deleted one "purged". */
   state: 'active' | 'disabled' | 'deleted';
   admin: boolean;
   createdAt: number;
   bytes: number;
-  /** Null: unlimited. */
+  /** The user's quota in bytes, or null if unlimited. */
   quotaBytes: number | null;
   histories: number;
-  /** Jobs that wait or run. */
+  /** Number of waiting or running jobs. */
   openJobs: number;
 }
 
 type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
 
-/** Undefined for a visitor, who has no name. */
+/** Summarises one user's storage and jobs. Returns undefined for an anonymous account. */
 export function summaryOf(accounts: Source, view: AccountView): UserSummary | undefined {
   const record = view.get('account', view.account);
   if (record === undefined || isVisitor(record)) return undefined;
@@ -31,7 +31,7 @@ export function summaryOf(accounts: Source, view: AccountView): UserSummary | un
   });
 }
 
-/** The largest first. It reads two rows of every account, so it is for a person's question and not for a poll. */
+/** Summarises all users, largest storage use first. Reads two rows per account, so do not poll it. */
 export async function userSummaries(
   accounts: Source & Pick<Accounts, 'homed'> & Partial<Pick<Accounts, 'remote'>>,
 ): Promise<UserSummary[]> {

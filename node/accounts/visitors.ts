@@ -1,13 +1,10 @@
 /**
- * People who work here without having signed up. Each has an account like everybody's, only without address, name and
- * password, and is known by her cookie alone. Signing up gives it these, so what she made is hers already; when she signs in
- * to an account that she has, her things are written into its log under new ids (taking-along.ts): by its home, which may be
- * another node.
- *
- * New ones come only while the node stands alone: a network's directory knows no account without a name. Those that were
- * here when it joined go on, and may sign up or in.
- *
- * Namespace `visitor`: account → JSON. The rows bound how many there are, and say since when one has not been back.
+ * Anonymous users. Each has an ordinary account without an address, name or password, identified only by a cookie.
+ * Signing up adds these to the same account. Signing in to an existing account makes that account's home node copy the
+ * data under new ids (anonymous-data-copy.ts).
+ * Only a standalone node creates anonymous accounts, because the network's directory requires a name. Those created
+ * before the node joined keep working, and their users may sign up or sign in.
+ * Namespace `visitor`: account → JSON. The rows limit the number of accounts and record when each was last used.
  */
 import { z } from 'zod';
 import type { Draft } from '../../protocol/account/entry.js';
@@ -28,16 +25,16 @@ import { accountErrors } from './errors.js';
 import { hasUploadUnderWay, takingAlong } from './taking-along.js';
 
 const NS = 'visitor';
-const VISITORS_MAX = 1000;
+const ANONYMOUS_USERS_MAX = 1000;
 const HOUR_MS = 3_600_000;
-/** Who signs in while her files are still being read, or her home does not answer, waits this long; then they follow. */
+/** How long a sign-in waits for the anonymous data to be moved. After that, the move continues in the background. */
 const MOVE_WAIT_MS = 5000;
-const LOOK_MS = 100;
-const MOVING = 'moving what a visitor made';
+const POLL_MS = 100;
+const MOVE_TASK = "moving an anonymous user's data";
 
 const row = z.object({
   seenAt: z.number(),
-  /** The account that she signed in to, until everything is there. */
+  /** The account that the anonymous user signed in to. Set until all data has been moved there. */
   goesTo: z.string().optional(),
 });
 type Row = z.output<typeof row>;
@@ -48,29 +45,29 @@ export interface VisitorsDeps {
   leases: LeaseSource;
   ids: { next(): string };
   clock: Clock;
-  /** Decides what has expired; see CautiousClock. It may lag, so times of use come from `clock`. */
+  /** Clock for expiry decisions; see `CautiousClock`. It may lag, so last-use times come from `clock`. */
   expiryClock?: Pick<Clock, 'now'>;
   log: Logger;
-  /** Whether somebody new may come now, and whether those who are here may stay. */
+  /** Whether new anonymous accounts may be created. `mayStay` says whether existing ones may still be used. */
   mayCome: () => boolean;
   mayStay: () => boolean;
-  /** Told of each new account, before anything is written to it. */
+  /** Called for each new anonymous account before anything is written to it. */
   onCome: (account: string) => void;
   elsewhere: () => VisitorsElsewhere;
 }
 
-/** Other nodes: each writes for the accounts that are at home there. */
+/** Client that asks an account's home node to import an anonymous user's data. */
 export interface VisitorsElsewhere {
-  /** What `visitor` made here is in the log of `account`. */
+  /** Copies the data of the anonymous account `visitor` into `account`, on that account's home node. */
   takeVisitor(account: string, visitor: string): Promise<void>;
 }
 
-/** Those that an earlier start knew. */
+/** Yields the ids of the stored anonymous accounts. */
 export async function* visitorsIn(store: Pick<Store, 'iterate'>): AsyncIterable<string> {
   for await (const [account] of store.iterate(NS)) yield account;
 }
 
-/** What the options say of a node that stands alone. */
+/** Whether the options allow anonymous use of a standalone node. By default only a loopback-only node does. */
 export function admitsVisitors({
   requireLogin,
   listen,
@@ -102,11 +99,11 @@ export class Visitors implements Part {
     const { store, clock, accountLog } = this.deps;
     for await (const [account, bytes] of store.iterate(NS)) this.rows.set(account, row.parse(readJson(bytes)));
     this.undo.push(
-      clock.every(HOUR_MS, () => this.background.run('forgetting visitors', () => this.forgetOld())),
+      clock.every(HOUR_MS, () => this.background.run('expiring anonymous accounts', () => this.forgetOld())),
       accountLog.onApplied(({ account, entries }) => {
         const isDue =
           this.rows.get(account)?.goesTo !== undefined && entries.some(({ type }) => type === 'job.outcome');
-        if (isDue) this.moveBehind(account);
+        if (isDue) this.moveInBackground(account);
       }),
     );
     this.moveAll();
@@ -117,26 +114,26 @@ export class Visitors implements Part {
     await this.background.stop();
   }
 
-  /** Told of each account that was given a visitor's things: there may be jobs among them that have not ended. */
+  /** Subscribes to accounts receiving an anonymous user's data, which may include unfinished jobs. */
   onMoved(listener: (account: string) => void): () => void {
     return this.listeners.add(listener);
   }
 
   get mayCome(): boolean {
-    return this.deps.mayCome() && this.rows.size < VISITORS_MAX;
+    return this.deps.mayCome() && this.rows.size < ANONYMOUS_USERS_MAX;
   }
 
-  /** For somebody new. Nothing is written before she does something. */
+  /** Allocates an id for a new anonymous account. Nothing is stored until the account is used. */
   newAccount(): string {
     return this.deps.ids.next();
   }
 
-  /** Her things, as long as she has not signed up; undefined when the session does not count. */
+  /** Returns the anonymous account's view, or undefined if the session is no longer valid, such as after sign-up. */
   async viewOf(session: Session): Promise<AccountView | undefined> {
     const { account } = session;
     if (!this.deps.mayStay() || this.deps.leases.current(account) === undefined) return undefined;
     const goesTo = this.rows.get(account)?.goesTo;
-    // Another node may have taken her things in, and its answer was lost: what she made here now would not follow them.
+    // Another node may already have copied the data and its response was lost, so new data would be left behind.
     if (goesTo !== undefined && this.deps.leases.current(goesTo) === undefined) return undefined;
     const view = await this.deps.accountLog.view(account);
     const record = view.get('account', account);
@@ -146,12 +143,16 @@ export class Visitors implements Part {
     return view;
   }
 
-  /** She needs a history: from now on there is something of her. Errors: `accounts/too-many-visitors`. */
+  /**
+   * Creates the anonymous account when it first needs a history, and returns its view.
+   * @throws `accounts/too-many-visitors`
+   */
   async open(account: string): Promise<AccountView> {
     const { accountLog, clock } = this.deps;
     const known = await accountLog.view(account);
     if (known.get('account', account)) return known;
-    if (!this.rows.has(account) && !this.mayCome) throw accountErrors('too-many-visitors', { max: VISITORS_MAX });
+    if (!this.rows.has(account) && !this.mayCome)
+      throw accountErrors('too-many-visitors', { max: ANONYMOUS_USERS_MAX });
     const seen: Row = { seenAt: clock.now() };
     this.rows.set(account, seen);
     this.deps.onCome(account);
@@ -168,12 +169,12 @@ export class Visitors implements Part {
     }
   }
 
-  /** She has an address now. */
+  /** Stops tracking the account as anonymous, because its user has signed up. */
   async signedUp(account: string): Promise<void> {
     if (this.rows.has(account)) await this.forget(account);
   }
 
-  /** She signed in to an account that she has: what she made goes there. What takes longer follows. */
+  /** Moves the anonymous session's data to the account `to`. A slow move continues in the background. */
   async signedIn(session: Session, to: string): Promise<void> {
     const { account } = session;
     if (!session.visitor || account === to) return;
@@ -186,9 +187,9 @@ export class Visitors implements Part {
     const { clock } = this.deps;
     const until = clock.monotonic() + MOVE_WAIT_MS;
     const moved = new Promise<void>((resolve) => {
-      this.background.run(MOVING, async () => {
+      this.background.run(MOVE_TASK, async () => {
         try {
-          while (!(await this.moveOrLater(account)) && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+          while (!(await this.moveOrDefer(account)) && clock.monotonic() < until) await sleep(clock, POLL_MS);
         } finally {
           resolve();
         }
@@ -198,62 +199,65 @@ export class Visitors implements Part {
   }
 
   /**
-   * What somebody made as a visitor of another node, whose log of it is here, is written into an account at home here.
-   * Errors: `accounts/not-found`.
+   * Imports another node's anonymous account, from a local copy of its log, into an account of this node.
+   * @throws `accounts/not-found`
    */
   async takeIn(visitor: string, to: string): Promise<void> {
     const record = (await this.deps.accountLog.view(visitor)).get('account', visitor);
     if (record === undefined || !isVisitor(record)) throw accountErrors('not-found', { id: visitor });
     await this.write(visitor, to);
-    this.tell(to);
+    this.notifyMoved(to);
   }
 
-  /** Who has made nothing is forgotten after an hour; what others made is purged when their cookie has ended. */
+  /** Drops anonymous accounts without datasets after an idle hour, and purges the others when their cookies expire. */
   async forgetOld(): Promise<void> {
     this.moveAll();
     const now = (this.deps.expiryClock ?? this.deps.clock).now();
     for (const [account, { seenAt, goesTo }] of [...this.rows]) {
       if (goesTo !== undefined || now - seenAt < HOUR_MS) continue;
-      const hasMade = await this.hasMade(account);
+      const hasMade = await this.ownsDatasets(account);
       if (hasMade && now - seenAt < VISITOR_LIFE_MS) continue;
-      // She is back.
+      // The user was active again during the check.
       if (this.rows.get(account)?.seenAt !== seenAt) continue;
       if (hasMade) await this.close(account);
       await this.forget(account);
     }
   }
 
-  private async hasMade(account: string): Promise<boolean> {
+  private async ownsDatasets(account: string): Promise<boolean> {
     const { accountLog } = this.deps;
     const { tally } = await accountLog.census.of(account);
     if (tally !== undefined) return tally.datasets > 0;
     return hasDatasets(await accountLog.view(account, { inPassing: true }));
   }
 
-  /** Also what a home did not take in when it was asked. */
+  /** Starts all pending moves of anonymous data, including those that a home node failed to accept earlier. */
   private moveAll(): void {
-    for (const [account, { goesTo }] of this.rows) if (goesTo !== undefined) this.moveBehind(account);
+    for (const [account, { goesTo }] of this.rows) if (goesTo !== undefined) this.moveInBackground(account);
   }
 
-  private moveBehind(account: string): void {
-    this.background.run(MOVING, async () => void (await this.moveOrLater(account)));
+  private moveInBackground(account: string): void {
+    this.background.run(MOVE_TASK, async () => void (await this.moveOrDefer(account)));
   }
 
-  /** As `move`. What cannot be written at the moment is tried again, and nothing waits for it. */
-  private async moveOrLater(account: string): Promise<boolean> {
+  /** Like `move`, but logs a domain error and returns true, so that callers stop waiting. The move is retried later. */
+  private async moveOrDefer(account: string): Promise<boolean> {
     try {
       return await this.move(account);
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      this.deps.log.warn({ account, reason: error.message }, 'what a visitor made is not in her account yet');
+      this.deps.log.warn(
+        { account, reason: error.message },
+        "failed to move an anonymous user's data to the signed-in account; will retry",
+      );
       return true;
     }
   }
 
-  /** One at a time. False when uploads are still under way. */
+  /** Moves an anonymous account's data, joining any move in progress. Returns false while uploads are running. */
   private move(account: string): Promise<boolean> {
-    const under = this.moving.get(account);
-    if (under !== undefined) return under;
+    const pending = this.moving.get(account);
+    if (pending !== undefined) return pending;
     const moving = this.moveNow(account).finally(() => this.moving.delete(account));
     this.moving.set(account, moving);
     return moving;
@@ -269,7 +273,7 @@ export class Visitors implements Part {
     else await this.deps.elsewhere().takeVisitor(to, account);
     await this.close(account);
     await this.forget(account);
-    if (isHere) this.tell(to);
+    if (isHere) this.notifyMoved(to);
     return true;
   }
 
@@ -278,25 +282,26 @@ export class Visitors implements Part {
     await accountLog.append(to, await takingAlong(accountLog, visitor, to));
   }
 
-  private tell(account: string): void {
+  private notifyMoved(account: string): void {
     this.listeners.tell(account);
   }
 
-  /** Nothing of hers is needed here any more, and none of her jobs. */
+  /** Purges an anonymous account with its datasets and histories, which also makes its jobs obsolete. */
   private async close(account: string): Promise<void> {
     const { accountLog } = this.deps;
     const write = (drafts: (now: AccountView) => Draft[]) =>
       accountLog.append(account, (now) => {
         const record = now.get('account', account);
-        // She has signed up, and a crash or a full disk kept her row here.
+        // Skip a user who has signed up but whose row was left behind by a crash or a full disk.
         return record === undefined || !isVisitor(record) ? [] : drafts(now);
       });
     const purges = (now: AccountView, kind: 'dataset' | 'history') =>
       [...now.list(kind)].filter(({ purged }) => !purged).map(({ id }) => entry(`${kind}.purged`, id));
     const deletion = { type: 'account.updated', payload: { id: account, deleted: true } };
-    // She may have copied a large history. Her cookie ends with the first slice. Her row stays, so after a crash this goes on.
+    // Purge in batches, as histories can be large. The first batch invalidates the cookie. The account's row remains,
+    // so the purge resumes after a crash.
     let slice: Draft[] = [deletion];
-    const slices = new Slices('purging what a visitor made');
+    const slices = new Slices("purging an anonymous user's data");
     for (const { id, purged } of (await accountLog.view(account)).list('dataset')) {
       if (!purged) slice.push(entry('dataset.purged', id));
       if (!slices.isDue()) continue;
@@ -316,7 +321,7 @@ export class Visitors implements Part {
     const known = this.rows.get(account);
     const now = this.deps.clock.now();
     if (known !== undefined && Math.abs(now - known.seenAt) < HOUR_MS / 2) return;
-    // Back after she was forgotten: she had made nothing.
+    // The row may be missing if the account was dropped for having no datasets; recreate it.
     const seen: Row = { ...known, seenAt: now };
     this.rows.set(account, seen);
     await this.deps.store.commit([put(account, seen)]);

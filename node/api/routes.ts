@@ -1,4 +1,4 @@
-/** Every route file of the API, once. A resource is a file; a new one is a line here. */
+/** Lists the API's route modules. Each resource has its own file, which must be added here. */
 
 import { collectionRoutes } from './datasets/collections.js';
 import { convertedRoutes } from './datasets/converted.js';

@@ -1,9 +1,8 @@
 /**
- * The HTTP door: one fastify with Galaxy's REST API, the few pages of Galaxy that are not API (/user, /history,
- * /datasets), and whatever the web door adds (the client itself). Here are the things that hold for every request: who
- * calls, limits, errors in Galaxy's shape, `X-Galaxy-Node`, one log line.
- *
- * A request may also arrive on a stream of a peer instead of a socket: `httpServer.emit('connection', duplex)`.
+ * This folder implements Galaxy's REST API, with a subfolder per resource. This file builds the Fastify server for the
+ * API, Galaxy's legacy routes (/user, /history, /datasets) and the web client. It handles authentication, limits,
+ * Galaxy's error format, `X-Galaxy-Node` and logging for every request.
+ * A request may also arrive on a peer's stream instead of a socket: `httpServer.emit('connection', duplex)`.
  */
 
 import type { Server } from 'node:http';
@@ -45,23 +44,26 @@ import { followAccount, installDetours } from './site/failover.js';
 import { installMonitor } from './site/monitor.js';
 import { installAdmission } from './users/admission.js';
 
-/** The web door, as the root hands it in: a door does not import another. */
+/** Serves the web client. Injected by the composition root, because adapters do not import each other. */
 export interface WebDoor {
   register(app: FastifyInstance, boot: BootClient): Promise<void>;
-  /** Answers a GET outside the API that no route took; false when it is nothing the web door knows. */
+  /** Serves a non-API GET request that matched no route. Returns false if the path is not a known page. */
   page(request: FastifyRequest, reply: FastifyReply, boot: BootClient): Promise<boolean>;
 }
 
 export interface ApiServerDeps extends ApiDeps {
   web?: WebDoor | undefined;
-  /** Without it no answer says that a request had no effect. */
+  /** Tracks whether requests changed anything. If omitted, responses are never marked as having had no effect. */
   effects?: RequestEffects;
 }
 
 export interface ApiServer {
   readonly app: FastifyInstance;
   readonly httpServer: Server;
-  /** Resolves with the URL to reach it at. Errors: `http/port-taken`, `http/cannot-listen`. */
+  /**
+   * Starts listening and resolves with the server's URL.
+   * @throws `http/port-taken`, `http/cannot-listen`
+   */
   start(): Promise<{ url: string; host: string; port: number }>;
   stop(): Promise<void>;
 }
@@ -78,7 +80,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     connectionTimeout: BODY_SILENCE_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
     forceCloseConnections: 'idle',
-    // Fastify would take a caller's id unchecked.
+    // Disabled because Fastify would accept the caller's request id without validating it.
     requestIdHeader: false,
     genReqId: ({ headers }) => settleRequestId(headers, random),
     return503OnClosing: false,
@@ -109,9 +111,9 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     stamp(request, reply);
     endWhenSilent(request.raw, reply.raw);
     readRestOfBody(request.raw, reply.raw, clock);
-    // A range is for GET alone; HEAD tells of the whole.
+    // The Range header applies only to GET; HEAD describes the whole resource.
     if (request.method !== 'GET') delete request.headers.range;
-    // Until then a member would answer as if it stood alone. The coordinator's trial of its URL must not wait.
+    // Wait for startup, or a member would respond as a standalone node. The coordinator's URL probe must not wait.
     if (!request.routeOptions.config?.public) await options.opening;
   });
   const shedding = loadShedding();
@@ -130,29 +132,29 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     done();
   });
   const fail = (error: unknown, request: FastifyRequest, reply: FastifyReply) => {
-    const answer = answerOf(error);
-    if (answer.internal) {
+    const response = answerOf(error);
+    if (response.internal) {
       log.error(
         { request: request.id, method: request.method, url: withoutSecrets(request.url), err: error },
         'request failed',
       );
-      answer.body.err_msg += ` Request id: ${request.id}`;
+      response.body.err_msg += ` Request id: ${request.id}`;
     }
     const network = meansMoved(error) ? options.networkUrl?.() : undefined;
     if (network !== undefined && !reply.sent) {
       stamp(request, reply.removeHeader('content-length'));
       const message =
-        isDomainError(error) && error.kind === 'moved' ? answer.body.err_msg : describeError(homeErrors('moved'));
+        isDomainError(error) && error.kind === 'moved' ? response.body.err_msg : describeError(homeErrors('moved'));
       const isUntouched = deps.effects?.hasNone(request) ?? false;
       const cookie = cookieOptions(request, deps.options.publicUrl);
       return answerMoved(request, reply, { network, message, isUntouched, cookie });
     }
-    // Fastify would close at once; what is left of the body is read first, or its sender never sees the answer.
+    // Keep the connection open until the request body is drained, or the client would never see the response.
     if (!request.raw.complete) reply.removeHeader('connection');
-    if (answer.retryAfter !== undefined) reply.header('retry-after', String(answer.retryAfter));
+    if (response.retryAfter !== undefined) reply.header('retry-after', String(response.retryAfter));
     stamp(request, reply);
-    // A handler that failed after it had begun to stream set a type of its own.
-    return reply.code(answer.status).removeHeader('content-length').type('application/json').send(answer.body);
+    // Reset the content type and length, which a handler may have set before failing.
+    return reply.code(response.status).removeHeader('content-length').type('application/json').send(response.body);
   };
   app.setErrorHandler((error, request, reply) => {
     const isRepeatable = (isSafe(request) && !hasEffects(request)) || deps.effects?.hasNone(request);
@@ -235,7 +237,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   };
 }
 
-/** Names are free text; header values are not. */
+/** Replaces characters that are not allowed in an HTTP header value with `?`. */
 function headerText(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, '?');
 }

@@ -25,7 +25,10 @@ const LISTED_MAX = 1000;
 export class Administration {
   constructor(private readonly deps: AdministrationDeps) {}
 
-  /** A user who is at home here, or who belongs to this institution. Errors: `accounts/not-found`, `accounts/elsewhere`. */
+  /**
+   * Returns a user whose home is this node or who belongs to this institution.
+   * @throws `accounts/not-found`, `accounts/elsewhere`
+   */
   async user(account: string): Promise<{ view: AccountView; record: AccountRecord }> {
     const { accounts } = this.deps;
     const view = await ((await accounts.remote.has(account))
@@ -36,7 +39,7 @@ export class Administration {
     return { view, record: redacted(record) };
   }
 
-  /** The records of those of these users whom this node administers, wherever their homes are. */
+  /** Returns the account records of the given users, omitting users that this node does not administer. */
   async recordsOf(users: readonly string[]): Promise<AccountRecord[]> {
     const { accounts } = this.deps;
     const isRemote = users.every((id) => accounts.isHome(id)) ? undefined : await accounts.remote.fetchAll();
@@ -48,7 +51,7 @@ export class Administration {
     return records;
   }
 
-  /** The institution's users and the others at home here, oldest first, at most 1000. */
+  /** Lists the institution's users and the users hosted on this node, oldest first, at most 1000. */
   async list(filter: UserFilter): Promise<AccountRecord[]> {
     const { accounts } = this.deps;
     const found: AccountRecord[] = [];
@@ -61,7 +64,10 @@ export class Administration {
     return found;
   }
 
-  /** Errors: `accounts/unverified-admin`, because anybody can register the address of a future administrator. */
+  /**
+   * Makes a user an administrator of this node.
+   * @throws `accounts/unverified-admin`, because anyone can register the address of a future administrator
+   */
   async grantAdmin(account: string): Promise<void> {
     const { accounts } = this.deps;
     const source = (await accounts.remote.has(account)) ? accounts.remote : this.deps.accountLog;
@@ -70,7 +76,7 @@ export class Administration {
     await accounts.admins.grant(account);
   }
 
-  /** Whether the actor of an impersonation still administers this node and the user, and is still signed in herself. */
+  /** Whether an impersonating administrator is still signed in and still administers this node and the user. */
   async mayAct(
     { account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>,
     user: string,
@@ -81,7 +87,10 @@ export class Administration {
     return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
   }
 
-  /** A deleted account cannot sign in or use its keys. None of its data is removed. */
+  /**
+   * Marks an account as deleted, or restores it. A deleted account cannot sign in or use its keys, but retains its
+   * data.
+   */
   async setDeleted(account: string, deleted: boolean): Promise<void> {
     const { accounts, accountLog } = this.deps;
     const { purged, email } = await accounts.record(account);
@@ -91,8 +100,9 @@ export class Administration {
   }
 
   /**
-   * A host may disable a guest to stop abuse, and may undo only that. Each disabling raises the session cutoff, so an unchanged
-   * cutoff shows that nobody else has disabled her since. Errors: `accounts/other-institution`.
+   * Disables another institution's user to stop abuse, or re-enables a user that this node disabled. Disabling raises
+   * the session cutoff, so an unchanged cutoff shows that no other node has disabled the user since.
+   * @throws `accounts/other-institution`
    */
   async setGuestDeleted(account: string, deleted: boolean): Promise<void> {
     const { accounts, accountLog, store } = this.deps;
@@ -113,8 +123,8 @@ export class Administration {
   }
 
   /**
-   * Closes a deleted account permanently, and frees its identities for another account. The caller purges its histories.
-   * Errors: `accounts/not-deleted`.
+   * Closes a deleted account permanently and frees its identities for reuse. The caller purges its histories.
+   * @throws `accounts/not-deleted`
    */
   async purge(account: string): Promise<void> {
     const { accounts, accountLog } = this.deps;
@@ -136,7 +146,7 @@ export class Administration {
   }
 }
 
-/** Administrators still see that a purged account existed, but not whose it was. */
+/** Replaces a purged account's name, address and preferences with placeholders. Other records are unchanged. */
 export function redacted(record: AccountRecord): AccountRecord {
   const username = `purged-${record.id}`;
   return record.purged ? { ...record, username, email: `${username}@purged.invalid`, preferences: {} } : record;

@@ -1,6 +1,6 @@
 /**
- * The institution's users who are at home at other nodes. Their accounts are read from a checked copy of the log, and
- * changed by a call to the home. See docs/decisions/079-administrators.md.
+ * Administers this institution's users whose home is another node. Reads use a verified copy of the account log;
+ * changes are sent to the home node. See docs/decisions/079-administrators.md.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { UserAction } from '../../../protocol/calls/administration.js';
@@ -16,11 +16,11 @@ export interface UserHomes {
   isAdministeredElsewhere(account: string): Promise<boolean>;
   /** Updates the local copy of a log. False if no holder has confirmed it. */
   fetch(account: string): Promise<boolean>;
-  /** Updates the copies of all remote users of the institution, and returns a test for being one of them. */
+  /** Updates the log copies of all the institution's remote users, and returns a predicate that identifies them. */
   fetchAll(): Promise<(account: string) => boolean>;
-  /** Resolves with the home's result, after the local copy has been updated. */
+  /** Sends an action to the user's home node, and resolves with the result after updating the local log copy. */
   send(account: string, action: UserAction): Promise<unknown>;
-  /** Moves the account to this node, and resolves when it is served here. */
+  /** Moves the account to this node, and resolves once this node serves it. */
   recall(account: string): Promise<void>;
 }
 
@@ -28,7 +28,7 @@ export interface RemoteUsersDeps {
   accountLog: Pick<AccountLog, 'view'>;
   leases: LeaseSource;
   directory: Pick<Directory, 'byKeyHash'>;
-  /** Undefined while the node is standalone or stopped. */
+  /** Returns the client for users' home nodes. Undefined while the node is standalone or stopped. */
   userHomes?: () => UserHomes | undefined;
 }
 
@@ -40,7 +40,10 @@ export class RemoteUsers {
     return (await this.deps.userHomes?.()?.isOwnUser(account)) ?? false;
   }
 
-  /** Errors: `accounts/unconfirmed`. */
+  /**
+   * Refreshes and returns a remote user's account view.
+   * @throws `accounts/unconfirmed`
+   */
   async view(account: string): Promise<AccountView> {
     if (!(await this.homes().fetch(account))) throw accountErrors('unconfirmed');
     return this.deps.accountLog.view(account);
@@ -58,7 +61,7 @@ export class RemoteUsers {
     return this.homes().recall(account);
   }
 
-  /** The directory learns of a revocation first, so it knows even if the home has failed before replicating it. */
+  /** Whether the directory lists the API key as revoked. It knows even if the home node failed before replicating. */
   async isKeyRevoked(key: string): Promise<boolean> {
     try {
       return (await this.deps.directory.byKeyHash(hashApiKey(key))) === 'revoked';
@@ -73,7 +76,10 @@ export class RemoteUsers {
     return (await this.deps.userHomes?.()?.isAdministeredElsewhere(account)) ?? false;
   }
 
-  /** Hosting a user gives a node's administrators no control of her account. Errors: `accounts/other-institution`. */
+  /**
+   * Rejects administration of another institution's user: hosting an account gives no control over it.
+   * @throws `accounts/other-institution`
+   */
   async requireInCharge(account: string): Promise<void> {
     if (await this.isGuest(account)) throw accountErrors('other-institution');
   }

@@ -10,7 +10,7 @@ import type { Notifications } from '../notifications/notifications.js';
 import { type PurgeDeps, purgeUser } from '../purge-user.js';
 import type { RemoteUsers } from './remote-users.js';
 
-/** A caller passes the services that its action needs. */
+/** Services for administrative actions on users. Callers may omit those that their action does not need. */
 export interface UserActionDeps {
   accounts: Accounts;
   histories?: PurgeDeps['histories'] | undefined;
@@ -18,7 +18,10 @@ export interface UserActionDeps {
   notifications?: Pick<Notifications, 'send'>;
 }
 
-/** `actor` is the account that asks, if any. Errors: the action's own, `accounts/other-institution`. */
+/**
+ * Runs an administrative action on the user's home node. `actor` is the requesting account, if any.
+ * @throws the action's errors, `accounts/other-institution`
+ */
 export async function actOnUser<A extends UserAction>(
   deps: UserActionDeps,
   account: string,
@@ -27,12 +30,12 @@ export async function actOnUser<A extends UserAction>(
 ): Promise<UserActionResult<A>> {
   const { remote } = deps.accounts;
   if (await remote.has(account)) return actAtHome(remote, account, action);
-  const act = actor !== account && (await remote.isGuest(account)) ? actOnGuest : actHere;
+  const act = actor !== account && (await remote.isGuest(account)) ? runOnHostedUser : runLocally;
   return (await act(deps, account, action)) as UserActionResult<A>;
 }
 
-/** A host may notify a guest and lock her out. All other actions are reserved for her institution. */
-async function actOnGuest(
+/** Runs an action on another institution's user. The hosting node may only notify the user or block access. */
+async function runOnHostedUser(
   deps: UserActionDeps,
   account: string,
   action: UserAction,
@@ -44,7 +47,7 @@ async function actOnGuest(
   const isAllowed =
     action.type === 'revoke-access' ? !action.identities : ['notify', 'sign-out', 'revoke-keys'].includes(action.type);
   if (!isAllowed) throw accountErrors('other-institution');
-  return actHere(deps, account, action);
+  return runLocally(deps, account, action);
 }
 
 export async function actAtHome<A extends UserAction>(
@@ -61,7 +64,10 @@ interface HomeDeps extends UserActionDeps {
   institutionOf(account: string): Promise<string | undefined>;
 }
 
-/** The home's side. `institution` is named by the calling node's credential. Errors: `accounts/other-institution`. */
+/**
+ * Handles a user action sent by another node. `institution` comes from the calling node's credential.
+ * @throws `accounts/other-institution`
+ */
 export async function actForInstitution(
   deps: HomeDeps,
   institution: string | undefined,
@@ -72,10 +78,10 @@ export async function actForInstitution(
   if (institution === undefined || institution !== (await deps.institutionOf(account)))
     throw accountErrors('other-institution');
   await deps.audit.record({ type: 'admin', action: action.type, owner: account, details: { institution } });
-  return actHere(deps, account, action);
+  return runLocally(deps, account, action);
 }
 
-async function actHere(
+async function runLocally(
   { accounts, histories, passwords, notifications }: UserActionDeps,
   account: string,
   action: UserAction,
@@ -85,7 +91,7 @@ async function actHere(
       await accounts.setDeleted(account, action.disabled);
       return {};
     case 'purge':
-      await purgeUser({ accounts, histories: provided(histories) }, account);
+      await purgeUser({ accounts, histories: requireService(histories) }, account);
       return {};
     case 'verify':
       await accounts.admission.setVerified(account);
@@ -97,7 +103,7 @@ async function actHere(
       await accounts.changePassword(account, action);
       return {};
     case 'password-link':
-      return provided(passwords).issue(account);
+      return requireService(passwords).issue(account);
     case 'create-key':
       return { key: await (action.replaces ? accounts.keys.replace(account) : accounts.keys.create(account)) };
     case 'revoke-keys':
@@ -111,11 +117,11 @@ async function actHere(
       else await accounts.signOut({ account, id: action.session });
       return {};
     case 'notify':
-      return { sent: await provided(notifications).send(account, action.notification) };
+      return { sent: await requireService(notifications).send(account, action.notification) };
   }
 }
 
-function provided<T>(service: T | undefined): T {
-  if (service === undefined) throw new Error('an action on a user was called without a service that it needs');
+function requireService<T>(service: T | undefined): T {
+  if (service === undefined) throw new Error('a service required by this user action was not provided');
   return service;
 }

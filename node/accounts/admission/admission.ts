@@ -1,7 +1,6 @@
 /**
- * Applies the policy to accounts, and tracks what a user must still do before she may work.
- *
- * That state is kept in reserved preferences of the account, so it follows the user to another home, and older nodes
+ * Applies the admission policy to accounts, and tracks pending steps such as e-mail verification.
+ * That state is stored in reserved account preferences, so it follows the user to another home node and older nodes
  * replicate it unchanged. No route lets a user choose the name of a preference.
  */
 import { hash } from 'node:crypto';
@@ -40,10 +39,10 @@ export class Admission {
     readonly rules: AdmissionRules = NO_RULES,
   ) {}
 
-  /** Throws the policy's refusal. `account` is absent for a sign-up. */
+  /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
   require(request: AdmissionRequest, account?: string): void {
-    const refusal = refusalOf(this.rulesFor(account), request);
-    if (refusal !== undefined) throw refusal;
+    const rejection = refusalOf(this.rulesFor(account), request);
+    if (rejection !== undefined) throw rejection;
   }
 
   allowsPassword(account: string): boolean {
@@ -73,7 +72,10 @@ export class Admission {
     return this.save(account, 'terms.accepted', { [termsPreference(url)]: this.deps.clock.now() });
   }
 
-  /** Another institution's user, who may be here after a failover, has no identity at our provider and no address in our domains. */
+  /**
+   * Returns the rules for an account. Other institutions' users are exempt, since they have no identity at this
+   * institution's provider and no address in its domains.
+   */
   private rulesFor(account: string | undefined): AdmissionRules {
     return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : NO_RULES;
   }
@@ -84,12 +86,14 @@ export class Admission {
   }
 }
 
-/** False for an account that was created while no verification was required. */
+/** Whether the account's e-mail address is unconfirmed. False if no verification was required at sign-up. */
 export function isUnverified({ preferences }: WithPreferences): boolean {
   return preferences[UNVERIFIED] === true;
 }
 
-/** Each URL has its own preference, because a user may accept the terms of several nodes. */
+/**
+ * Returns the preference key that records acceptance of the terms at `url`. Different nodes may have different terms.
+ */
 function termsPreference(url: string): string {
   return `${RESERVED_PREFERENCES}terms:${hash('sha256', url).slice(0, 16)}`;
 }

@@ -1,8 +1,8 @@
 /**
- * Mailed links that prove that a user receives mail at an address: that of her new account, or one that she changes to.
- *
- * A link holds its whole state, encrypted, so the node stores nothing. It works only for the signed-in account that asked
- * for it. Otherwise a mail scanner, or the real owner of the address, would activate a stranger's account by opening it.
+ * Verification links for the e-mail address of a new account, or for a changed address.
+ * A link carries its whole state, encrypted, so the node stores nothing. It works only for the signed-in account that
+ * requested it. Otherwise a mail scanner, or the address's real owner, could activate a stranger's account by opening
+ * it.
  */
 
 import { z } from 'zod';
@@ -15,7 +15,7 @@ import { accountErrors } from '../errors.js';
 import type { Mail } from '../mail/mail.js';
 
 export const ACTIVATE_PATH = '/user/activate';
-const LIFE_HOURS = 24;
+const LINK_LIFETIME_HOURS = 24;
 
 const linkContent = z.object({ email: z.string(), currentEmail: z.string(), until: z.number() });
 
@@ -35,8 +35,8 @@ export class EmailVerification {
   }
 
   /**
-   * Mails a link to `newEmail`, or else to the account's address if that awaits verification.
-   * Errors: `accounts/too-many-mails`, `mail/off`, `mail/full`.
+   * Sends a verification link to `newEmail`, or else to the account's address if that is unverified.
+   * @throws `accounts/too-many-mails`, `mail/off`, `mail/full`
    */
   async send(account: string, clientAddress: string, newEmail?: string): Promise<void> {
     const { accounts, mail, sealer, clock } = this.deps;
@@ -45,23 +45,24 @@ export class EmailVerification {
     if (!this.attempts.allowed(account, clientAddress)) throw accountErrors('too-many-mails');
     this.attempts.failed(account, clientAddress);
     const email = newEmail ?? record.email;
-    const until = clock.now() + LIFE_HOURS * 3_600_000;
+    const until = clock.now() + LINK_LIFETIME_HOURS * 3_600_000;
     const token = sealer.seal(JSON.stringify({ email, currentEmail: record.email, until }), purposeOf(account));
     const site = this.deps.url().replace(/\/$/, '');
     const text = [
       `This address was entered for an account at ${site}.`,
-      `To confirm it, open this link within ${LIFE_HOURS} hours, and sign in if you are asked to:`,
+      `To confirm your address, open this link within ${LINK_LIFETIME_HOURS} hours and sign in if prompted:`,
       `${site}${ACTIVATE_PATH}?token=${token}`,
-      'If you did not enter it, ignore this message.',
+      'If you did not request this, ignore this message.',
     ].join('\n\n');
-    // The address may be a stranger's, so it stays off the disk. The user can ask for another link.
+    // Do not persist the e-mail, because the address may be a stranger's. The user can request another link.
     const letter = { id: `verify-${account}`, to: email, subject: 'Confirm your address for Galaxy', text, until };
     await mail.send(letter, { persist: false });
   }
 
   /**
-   * Changes the public name at once, and mails a link for a new address. Resolves with whether a link was sent.
-   * Errors: those of `Accounts.rename` and `send`.
+   * Changes the public name immediately, and sends a verification link for a new address.
+   * @returns whether a link was sent
+   * @throws the errors of `Accounts.rename` and `send`
    */
   async requestChange(
     account: string,
@@ -82,7 +83,10 @@ export class EmailVerification {
     return email !== current;
   }
 
-  /** Errors: `accounts/bad-verification`, and those of `Accounts.rename`. */
+  /**
+   * Confirms the e-mail address in a verification token.
+   * @throws `accounts/bad-verification` and the errors of `Accounts.rename`
+   */
   async confirm(account: string, token: string): Promise<void> {
     const { accounts, sealer, clock } = this.deps;
     const opened = sealer.open(token, purposeOf(account));

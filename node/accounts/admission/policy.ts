@@ -35,7 +35,7 @@ export const emailDomain = z
   .max(255)
   .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
 
-/** Why the rules refuse a request, or undefined if they allow it. An administrator may give any address to an account. */
+/** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
 export function refusalOf(rules: AdmissionRules, request: AdmissionRequest): DomainError | undefined {
   const providerOnly = rules['accounts.providerOnly'];
   if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
@@ -55,14 +55,17 @@ export function needsVerification(rules: AdmissionRules, source: AddressSource):
   return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
 }
 
-/** Whether there are rules that somebody could avoid by working without an account. */
+/** Whether any admission rule is set that anonymous use would bypass. */
 export function restrictsUsers(rules: AdmissionRules): boolean {
   return (
     rules['accounts.providerOnly'] || rules['accounts.emailDomains'] !== null || rules['accounts.termsUrl'] !== null
   );
 }
 
-/** Rejects options with which nobody could sign in. Errors: `accounts/no-provider`. */
+/**
+ * Rejects options with which no user could sign in.
+ * @throws `accounts/no-provider`
+ */
 export function checkAdmissionOptions(options: AdmissionRules & { 'openid.providers': readonly unknown[] }): void {
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }

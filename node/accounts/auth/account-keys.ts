@@ -1,6 +1,6 @@
 /**
- * An account's API keys: made, shown again, taken back, and whom a key stands for. What holds is the log's word; the
- * directory knows each key's hash, so that any node and the network's address can tell whose it is.
+ * Creates, displays, revokes and authenticates API keys. The account log decides which keys are valid. The directory
+ * stores each key's hash, so that any node and the network's gateway can find the key's owner.
  */
 
 import type { AccountView, KeyRecord } from '../../../protocol/account/records.js';
@@ -11,7 +11,7 @@ import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { Directory } from '../directory.js';
 import { accountOfApiKey, hashApiKey, newApiKey, type Sealer } from './api-keys.js';
 
-/** Resolves when the account is served here; throws when it will not be. */
+/** Waits until this node serves the account. Throws if the account is served by another node. */
 export type WhenHere = (account: string) => Promise<void>;
 
 export interface AccountKeysDeps {
@@ -30,18 +30,18 @@ const KNOWN_KEYS_MAX = 10_000;
 const KEYS_PER_ACCOUNT_MAX = 50;
 
 export class AccountKeys {
-  /** Hash of a key → its account, for keys seen before. Whether it still holds is asked of the view each time. */
+  /** Cache from key hash to account. Validity is still checked against the account view on every use. */
   private readonly known = new Map<string, string>();
-  private readonly turns = new Turns();
+  private readonly mutex = new Turns();
 
   constructor(private readonly deps: AccountKeysDeps) {}
 
   /**
-   * Adds a key. Older keys stay valid, except that the oldest is revoked at the bound. `authorize` runs after any revocation
-   * in progress and throws to refuse, so that a stolen key cannot outlive its revocation by creating a successor.
+   * Adds an API key, revoking the oldest if the account is at its limit. `authorize` runs after any revocation in
+   * progress and throws to reject, so that a stolen key cannot escape revocation by creating a successor.
    */
   create(account: string, authorize?: () => Promise<void>): Promise<string> {
-    return this.turns.take(account, async () => {
+    return this.mutex.take(account, async () => {
       await authorize?.();
       return this.add(account);
     });
@@ -58,7 +58,7 @@ export class AccountKeys {
     return key;
   }
 
-  /** The newest that holds and that this node can show. */
+  /** Returns the newest valid API key that this node can decrypt. */
   async newest(account: string): Promise<{ key: string; createdAt: number } | undefined> {
     for (const { sealed, createdAt } of activeKeys(await this.deps.accountLog.view(account))) {
       const key = this.deps.sealer.open(sealed, account);
@@ -67,7 +67,7 @@ export class AccountKeys {
     return undefined;
   }
 
-  /** A new key that revokes all earlier ones. */
+  /** Revokes all API keys of the account and returns a new one. */
   replace(account: string, authorize?: () => Promise<void>): Promise<string> {
     return this.create(account, async () => {
       await authorize?.();
@@ -76,7 +76,7 @@ export class AccountKeys {
   }
 
   revokeAll(account: string): Promise<void> {
-    return this.turns.take(account, () => this.revokeActive(account));
+    return this.mutex.take(account, () => this.revokeActive(account));
   }
 
   private async revokeActive(account: string): Promise<void> {
@@ -91,7 +91,10 @@ export class AccountKeys {
     }
   }
 
-  /** The account a key stands for, with its view; undefined for a key that does not hold. Errors: `directory/away`. */
+  /**
+   * Returns the account and view for an API key, or undefined if the key is invalid.
+   * @throws `directory/away`
+   */
   async accountOf(
     key: string,
     whenHere: WhenHere = this.deps.mustBeHere,
@@ -99,7 +102,7 @@ export class AccountKeys {
     const account = accountOfApiKey(key);
     if (account === undefined || this.deps.isErased?.(account)) return undefined;
     const hash = hashApiKey(key);
-    // At home here its own log says which keys hold; elsewhere the directory must know the key, or it is nobody's.
+    // On the home node the account log is enough to validate a key. Otherwise the directory must know the key.
     const isKnown = this.known.get(hash) === account || isGranted(this.deps.leases, account);
     if (!isKnown) {
       const owner = await this.deps.directory.byKeyHash(hash);
@@ -119,14 +122,14 @@ export class AccountKeys {
   }
 }
 
-/** Newest first. */
+/** Returns the account's unrevoked API keys, newest first. */
 export function activeKeys(view: AccountView): KeyRecord[] {
   return [...view.list('key')]
     .filter((key) => !key.revoked)
     .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
 }
 
-/** At home here by the network's grant: nobody needs to be asked, and nobody may be there to be asked. */
+/** Whether the coordinator has granted this node the account's lease, which makes a directory lookup unnecessary. */
 export function isGranted(leases: LeaseSource, account: string): boolean {
   return (leases.current(account)?.epoch ?? 0) > 0;
 }

@@ -1,7 +1,7 @@
 /**
- * API keys: 16 hex digits of the account's id, so that any process can route by a key, and 32 of randomness. Looked up
- * by SHA-256. The key itself is kept sealed (AES-256-GCM), because Galaxy's key page and BioBlend show a key again; the
- * sealing key is a file of the node until the node belongs to a network, and the network's afterwards.
+ * API key format and encryption. A key is the account id (16 hex digits, so that any process can route by it) plus 32
+ * random hex digits, and is looked up by SHA-256. It is also stored encrypted (AES-256-GCM), because Galaxy's key page
+ * and BioBlend retrieve it. The encryption key is a local file, or the network's key after joining.
  */
 import { createCipheriv, createDecipheriv, createHmac, hash } from 'node:crypto';
 import { link, open, readFile, rm, stat } from 'node:fs/promises';
@@ -19,7 +19,7 @@ export function newApiKey(account: string, random: Random): string {
   return account + randomHex(random, 16);
 }
 
-/** The account a key belongs to by its own word; undefined for what is no key of ours. */
+/** Extracts the account id from an API key without verifying the key. Undefined if the format is wrong. */
 export function accountOfApiKey(key: string): string | undefined {
   return /^[0-9a-f]{48}$/.test(key) ? key.slice(0, 16) : undefined;
 }
@@ -28,16 +28,17 @@ export function hashApiKey(key: string): string {
   return hash('sha256', key);
 }
 
-/** Hides short texts under one key. What is sealed for one purpose and owner opens for no other. */
+/** Authenticated encryption for short strings. A value decrypts only with the context it was encrypted for. */
 export class Sealer {
   constructor(
     private readonly key: Uint8Array,
     private readonly deps: { random: Random },
   ) {
-    if (key.length !== KEY_BYTES) throw new Error(`a sealing key has ${KEY_BYTES} bytes, not ${key.length}`);
+    if (key.length !== KEY_BYTES)
+      throw new Error(`an encryption key must have ${KEY_BYTES} bytes, but has ${key.length}`);
   }
 
-  /** A key for another purpose, from which this one cannot be found. */
+  /** Derives a separate key for `purpose`, from which the main key cannot be recovered. */
   keyFor(purpose: string): Uint8Array {
     return createHmac('sha256', this.key).update(purpose).digest();
   }
@@ -49,7 +50,7 @@ export class Sealer {
     return `${VERSION}.${sealed.toString('base64url')}`;
   }
 
-  /** Undefined when it was sealed under another key or context, or changed. */
+  /** Decrypts a sealed string. Returns undefined if the key or context differs, or the value was tampered with. */
   open(sealed: string, context: string): string | undefined {
     const [version, body] = sealed.split('.');
     const bytes = Buffer.from(body ?? '', 'base64url');
@@ -65,9 +66,12 @@ export class Sealer {
   }
 }
 
-/** The sealing key in `file`, made there (mode 0600) when the file does not exist yet. Errors: `accounts/key-file`. */
+/**
+ * Loads the encryption key from `file`, creating it with mode 0600 if it does not exist.
+ * @throws `accounts/key-file`
+ */
 export async function openSealer(file: string, deps: { random: Random }): Promise<Sealer> {
-  const refuse = (reason: string, cause?: unknown) => accountErrors('key-file', { file, reason }, { cause });
+  const keyFileError = (reason: string, cause?: unknown) => accountErrors('key-file', { file, reason }, { cause });
   try {
     const partial = `${file}.${randomHex(deps.random, 4)}.new`;
     const exists = await stat(file).catch(() => undefined);
@@ -79,21 +83,21 @@ export async function openSealer(file: string, deps: { random: Random }): Promis
       } finally {
         await handle.close();
       }
-      // A link, unlike a rename, never replaces a key that another process has just made.
+      // Use a hard link: unlike a rename, it never overwrites a key file that another process has just created.
       await link(partial, file).catch((error: { code?: string }) => {
         if (error.code !== 'EEXIST') throw error;
       });
       await rm(partial, { force: true });
-      // Without it the file's name may be gone after a power cut, and with it every key that was sealed.
+      // Sync the folder, or a power cut could lose the file and make every encrypted API key unreadable.
       await syncPath(dirname(file));
     } else if (exists.mode % 0o100 !== 0) {
-      throw refuse('other users of this machine can read it; run `chmod 600` on it');
+      throw keyFileError('other users of this machine can read it; run `chmod 600` on it');
     }
     const text = (await readFile(file, 'utf8')).trim();
-    if (!/^[0-9a-f]{64}$/.test(text)) throw refuse('it does not hold 64 hexadecimal digits');
+    if (!/^[0-9a-f]{64}$/.test(text)) throw keyFileError('it does not contain 64 hexadecimal digits');
     return new Sealer(Buffer.from(text, 'hex'), deps);
   } catch (cause) {
     if (cause instanceof Error && cause.name === 'DomainError') throw cause;
-    throw refuse((cause as Error).message, cause);
+    throw keyFileError((cause as Error).message, cause);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Failed sign-ins, counted per login and per address in a window; past the limit further tries are refused unread.
- * A login alone is not locked for everyone (that would let anyone lock her out): it is counted together with the address,
- * and the address by itself with a higher limit. An address of IPv6 counts as its /64.
+ * Throttles failed sign-ins within a time window; attempts over the limit are rejected without a password check.
+ * Failures count per pair of login and IP address, so that an attacker cannot lock a user out, and per address with a
+ * higher limit. An IPv6 address counts as its /64.
  */
 import { clientOf } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -10,8 +10,8 @@ import type { Allowance } from '../../../protocol/runtime/waiting/guesses.js';
 const WINDOW_MS = 5 * 60_000;
 const PER_LOGIN_MAX = 10;
 const PER_ADDRESS_MAX = 60;
-/** Checks of one address at a time, so that a crowd behind it leaves turns to others. */
-const AT_ONCE_PER_ADDRESS_MAX = 8;
+/** Maximum concurrent password checks per IP address, so that one busy address cannot starve the others. */
+const CONCURRENT_PER_ADDRESS_MAX = 8;
 const TRACKED_MAX = 10_000;
 
 export class Attempts {
@@ -27,7 +27,7 @@ export class Attempts {
     const { ofLogin, ofAddress } = keysOf(login, address);
     return [
       { key: ofLogin, left: () => PER_LOGIN_MAX - this.count(ofLogin) },
-      { key: ofAddress, left: () => Math.min(AT_ONCE_PER_ADDRESS_MAX, PER_ADDRESS_MAX - this.count(ofAddress)) },
+      { key: ofAddress, left: () => Math.min(CONCURRENT_PER_ADDRESS_MAX, PER_ADDRESS_MAX - this.count(ofAddress)) },
     ];
   }
 
@@ -38,8 +38,8 @@ export class Attempts {
   }
 
   /**
-   * Her typing errors are forgiven, and nothing else: who has an account must not wipe out her guesses at others. Only so many
-   * are, because one name may open two accounts (current-directory.ts), and she may be guessing at the other.
+   * Clears the failures of this login only, so that signing in cannot erase guesses at other accounts. The refund to
+   * the address is capped, because one name can belong to two accounts (current-directory.ts).
    */
   succeeded(login: string, address: string): void {
     const { ofLogin, ofAddress } = keysOf(login, address);
@@ -67,7 +67,7 @@ export class Attempts {
       entry.count += count;
       return;
     }
-    // The oldest goes: it is the nearest to its end anyway.
+    // Evict the oldest counter, which is the closest to expiry.
     if (this.failures.size >= TRACKED_MAX) {
       const oldest = this.failures.keys().next();
       if (!oldest.done) this.failures.delete(oldest.value);

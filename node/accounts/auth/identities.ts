@@ -1,7 +1,7 @@
 /**
- * Identities at OpenID Connect providers that open an account. The owner's log has them; the directory knows a hash of each
- * beside those of API keys, so that every node finds the account. A hash that was taken back is so for ever, so an identity
- * that is linked again gets its next one.
+ * OpenID Connect identities linked to accounts. They are recorded in the account log, and the directory stores their
+ * hashes alongside those of API keys so that any node can find the account. A revoked hash is never reusable, so
+ * relinking an identity uses the next hash in its sequence.
  */
 import { createHash } from 'node:crypto';
 import type { IdentityRecord } from '../../../protocol/account/kinds/identity.js';
@@ -20,7 +20,7 @@ export interface Identity {
 }
 
 const LINKS_MAX = 16;
-/** No API key is as long, so nobody can show one that has the hash of an identity. */
+/** Hash prefix that is longer than any API key, so that no submitted key can match an identity's hash. */
 const PREFIX = 'an identity, not a key '.padEnd(1024, '-');
 
 export class Identities {
@@ -33,19 +33,19 @@ export class Identities {
     },
   ) {}
 
-  /** Whose it is, wherever that account is at home. */
+  /** Returns the id of the account that the identity is linked to, on any home node. */
   async accountOf(identity: Pick<Identity, 'issuer' | 'subject'>): Promise<string | undefined> {
     for (let link = 0; link < LINKS_MAX; link += 1) {
       const found = await acrossTakeover(this.deps.directory, () =>
         this.deps.directory.byKeyHash(hashOf(identity, link)),
       );
-      // Its next hash is only taken when this one was taken back.
+      // An identity's next hash is in use only if this one was revoked.
       if (found !== 'revoked') return found?.account;
     }
     return undefined;
   }
 
-  /** Whether it opens the account by the log's word, which counts. */
+  /** Whether the identity is linked to the account according to the account log, which is authoritative. */
   async opens(account: string, identity: Pick<Identity, 'issuer' | 'subject'>): Promise<boolean> {
     const hashes = new Set(Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link)));
     return linkedTo(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
@@ -55,7 +55,10 @@ export class Identities {
     return linkedTo(await this.deps.accountLog.view(account)).length > 0;
   }
 
-  /** Errors: `accounts/identity-taken`, `accounts/identity-worn`. */
+  /**
+   * Links an identity to the account.
+   * @throws `accounts/identity-taken`, `accounts/identity-worn`
+   */
   async link(account: string, identity: Identity): Promise<void> {
     const owner = await this.accountOf(identity);
     if (owner === account && (await this.opens(account, identity))) return;
@@ -76,7 +79,10 @@ export class Identities {
     throw accountErrors('identity-worn', { max: LINKS_MAX });
   }
 
-  /** Left out, `provider` is every one. Said to the directory first: what is interrupted can be asked for again. */
+  /**
+   * Unlinks the identities of one provider, or of all, and returns their number. The directory is updated first, so an
+   * interrupted call can be repeated.
+   */
   async unlink(account: string, provider?: string): Promise<number> {
     const all = linkedTo(await this.deps.accountLog.view(account));
     const links = provider === undefined ? all : all.filter((one) => one.provider === provider);

@@ -1,7 +1,7 @@
 /**
- * An administrator acts as a user of this node, to see what she sees. Her browser gets a session of the user's that names
- * the administrator; it holds as long as her own sign-in does, and as long as she administers this node. Begin and end are
- * in the user's log.
+ * Lets an administrator impersonate a user of this node. The browser gets a user session that names the administrator,
+ * and is valid while the administrator stays signed in and has admin rights. The start and end are recorded in the
+ * user's account log.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -15,11 +15,11 @@ export class Impersonations {
     private readonly deps: {
       accounts: Accounts;
       accountLog: Pick<AccountLog, 'append'>;
-      /** For the owner: what was done with her account is no secret to her. */
+      /** Notifies users that they are being impersonated. */
       notifications: {
         send(
           account: string,
-          wish: {
+          notification: {
             source: string;
             variant: 'warning';
             category: 'message';
@@ -34,8 +34,9 @@ export class Impersonations {
   ) {}
 
   /**
-   * The token of a session.
-   * Errors: `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`, `accounts/acts`, `accounts/other-institution`.
+   * Starts impersonating a user and returns the session token.
+   * @throws `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`, `accounts/acts`,
+   * `accounts/other-institution`
    */
   async begin(own: Session, account: string): Promise<string> {
     const { accounts, accountLog, ids, clock, log } = this.deps;
@@ -53,11 +54,11 @@ export class Impersonations {
     await this.deps.notifications.send(account, {
       ...{ source: 'galaxy', variant: 'warning', category: 'message' },
       content: {
-        subject: 'An administrator uses your account',
-        message: `${payload.byEmail} has opened Galaxy as you, to see what you see.`,
+        subject: 'An administrator is using your account',
+        message: `The administrator ${payload.byEmail} has signed in as you and can see your data.`,
       },
     });
-    log.info({ account, by: own.account }, 'an administrator begins to act as a user');
+    log.info({ account, by: own.account }, 'administrator started impersonating a user');
     const actor = {
       account: own.account,
       session: own.id,
@@ -68,7 +69,7 @@ export class Impersonations {
     return (await accounts.openSession(account, actor)).token;
   }
 
-  /** The token of a session of the administrator's own. */
+  /** Ends an impersonation and returns a new session token for the administrator's own account. */
   async end(session: Session): Promise<string | undefined> {
     const { accounts, accountLog, clock, log } = this.deps;
     const { account, actor } = session;
@@ -76,7 +77,7 @@ export class Impersonations {
     const payload = { id: actor.impersonation, endedAt: clock.now() };
     await accountLog.append(account, () => [{ type: 'impersonation.ended', payload }]);
     await accounts.signOut(session);
-    log.info({ account, by: actor.account }, 'an administrator ceases to act as a user');
+    log.info({ account, by: actor.account }, 'administrator stopped impersonating a user');
     return (await accounts.openSession(actor.account)).token;
   }
 }

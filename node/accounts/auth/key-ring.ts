@@ -1,6 +1,6 @@
 /**
- * The keys under which API keys are sealed: the network's once this node has joined, so that every node can show them
- * again; its own before, which stays to open what was sealed with it.
+ * The keys that encrypt stored API keys. After joining, the network's key is used, so that every node can decrypt them.
+ * The node's own key is retained to decrypt older values.
  */
 import type { Random } from '../../../protocol/runtime/random.js';
 import { Sealer } from './api-keys.js';
@@ -13,7 +13,7 @@ export class KeyRing {
     private readonly deps: { random: Random },
   ) {}
 
-  /** `networkKey`: 32 bytes, hex. */
+  /** Switches to the network's encryption key, given as 32 hex-encoded bytes. */
   use(networkKey: string): void {
     this.network = new Sealer(Buffer.from(networkKey, 'hex'), this.deps);
   }

@@ -1,7 +1,4 @@
-/**
- * Whether a password is that of whoever gives it. The directory's word counts; while it is away, of accounts at home here
- * the word of their own log.
- */
+/** Verifies passwords against the directory or, while it is unreachable, against the logs of this node's accounts. */
 import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -14,8 +11,10 @@ import { HomedNames } from '../homed-names.js';
 import { Attempts } from './attempts.js';
 import { type Hasher, type PasswordOptions, Passwords } from './passwords.js';
 
-/** Checks, and new hashes, that are handed on at a time. Both together fit the line of `Passwords`, and the directory's. */
-const AT_ONCE_MAX = 16;
+/**
+ * Maximum concurrent password checks, and also new hashes. The sum fits the queues of `Passwords` and the directory.
+ */
+const CONCURRENT_MAX = 16;
 const WAITING_MAX = 1024;
 const WAIT_MS = 60_000;
 
@@ -32,7 +31,7 @@ export class Logins {
   private readonly passwords: Passwords;
   private readonly attempts: Attempts;
   private readonly guesses: Guesses;
-  private readonly newHashes = new Limit(AT_ONCE_MAX, { max: WAITING_MAX / 2, full: () => accountErrors('busy') });
+  private readonly newHashes = new Limit(CONCURRENT_MAX, { max: WAITING_MAX / 2, full: () => accountErrors('busy') });
   readonly homed: HomedNames;
 
   constructor(
@@ -42,7 +41,7 @@ export class Logins {
     this.passwords = new Passwords(hashing, deps.hasher);
     this.attempts = new Attempts(deps);
     this.guesses = new Guesses(deps, {
-      atOnceMax: AT_ONCE_MAX,
+      atOnceMax: CONCURRENT_MAX,
       waitingMax: WAITING_MAX,
       waitingPerKeyMax: WAITING_MAX / 2,
       waitMs: WAIT_MS,
@@ -56,31 +55,40 @@ export class Logins {
     this.homed.applied(entries);
   }
 
-  /** Errors: `accounts/busy`. */
+  /**
+   * Hashes a new password.
+   * @throws `accounts/busy`
+   */
   hash(password: string): Promise<string> {
     return this.newHashes.run(() => this.passwords.hash(password));
   }
 
-  /** Errors: `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/busy`, `directory/away`. */
+  /**
+   * Verifies a login and password, with throttling.
+   * @throws `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/busy`, `directory/away`
+   */
   check({ login, password, from }: { login: string; password: string; from: string }): Promise<VerifiedSignIn> {
-    return this.counted(login, from, () => this.verified(login, password));
+    return this.withThrottle(login, from, () => this.verify(login, password));
   }
 
-  /** Who is signed in already says it again. Errors: `accounts/wrong-password`, `accounts/too-many-attempts`, `accounts/busy`. */
+  /**
+   * Re-checks the password of a signed-in user.
+   * @throws `accounts/wrong-password`, `accounts/too-many-attempts`, `accounts/busy`
+   */
   confirm({ account, passwordHash }: DirectoryAccount, password: string): Promise<void> {
-    return this.counted(account, `account ${account}`, async () => {
+    return this.withThrottle(account, `account ${account}`, async () => {
       if (!(await this.passwords.verify(passwordHash, password))) throw accountErrors('wrong-password');
     });
   }
 
-  private counted<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
+  private withThrottle<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
     return this.guesses.run(this.attempts.allowances(login, from), async () => {
       try {
         const found = await check();
         this.attempts.succeeded(login, from);
         return found;
       } catch (error) {
-        // A directory that is busy or away has said nothing of the password.
+        // Count only wrong passwords as failures, not a busy or unreachable directory.
         const isWrong = isDomainError(error, 'accounts/wrong-login') || isDomainError(error, 'accounts/wrong-password');
         if (isWrong) this.attempts.failed(login, from);
         throw error;
@@ -88,7 +96,7 @@ export class Logins {
     });
   }
 
-  private async verified(login: string, password: string): Promise<VerifiedSignIn> {
+  private async verify(login: string, password: string): Promise<VerifiedSignIn> {
     try {
       return await this.deps.directory.signIn(login, password, this.passwords);
     } catch (error) {

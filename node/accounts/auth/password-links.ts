@@ -1,9 +1,7 @@
 /**
- * Links with which somebody who has forgotten her password chooses a new one: sent by e-mail, or handed over by an
- * administrator. The token in a link is signed by the account's home and names the password that it replaces, so it is of
- * no use after the first time, nor after any other change, and nothing is kept of it.
- *
- * Only the home may change a password. A node that is not asks it.
+ * Password reset links, sent by e-mail or issued to an administrator. The token is signed by the account's home node
+ * and bound to the current password, so it needs no storage and expires when the password changes.
+ * Only the home node may change a password; other nodes forward the request to it.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -21,18 +19,18 @@ import { type SessionIssuers, speaksFor } from './session.js';
 
 const KIND = 'new-password';
 const HOUR_MS = 3_600_000;
-const BY_MAIL_MS = HOUR_MS;
-const BY_ADMIN_MS = 24 * HOUR_MS;
+const MAIL_LINK_LIFETIME_MS = HOUR_MS;
+const ADMIN_LINK_LIFETIME_MS = 24 * HOUR_MS;
 
-const word = z.object({
+const tokenSchema = z.object({
   account: z.string().regex(/^[0-9a-f]{16}$/),
-  /** Which password it replaces: once that has changed, the link is used up. */
+  /** Digest of the current password hash. The link becomes invalid once the password changes. */
   replaces: z.string().length(32),
   until: z.number().int().nonnegative(),
   lease: z.string().max(2048).optional(),
 });
 
-/** What the node where somebody is asks of the node where her account is at home. */
+/** Client that forwards password reset requests to the account's home node. */
 export interface PasswordsElsewhere {
   sendLink(account: string): Promise<void>;
   choose(account: string, token: string, password: string): Promise<{ home: string; handOff: string | undefined }>;
@@ -46,7 +44,7 @@ export interface PasswordLinksDeps {
   signer: Signer;
   trust: () => SessionIssuers;
   elsewhere: () => PasswordsElsewhere;
-  /** Where browsers reach this Galaxy, whatever a request says. */
+  /** Returns the configured base URL for links. It is never taken from request headers. */
   url: () => string;
   clock: Clock;
   log: Logger;
@@ -55,8 +53,11 @@ export interface PasswordLinksDeps {
 export class PasswordLinks {
   constructor(private readonly deps: PasswordLinksDeps) {}
 
-  /** For an administrator to hand over. Errors: `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`. */
-  async issue(account: string, lifeMs = BY_ADMIN_MS): Promise<{ url: string; hours: number }> {
+  /**
+   * Creates a password reset link without sending it.
+   * @throws `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`
+   */
+  async issue(account: string, lifetimeMs = ADMIN_LINK_LIFETIME_MS): Promise<{ url: string; hours: number }> {
     const { leases, signer, clock, url } = this.deps;
     const { passwordHash, deleted } = await this.deps.accounts.record(account);
     if (deleted) throw accountErrors('deleted');
@@ -64,15 +65,15 @@ export class PasswordLinks {
     const token = signToken(signer, KIND, {
       account,
       replaces: digest(passwordHash),
-      until: clock.now() + lifeMs,
+      until: clock.now() + lifetimeMs,
       ...(lease && lease.epoch > 0 ? { lease: lease.token } : {}),
     });
-    return { url: `${url().replace(/\/$/, '')}/login/start?token=${token}`, hours: lifeMs / HOUR_MS };
+    return { url: `${url().replace(/\/$/, '')}/login/start?token=${token}`, hours: lifetimeMs / HOUR_MS };
   }
 
   /**
-   * Somebody says that this is her name or address. Whether there is such an account nobody is told.
-   * Errors: `mail/off`, `directory/away`.
+   * Requests a reset e-mail for a public name or address, without revealing whether the account exists.
+   * @throws `mail/off`, `directory/away`
    */
   async ask(login: string): Promise<void> {
     const found = await this.deps.accounts.byLogin(login);
@@ -81,32 +82,35 @@ export class PasswordLinks {
     else await this.deps.elsewhere().sendLink(found.account);
   }
 
-  /** At her home. */
+  /** E-mails a password reset link. This node must be the account's home. */
   async mailTo(account: string): Promise<void> {
     const { accounts, mail, clock } = this.deps;
     const { email, username, deleted } = await accounts.record(account);
     if (deleted || accounts.admission?.allowsPassword(account) === false) return;
-    const { url } = await this.issue(account, BY_MAIL_MS);
+    const { url } = await this.issue(account, MAIL_LINK_LIFETIME_MS);
     await mail.send({
-      // One at a time: whoever asks again and again fills no mailbox faster than the server takes it.
+      // A fixed id queues at most one reset e-mail per account, which limits flooding by repeated requests.
       id: `password-${account}`,
       to: email,
-      subject: 'A new password for Galaxy',
+      subject: 'Reset your Galaxy password',
       text: [
         `Hello ${username},`,
-        `somebody, most likely you, asked for a new password for your account at ${this.deps.url()}.`,
-        `Choose it here within ${inTime(BY_MAIL_MS)}; the link works once:`,
+        `A password reset was requested for your account at ${this.deps.url()}.`,
+        `To choose a new password, open this link within ${inTime(MAIL_LINK_LIFETIME_MS)}. It works only once:`,
         url,
-        'If it was not you, there is nothing to do: your password stays as it is.',
+        'If you did not request a reset, ignore this message. Your password will not change.',
       ].join('\n\n'),
-      until: clock.now() + BY_MAIL_MS,
+      until: clock.now() + MAIL_LINK_LIFETIME_MS,
     });
   }
 
-  /** Errors: `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`. */
+  /**
+   * Sets a new password using a reset token, and signs the user in.
+   * @throws `accounts/bad-link`, `accounts/invalid`, `accounts/elsewhere`
+   */
   async choose(token: string, password: string, confirm?: string | null): Promise<SignedIn> {
     const { accounts, elsewhere, log } = this.deps;
-    const { payload, signer } = opened(token);
+    const { payload, signer } = openResetToken(token);
     const { account } = payload;
     if (!accounts.isHome(account)) {
       if (confirm != null && confirm !== password)
@@ -115,17 +119,17 @@ export class PasswordLinks {
     }
     const isTrusted = speaksFor(signer, payload, this.deps.trust());
     const { passwordHash, deleted } = await accounts.record(account);
-    const isGood = isTrusted && !deleted && payload.until > this.deps.clock.now();
-    if (!isGood || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
+    const isValid = isTrusted && !deleted && payload.until > this.deps.clock.now();
+    if (!isValid || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
     await accounts.changePassword(account, { password, ...(confirm === undefined ? {} : { confirm }) });
-    log.info({ account }, 'password changed with a link');
+    log.info({ account }, 'password changed with a reset link');
     return accounts.signedIn(account, 'password-link');
   }
 }
 
-function opened(token: string) {
+function openResetToken(token: string) {
   try {
-    return openToken(token, KIND, word);
+    return openToken(token, KIND, tokenSchema);
   } catch (cause) {
     if (isDomainError(cause)) throw accountErrors('bad-link', {}, { cause });
     throw cause;

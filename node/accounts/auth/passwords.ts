@@ -1,6 +1,6 @@
 /**
- * argon2id, at most a few at a time: one hash takes 19 MiB and tens of milliseconds, so a crowd at the door must wait
- * in a short line rather than take the machine.
+ * Password hashing with argon2id. One hash takes 19 MiB and tens of milliseconds, so concurrency is limited and further
+ * requests wait in a short queue.
  */
 import { hash, verify } from '@node-rs/argon2';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
@@ -9,7 +9,7 @@ import { accountErrors } from '../errors.js';
 const CONCURRENT_MAX = 2;
 const WAITING_MAX = 128;
 
-/** What does the work. By default threads of the process do. */
+/** Password hashing implementation. The default runs argon2 on the process's thread pool. */
 export interface Hasher {
   hash(password: string, cost: { memoryCost: number; timeCost: number; parallelism: number }): Promise<string>;
   verify(passwordHash: string, password: string): Promise<boolean>;
@@ -23,14 +23,17 @@ export interface PasswordOptions {
 
 export class Passwords {
   private readonly hashes = new Limit(CONCURRENT_MAX, { max: WAITING_MAX, full: () => accountErrors('busy') });
-  private nobody: Promise<string> | undefined;
+  private dummyHash: Promise<string> | undefined;
 
   constructor(
     private readonly options: PasswordOptions,
     private readonly hasher: Hasher = { hash, verify },
   ) {}
 
-  /** PHC text with algorithm, cost and salt. Errors: `accounts/busy`. */
+  /**
+   * Hashes a password into a PHC string with algorithm, cost and salt.
+   * @throws `accounts/busy`
+   */
   hash(password: string): Promise<string> {
     const { memoryKiB, iterations, parallelism } = this.options;
     // argon2id is the library's default algorithm; its name cannot be imported, being an ambient constant.
@@ -39,16 +42,19 @@ export class Passwords {
     );
   }
 
-  /** False also for a hash that cannot be read. Errors: `accounts/busy`. */
+  /**
+   * Whether the password matches the hash. False for a malformed hash.
+   * @throws `accounts/busy`
+   */
   verify(passwordHash: string, password: string): Promise<boolean> {
     return this.hashes.run(() => this.hasher.verify(passwordHash, password).catch(() => false));
   }
 
-  /** As much work as `verify`, for a login that nobody has: time must not tell who is known. Always false. */
+  /** Verifies against a dummy hash and returns false, so that timing does not reveal whether a login exists. */
   async verifyNobody(password: string): Promise<false> {
-    this.nobody ??= this.hash('nobody has this password');
-    const nobody = await this.nobody.catch((error: unknown) => {
-      this.nobody = undefined;
+    this.dummyHash ??= this.hash('nobody has this password');
+    const nobody = await this.dummyHash.catch((error: unknown) => {
+      this.dummyHash = undefined;
       throw error;
     });
     await this.verify(nobody, password);

@@ -6,7 +6,7 @@ import { Recent } from '../../../protocol/runtime/recent.js';
 import type { Sealer } from './api-keys.js';
 
 const CONTEXT = 'presented links';
-/** Keeps the cookie below 2 kB. An older link works again as soon as it is opened again. */
+/** Maximum number of remembered links, which keeps the cookie below 2 kB. Reopening an evicted link restores it. */
 const LINKS_MAX = 40;
 const SCRIPTS_MAX = 10_000;
 
@@ -15,14 +15,14 @@ export class PresentedLinks {
 
   constructor(private readonly sealer: Pick<Sealer, 'seal' | 'open'>) {}
 
-  /** `script` is the account of a caller who sent an API key. */
+  /** Returns the sharing links that the caller has opened. `script` is the account of a caller using an API key. */
   of(cookie: string | undefined, script: string | undefined): ReadonlySet<string> | undefined {
     const sealed = cookie && this.sealer.open(cookie, CONTEXT);
     const links = [...(sealed ? sealed.split(' ') : []), ...((script && this.ofScripts.get(script)) || [])];
     return links.length > 0 ? new Set(links) : undefined;
   }
 
-  /** Returns the new value of the cookie. */
+  /** Remembers an opened sharing link and returns the new cookie value. */
   add(known: ReadonlySet<string> | undefined, link: string, script: string | undefined): string {
     const links = [...new Set([link, ...(known ?? [])])].slice(0, LINKS_MAX);
     if (script !== undefined) this.ofScripts.set(script, links);

@@ -8,10 +8,10 @@ import { sessionCutoff } from './session.js';
 
 export type AskRevocations = (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>;
 
-/** This is far more than an account may have. It bounds what a log from another node can hold. */
-const KEYS_ASKED_MAX = 200;
+/** Maximum number of key hashes per revocation query. Far above the account limit; guards against oversized logs. */
+const QUERIED_KEYS_MAX = 200;
 
-/** The cutoff always rises, so that it revokes sessions also while the clock is behind. */
+/** Returns a new time before which sessions are revoked. It always increases, even if the clock is behind. */
 export async function nextCutoff(
   { accountLog, clock }: { accountLog: Pick<AccountLog, 'view'>; clock: Pick<Clock, 'now'> },
   account: string,
@@ -20,20 +20,20 @@ export async function nextCutoff(
   return Math.max(sessionCutoff(await accountLog.view(account)) + 1, clock.now() + leadMs);
 }
 
-/** After a takeover, this writes the revocations that the directory knows and that the received log lacks. */
+/** Appends the key and session revocations that the directory knows but the log lacks, after an account takeover. */
 export async function applyMissedRevocations(
   log: Pick<AccountLog, 'view' | 'append'>,
   account: string,
-  ask: AskRevocations,
+  query: AskRevocations,
 ): Promise<void> {
-  const active = activeKeys(await log.view(account)).slice(0, KEYS_ASKED_MAX);
-  const { revoked, sessionsNotBefore } = await ask(active.map(({ hash }) => hash));
+  const active = activeKeys(await log.view(account)).slice(0, QUERIED_KEYS_MAX);
+  const { revoked, sessionsNotBefore } = await query(active.map(({ hash }) => hash));
   await log.append(account, (view) => {
     const record = view.get('account', account);
     if (record === undefined) return [];
     const gone = activeKeys(view).filter(({ hash }) => revoked.includes(hash));
     const drafts = gone.map(({ id }) => draftOf('key.revoked', { id }));
-    // The two cutoffs come from different clocks. A password change must not end the sessions that followed it.
+    // Allow for clock skew between the two cutoffs, so that sessions issued after a password change stay valid.
     const known = record.sessionsNotBefore;
     const isLater = sessionsNotBefore > (known === undefined ? 0 : known + CLOCK_SKEW_MAX_MS);
     return isLater ? [...drafts, draftOf('account.updated', { id: account, sessionsNotBefore })] : drafts;

@@ -1,10 +1,9 @@
 /**
- * A sign-in as a signed token, which every process can check without asking anyone. Accepted are tokens of the issuers given
- * (the coordinator, this node), and of any member that attaches its lease for that very account. Admin rights are never in
- * it: they are a matter of each node.
- *
- * A token is honoured until it expires, its id is revoked (sign-out), or it was issued before the account's
- * `sessionsNotBefore` (a changed password).
+ * Sessions as signed tokens that any process can verify offline. Tokens are accepted from the trusted issuers (the
+ * coordinator and this node) and from any member that attaches its lease for the account. They never carry admin
+ * rights, which are local to each node.
+ * A token is valid until it expires, its id is revoked (sign-out), or the account's `sessionsNotBefore` passes its
+ * issue time (password change).
  */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -20,24 +19,24 @@ import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
 
 const KIND = 'session';
 const HOUR_MS = 3_600_000;
-/** For ever the longest: what a holder of a stolen token has at most. */
+/** Hard limit on a session token's lifetime, and so on how long a stolen token is valid. */
 export const LIFE_MS_MAX = 12 * HOUR_MS;
-/** A visitor has no other way back to what she made. */
+/** Lifetime of an anonymous session. It is long because the cookie is the user's only access to the data. */
 export const VISITOR_LIFE_MS = 30 * 24 * HOUR_MS;
 
 const sessionSchema = z.object({
   account: z.string().regex(/^[0-9a-f]{16}$/),
   id: z.string().regex(/^[0-9a-f]{16}$/),
-  /** Milliseconds since 1970. */
+  /** When the token was issued, in milliseconds since 1970. */
   issuedAt: z.number().int().nonnegative(),
   expiresAt: z.number().int().nonnegative(),
-  /** The account's `sessionsNotBefore` at sign-in. It proves that the session is the newer one, whatever the clocks said. */
+  /** The account's `sessionsNotBefore` at sign-in. Proves that the session postdates that cutoff despite clock skew. */
   cutoff: z.number().int().nonnegative().optional(),
-  /** What the client sends back with forms. */
+  /** CSRF token that the client sends back with forms. */
   csrf: z.string().regex(/^[0-9a-f]{32}$/),
-  /** The issuing node's lease for this account; absent when the issuer is trusted as such. */
+  /** The issuing node's lease for the account. Absent if the issuer is trusted without one. */
   lease: z.string().max(2048).optional(),
-  /** The administrator who acts as the account's owner, and her own sign-in, without which this one does not hold. */
+  /** The impersonating administrator and that administrator's own session, which must also remain valid. */
   actor: z
     .object({
       account: z.string().regex(/^[0-9a-f]{16}$/),
@@ -47,21 +46,21 @@ const sessionSchema = z.object({
       impersonation: z.string().regex(/^[0-9a-f]{16}$/),
     })
     .optional(),
-  /** She has not signed up: the session is good only as long as that is so. */
+  /** Marks an anonymous session, which becomes invalid when the user signs up. */
   visitor: z.literal(true).optional(),
-  /** The issuer stood in for her home, and has no lease of the coordinator's to show. */
+  /** Set if the token was issued by a temporary home, which has no lease from the coordinator. */
   byStandIn: z.literal(true).optional(),
 });
 export type Session = z.output<typeof sessionSchema>;
 
 export interface SessionIssuers {
-  /** PeerIds whose word counts for every account: the coordinator's, this node's. */
+  /** PeerIds trusted to issue sessions for any account: the coordinator and this node. */
   issuers: readonly string[];
-  /** Who signs leases in this network; undefined outside one. */
+  /** PeerId of the coordinator, which signs leases. Undefined on a standalone node. */
   coordinator: string | undefined;
-  /** Whether a node is a member in good standing now: leases do not end by time, so a revoked node still has its own. */
+  /** Whether a node is currently a valid member. Leases do not expire, so a revoked node still holds its leases. */
   admits(peer: string): boolean;
-  /** Whether sign-ins at a stand-in count: while the coordinator is away, and for a short time after. */
+  /** Whether sessions from temporary homes are accepted: during a coordinator outage and shortly afterwards. */
   takesDetours?: boolean;
 }
 
@@ -70,7 +69,7 @@ export interface SessionDeps {
   random: Random;
   signer: Signer;
   leases: LeaseSource;
-  /** Asked at each check, because a node may join a network while it runs. */
+  /** Returns the trusted issuers. Called on every check, because a node may join a network while running. */
   trust: () => SessionIssuers;
 }
 
@@ -86,7 +85,7 @@ export class Sessions {
     return Math.min(this.options.sessionHours * HOUR_MS, LIFE_MS_MAX);
   }
 
-  /** A new sign-in, or with `renews` the same one for longer. */
+  /** Issues a token for a new session, or extends the session given as `renews`. */
   issue(
     account: string,
     renews?: Session,
@@ -99,7 +98,7 @@ export class Sessions {
     });
   }
 
-  /** For somebody who has not signed up. */
+  /** Issues or renews a session for an anonymous user. */
   issueVisitor(account: string, renews?: Session): { token: string; session: Session } {
     return this.sign(account, VISITOR_LIFE_MS, renews, { visitor: true });
   }
@@ -124,17 +123,17 @@ export class Sessions {
     return { token: signToken(this.deps.signer, KIND, session), session };
   }
 
-  /** The session in a token that an acceptable issuer signed and that is in time; else undefined. */
+  /** Returns the session in a token, or undefined if the token is invalid, expired or from an untrusted issuer. */
   open(token: string): Session | undefined {
     try {
-      return this.tokens.open(token, (opened) => this.holds(opened));
+      return this.tokens.open(token, (opened) => this.isValid(opened));
     } catch (error) {
       if (isDomainError(error)) return undefined;
       throw error;
     }
   }
 
-  private holds({ payload, signer }: Opened<Session>): boolean {
+  private isValid({ payload, signer }: Opened<Session>): boolean {
     const now = this.deps.clock.now();
     if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return false;
     if (payload.expiresAt - payload.issuedAt > (payload.visitor ? VISITOR_LIFE_MS : LIFE_MS_MAX)) return false;
@@ -143,22 +142,22 @@ export class Sessions {
     return speaksFor(signer, payload, trust);
   }
 
-  /** True from a quarter of its life on: often enough to be silent, rarely enough to cost nothing. */
+  /** Whether the session should be renewed, which is after a quarter of its lifetime. */
   isDue(session: Session): boolean {
-    // The home replaces a stand-in's word by its own, which counts for longer.
+    // The home node reissues a temporary home's token, which is accepted only for a short time.
     if (session.byStandIn && this.deps.leases.current(session.account)?.standIn === undefined) return true;
     return this.deps.clock.now() - session.issuedAt > (session.visitor ? VISITOR_LIFE_MS : this.lifeMs) / 4;
   }
 }
 
-/** What shows other nodes that the issuer may speak for the account. */
+/** Returns the session fields that prove to other nodes that the issuer is authorised for the account. */
 function authorityOf(lease: WriteLease | undefined): Pick<Session, 'lease' | 'byStandIn'> {
   if (lease?.standIn !== undefined) return { byStandIn: true };
-  // Epoch 0 means that this node is alone: nobody else would accept its word, with or without the lease.
+  // Epoch 0 is a standalone node's self-signed lease, which no other node would accept.
   return lease && lease.epoch > 0 ? { lease: lease.token } : {};
 }
 
-/** Whether a signer's word counts for an account: an issuer's always, a member's with its lease for that very one. */
+/** Whether a signer may issue tokens for an account: it is a trusted issuer, or a member with the account's lease. */
 export function speaksFor(
   signer: string,
   { account, lease: token }: { account: string; lease?: string | undefined },
@@ -170,7 +169,7 @@ export function speaksFor(
   return lease.epoch > 0 && lease.node === signer && lease.account === account;
 }
 
-/** Whether the account has since taken it back. */
+/** Whether the session was revoked, either individually or by the account's session cutoff. */
 export function isRevoked(
   session: Pick<Session, 'account' | 'id' | 'issuedAt' | 'cutoff'>,
   view: AccountView,

@@ -1,6 +1,6 @@
 /**
- * Takes the tickets with which the coordinator sends browsers here, each once: its id is on disk before anybody is signed
- * in by it, so a crash does not make it good again. Ids are forgotten when their tickets could not be used any more.
+ * Redeems the single-use sign-in tickets with which the coordinator redirects browsers to this node. A ticket's id is
+ * persisted before the sign-in, so a crash cannot allow a replay. Ids are dropped once their tickets expire.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
@@ -11,20 +11,20 @@ import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
 import { accountErrors } from '../errors.js';
 
 const NS = 'ticket.spent';
-/** Only the coordinator signs tickets, and each lives a minute: more than this at once is not a crowd but a fault. */
+/** Maximum number of used tickets tracked. Tickets last a minute, so reaching this limit indicates a fault. */
 const REMEMBERED_MAX = 100_000;
 
 export class Tickets implements Part {
-  /** Id → when the ticket is over for good. */
+  /** Maps the id of each used ticket to its expiry time, including the allowance for clock skew. */
   private readonly spent = new Map<string, number>();
 
   constructor(
     private readonly deps: {
       store: Pick<Store, 'commit' | 'iterate'>;
       clock: Clock;
-      /** This node. */
+      /** This node's PeerId. */
       peerId: string;
-      /** Whose tickets count; undefined while this node belongs to no network. */
+      /** Returns the PeerId of the coordinator whose tickets are accepted. Undefined on a standalone node. */
       coordinator: () => string | undefined;
     },
   ) {}
@@ -37,8 +37,8 @@ export class Tickets implements Part {
   }
 
   /**
-   * The ticket, when it is good here, now, in the browser with this nonce, for the first time.
-   * Errors: `trust/ticket-refused`, `accounts/busy`, those of the store.
+   * Redeems a ticket. It must be unused, unexpired, issued for this node and bound to the browser's nonce.
+   * @throws `trust/ticket-refused`, `accounts/busy`, store errors
    */
   async accept(token: string, nonce: string | undefined): Promise<Ticket> {
     const { clock, peerId, coordinator, store } = this.deps;
@@ -48,23 +48,23 @@ export class Tickets implements Part {
       nonce,
       now: clock.now(),
     });
-    // Here a browser always has its nonce first; a ticket without would work in the browser of whomever it is sent to.
-    if (ticket.nonceHash === null) throw trustErrors('ticket-refused', { reason: 'it is bound to no browser' });
-    if (this.spent.has(ticket.id)) throw trustErrors('ticket-refused', { reason: 'it was used before' });
+    // Require a nonce, because a ticket without one would work in any browser that it was sent to.
+    if (ticket.nonceHash === null) throw trustErrors('ticket-refused', { reason: 'it is not bound to a browser' });
+    if (this.spent.has(ticket.id)) throw trustErrors('ticket-refused', { reason: 'it has already been used' });
     const old = this.forgetOld();
     if (this.spent.size >= REMEMBERED_MAX) throw accountErrors('busy');
-    const overAt = ticket.expiresAt + CLOCK_SKEW_MAX_MS;
-    // Before the first await: of two at once only one gets past the check above.
-    this.spent.set(ticket.id, overAt);
-    await store.commit([...old, { ns: NS, key: ticket.id, value: String(overAt) }]);
+    const validUntil = ticket.expiresAt + CLOCK_SKEW_MAX_MS;
+    // Mark the ticket as used before the first await, so that only one of two concurrent requests succeeds.
+    this.spent.set(ticket.id, validUntil);
+    await store.commit([...old, { ns: NS, key: ticket.id, value: String(validUntil) }]);
     return ticket;
   }
 
   private forgetOld(): StoreOp[] {
     const now = this.deps.clock.now();
     const ops: StoreOp[] = [];
-    for (const [id, overAt] of this.spent) {
-      if (overAt > now) continue;
+    for (const [id, validUntil] of this.spent) {
+      if (validUntil > now) continue;
       this.spent.delete(id);
       ops.push({ ns: NS, key: id, delete: true });
     }

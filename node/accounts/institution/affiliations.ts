@@ -1,4 +1,4 @@
-/** Finds the node and the institution at which a user signed up. Her present home does not matter. */
+/** Finds the node and the institution at which a user signed up, regardless of the current home node. */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
@@ -9,11 +9,11 @@ export interface AffiliationsDeps {
   /** This node's PeerId. */
   self: string;
   membership: {
-    /** Undefined while this node is standalone. */
+    /** This node's membership record. Undefined on a standalone node. */
     readonly record: { name: string; nodeNumber: number; coordinator: string; credential: string } | undefined;
     readonly members: Pick<MemberList, 'byNumber' | 'institutionOf'> | undefined;
   };
-  /** The node that registered an account, if this node did or a lease that it was granted says so. */
+  /** Returns the node that registered an account, if that is this node or is named in a lease that this node holds. */
   originOf: (account: string) => string | undefined;
   log: Pick<AccountLog, 'vector' | 'read'>;
 }
@@ -45,7 +45,7 @@ export class Affiliations {
     return peer === self ? membership.record?.name : membership.members?.institutionOf(peer);
   }
 
-  /** If the id does not tell where the user signed up, this reads it from the leases in her log. */
+  /** Determines where a user signed up from the leases in the account log, if the account id does not reveal it. */
   async learn(account: string): Promise<void> {
     if (this.nodeOf(account) !== undefined) return;
     const { log, membership } = this.deps;

@@ -11,7 +11,7 @@ export class InstitutionLease implements LeaseSource {
   readonly standaloneId: string;
   /** Set once the standalone log has been copied into the institution's. */
   isStandaloneRetired = false;
-  /** The composition root connects this to the drain, whose inventory must stay complete. */
+  /** Whether a drain has frozen writes, so that its inventory stays complete. Set by the composition root. */
   isFrozen: () => boolean = () => false;
   private lease: WriteLease | undefined;
   private named: { name: string; id: string } | undefined;
@@ -27,7 +27,10 @@ export class InstitutionLease implements LeaseSource {
     return this.named.id;
   }
 
-  /** Errors: `accounts/institution-frozen`. */
+  /**
+   * Returns the write lease for this institution's log, or undefined for any other log.
+   * @throws `accounts/institution-frozen`
+   */
   current(account: string): WriteLease | undefined {
     if (account !== this.id) return undefined;
     if (this.isFrozen()) throw accountErrors('institution-frozen');
@@ -39,7 +42,9 @@ export class InstitutionLease implements LeaseSource {
     return this.lease;
   }
 
-  /** The account log treats a retired log as erased: it reads as empty and is not replicated. */
+  /**
+   * Whether the id names a standalone log that is no longer in use. Such a log reads as empty and is not replicated.
+   */
   isRetired(account: string): boolean {
     return isStandaloneLog(account) && (account !== this.standaloneId || this.isStandaloneRetired);
   }

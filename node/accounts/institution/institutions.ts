@@ -12,11 +12,11 @@ import { Affiliations, type AffiliationsDeps } from './affiliations.js';
 import type { InstitutionLease } from './institution-lease.js';
 import { retireStandaloneLog, type StandaloneLogDeps } from './standalone-log.js';
 
-/** Fetches what other members have of an institution's log. */
+/** Fetches entries of an institution's log from other members. */
 export interface InstitutionFetcher {
-  /** Waits briefly, unless the copy here is recent. It never rejects. */
+  /** Refreshes the local copy of the log unless it is recent. Waits only briefly and never rejects. */
   refresh(id: string, maxAgeMs?: number): Promise<void>;
-  /** Whether no holder has responded for so long that the copy here must not open data. */
+  /** Whether holders have been unreachable for so long that the local copy of the log must not grant access to data. */
   isUnconfirmed(id: string): boolean;
   /** Whether any node of the institution is known to run a version that writes the log. */
   hasUpgradedNode(id: string): boolean;
@@ -29,7 +29,7 @@ export interface InstitutionsDeps extends StandaloneLogDeps, Omit<AffiliationsDe
 export class Institutions implements Part {
   readonly affiliations: Affiliations;
   readonly lease: InstitutionLease;
-  /** Undefined until the network client has started. */
+  /** Fetches institution logs from other members. Undefined until the network client has started. */
   fetcher: InstitutionFetcher | undefined;
   private ownId: string;
   private joining: Promise<void> = Promise.resolve();
@@ -76,7 +76,7 @@ export class Institutions implements Part {
     return this.affiliations.institutionOfNode(this.affiliations.nodeOf(account));
   }
 
-  /** The log of a user's institution. For the id of an institution's log, this returns that id. */
+  /** Returns the id of the log of a user's institution. The id of an institution log is returned unchanged. */
   idOf(account: string): string | undefined {
     return isInstitutionLog(account) ? account : this.idOfNode(this.affiliations.nodeOf(account));
   }
@@ -88,8 +88,8 @@ export class Institutions implements Part {
   }
 
   /**
-   * A role's id contains the number of the node that created it, and the coordinator has signed that node's institution. If the
-   * number is no member's, the owner's institution decides. In neither case can a third institution claim the id.
+   * Returns the id of the institution log that defines a role: that of the node whose number is in the role id, or else
+   * that of the data's owner. The coordinator signs each node's institution, so no third party can claim the id.
    */
   idDefining(role: string, owner: string): string | undefined {
     return this.idOfNode(this.affiliations.creatorOf(role)) ?? this.idOf(owner);
@@ -104,7 +104,7 @@ export class Institutions implements Part {
     return this.views.get(id);
   }
 
-  /** A log with the changes that other nodes made up to a few seconds ago, as far as its holders can be reached. */
+  /** Returns a view of an institution's log, at most a few seconds stale if its holders are reachable. */
   async view(id = this.id, maxAgeMs?: number): Promise<AccountView> {
     await this.refresh(id, maxAgeMs);
     return this.deps.log.view(id);
@@ -119,7 +119,10 @@ export class Institutions implements Part {
     if (!this.views.has(id)) await this.load(id);
   }
 
-  /** Appends to this node's institution's log. Errors: those of `AccountLog.append`, `accounts/institution-frozen`. */
+  /**
+   * Appends to the log of this node's institution.
+   * @throws the errors of `AccountLog.append`, `accounts/institution-frozen`
+   */
   async append(build: Parameters<AccountLog['append']>[1]): ReturnType<AccountLog['append']> {
     await this.joining;
     const { id } = this;
@@ -136,7 +139,7 @@ export class Institutions implements Part {
     return this.listeners.add(listener);
   }
 
-  /** The account log replaces a view that it has evicted, so the view is requested again after each change. */
+  /** Reloads a log's view and notifies listeners. Runs after each change, because an evicted view is replaced. */
   private async load(id: string): Promise<void> {
     this.views.set(id, await this.deps.log.view(id));
     this.listeners.tell(id);

@@ -1,4 +1,4 @@
-/** Keeps roles, groups and quotas in the institutions' logs. */
+/** Stores roles, groups and quotas in the institution logs. */
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { Institutions } from './institutions.js';
@@ -7,7 +7,7 @@ import { draftsOf, rightsIn } from './rights-entries.js';
 import { importRows } from './rights-migration.js';
 
 export class LogRights implements RightsStore {
-  /** By log id. A snapshot is built when it is first needed after a change. */
+  /** Cached roles, groups and quotas by log id. A snapshot is rebuilt on first use after a change. */
   private readonly snapshots = new Map<string, Rights>();
   private readonly writing = new Limit(1);
   private started: Promise<void> | undefined;

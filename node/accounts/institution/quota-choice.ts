@@ -9,7 +9,9 @@ import type { Right } from './rights.js';
 type Quota = Right<'quota'>;
 export type UserKind = NonNullable<Quota['defaultFor']>;
 
-/** The default imported from her own node comes first, then the institution's, then the smallest of the others. */
+/**
+ * Picks the default quota: the one imported from `node`, else the institution's own, else the smallest other import.
+ */
 export function defaultQuota(active: readonly Quota[], kind: UserKind, node: string | undefined): Quota | undefined {
   const rank = ({ importedFrom }: Quota) => (!importedFrom ? 1 : importedFrom === node ? 0 : 2);
   const bytes = ({ amount }: Quota) => amount ?? Number.MAX_VALUE;
@@ -19,8 +21,9 @@ export function defaultQuota(active: readonly Quota[], kind: UserKind, node: str
 }
 
 /**
- * Chooses among the quotas `given` to a user who signed up at `origin`, as the node `self` applies them. The imports of one node
- * count, on top of that node's default. A sibling's grant stays at that sibling, unless the sibling's default binds her too.
+ * Selects which assigned quotas apply on node `self` to a user who signed up at `origin`. Imported quotas count from
+ * only one node, on top of that node's default. Another node's grant applies only there, unless that node's default
+ * also applies to the user.
  */
 export function applicableQuotas(
   { active, given }: { active: readonly Quota[]; given: readonly Quota[] },

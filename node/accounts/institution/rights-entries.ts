@@ -10,14 +10,14 @@ export type RightsRecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS];
 
 type MemberFields = { [F in (typeof MEMBER_FIELDS)[number]]?: Members };
 
-/** Keeps an entry well below its limit of 64 KiB. */
+/** Maximum number of member changes per log entry, which keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
 
 export function isRightsEntry(type: string): boolean {
   return Object.values(ENTRY_TYPES).includes(type);
 }
 
-/** The entries for a change. They name only what differs. */
+/** Builds the log entries for a change to a role, group or quota. They contain only the changed fields. */
 export function draftsOf(view: Pick<AccountView, 'get'>, { kind, id, before, after }: RightsChange): Draft[] {
   const draft = (fields: JsonObject) => ({ type: ENTRY_TYPES[kind], payload: { ...fields, id } });
   if (after === undefined) return [draft({ purged: true })];
@@ -45,7 +45,7 @@ function memberChanges(stored: Members, before: ReadonlySet<string>, after: Read
   return [...removed.map((id) => [id, null] as const), ...added.map((id, index) => [id, next + index] as const)];
 }
 
-/** The rights that a log's records describe, as the node `self` shows them. */
+/** Builds the roles, groups and quotas from a log's records, with names as displayed on the node `self`. */
 export function rightsIn(list: (kind: RightsRecordKind) => Iterable<Records[RightsRecordKind]>, self: string): Rights {
   return rightsFrom((kind) => {
     const records = [...list(RECORD_KINDS[kind])].filter(({ purged }) => !purged);
@@ -63,17 +63,17 @@ function memberLists(record: MemberFields) {
 }
 
 /**
- * Two nodes of an institution can have used one name. Merging those records would widen rights, and so would a job rule that
- * matched both. The record that was imported from this node keeps the name, or else the oldest; the others show their id too.
+ * Disambiguates records that two nodes gave the same name; merging them, or matching both in a job rule, would widen
+ * rights. The record imported from this node, or else the oldest, retains the name. The others get an id suffix.
  */
 function withDistinctNames(records: Right[], self: string): Right[] {
   const isOwn = ({ importedFrom }: Right) => Number(importedFrom === self);
-  const bearers = new Map<string, string>();
+  const idByName = new Map<string, string>();
   for (const { id, name } of [...records].sort((a, b) => isOwn(b) - isOwn(a) || (a.id < b.id ? -1 : 1))) {
-    if (!bearers.has(name)) bearers.set(name, id);
+    if (!idByName.has(name)) idByName.set(name, id);
   }
   return records.map((one) =>
-    bearers.get(one.name) === one.id ? one : { ...one, name: distinctName(one.name, one.id) },
+    idByName.get(one.name) === one.id ? one : { ...one, name: distinctName(one.name, one.id) },
   );
 }
 

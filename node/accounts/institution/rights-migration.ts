@@ -16,10 +16,13 @@ import { draftsOf, RECORD_KINDS, type RightsRecordKind, rightsIn } from './right
 import { readRows, rowOp } from './row-rights.js';
 
 const BASELINE = 'exported.';
-/** Rows had no size limit. Three texts of this length fit an entry even if each character is escaped. */
+/** Maximum length of an imported text field. Three such fields fit a log entry even if every character is escaped. */
 const TEXT_LENGTH_MAX = 3000;
 
-/** Runs at each start, because only the running node can sign entries. The rows are deleted in the batch of the entries. */
+/**
+ * Atomically moves roles, groups and quotas from store rows into the institution's log. Runs at each start, because
+ * only a running node can sign entries.
+ */
 export async function importRows(deps: {
   self: string;
   store: Store;
@@ -52,7 +55,7 @@ function imported(row: Right | undefined, self: string): Right | undefined {
   };
 }
 
-/** Writes the rights in these logs as rows, for the node `self`. */
+/** Writes the roles, groups and quotas in these logs as store rows, for a downgrade of the node `self`. */
 export async function exportRows(store: Store, logs: readonly string[], self: string): Promise<void> {
   const baseline = await readRows(store, BASELINE);
   // The node has not started since an earlier export, so the rows are newer than the log.
@@ -69,7 +72,10 @@ export async function exportRows(store: Store, logs: readonly string[], self: st
   await store.commit(ops);
 }
 
-/** The older version would add up the quotas imported from several nodes, and expects one default of each kind. */
+/**
+ * Selects the quotas to export. The older version would sum imports from several nodes, and allows one default per
+ * kind.
+ */
 function quotasOfNode(rights: Rights, self: string): Right<'quota'>[] {
   const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);
   return [...rights.quota.values()].flatMap((quota) => {

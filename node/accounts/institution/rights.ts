@@ -9,7 +9,7 @@ const common = z.object({
   name: z.string(),
   users: members,
   deleted: z.boolean(),
-  /** PeerId of the node that had the record to itself, before it was upgraded or joined. */
+  /** PeerId of the node on which the record was local before that node was upgraded or joined the network. */
   importedFrom: z.string().nullish(),
 });
 
@@ -23,10 +23,10 @@ export const RIGHTS_KINDS = ['role', 'group', 'quota'] as const;
 export type RightsKind = (typeof RIGHTS_KINDS)[number];
 export type Right<K extends RightsKind = RightsKind> = Readonly<z.output<(typeof RIGHTS_SCHEMAS)[K]>>;
 
-/** A snapshot: each change produces a new object. */
+/** An immutable snapshot of an institution's roles, groups and quotas, by id. */
 export type Rights = { readonly [K in RightsKind]: ReadonlyMap<string, Right<K>> };
 
-/** Without `before` the record is created, and without `after` it is purged. */
+/** A change to a role, group or quota. Omit `before` to create the record, or `after` to purge it. */
 export interface RightsChange {
   kind: RightsKind;
   id: string;
@@ -38,11 +38,11 @@ export interface RightsStore {
   /** This node's PeerId. A store without imported records needs none. */
   readonly self?: string;
   start(): Promise<void>;
-  /** The rights of this node's institution. */
+  /** Returns the roles, groups and quotas of this node's institution. */
   own(): Rights;
-  /** The rights of the institution of a user, or of the owner of some data. Undefined if they are not known here. */
+  /** Returns the roles, groups and quotas of an account's institution, or undefined if unknown on this node. */
   of(account: string): Rights | undefined;
-  /** The only rights that may define a role which `owner`'s data asks for. */
+  /** Returns the rights of the one institution that may define `role` in permissions on the data of `owner`. */
   defining(role: string, owner: string): Rights | undefined;
   /** PeerId of the node at which a user signed up. */
   nodeOf(account: string): string | undefined;
@@ -59,7 +59,7 @@ export function groupsIn(rights: Rights, account: string): Right<'group'>[] {
   return [...rights.group.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
 }
 
-/** In order of creation. */
+/** Returns the active or the deleted records in order of creation. */
 export function listed<T extends Right>(records: ReadonlyMap<string, T>, deleted: boolean): T[] {
   return [...records.values()].filter((one) => one.deleted === deleted).sort((a, b) => (a.id < b.id ? -1 : 1));
 }
@@ -78,5 +78,5 @@ export function ownQuotaName(account: string): string {
   return `User ${account}`;
 }
 
-/** The description names nobody, because an erasure cannot remove an address from the institution's log. */
+/** Description of a personal quota. It names no user, because erasure cannot remove text from the institution's log. */
 export const OWN_QUOTA_DESCRIPTION = 'For one user';

@@ -15,7 +15,7 @@ import {
   rightsFrom,
 } from './rights.js';
 
-/** `prefix` selects another set of the three namespaces. */
+/** Reads all roles, groups and quotas from store rows. `prefix` is prepended to the three namespaces. */
 export async function readRows(store: Pick<Store, 'iterate'>, prefix = ''): Promise<Rights> {
   const rows: Record<RightsKind, Right[]> = { role: [], group: [], quota: [] };
   for (const kind of RIGHTS_KINDS) {

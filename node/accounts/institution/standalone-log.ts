@@ -24,7 +24,7 @@ export interface StandaloneLogDeps {
   lease: InstitutionLease;
 }
 
-/** Resumes after a crash, and does nothing at a node that is still standalone. */
+/** Copies the standalone log into the institution's log after joining, then retires it. Resumes after a crash. */
 export async function retireStandaloneLog(deps: StandaloneLogDeps): Promise<void> {
   const { store, log, lease } = deps;
   if (lease.id === lease.standaloneId) return;
@@ -33,7 +33,7 @@ export async function retireStandaloneLog(deps: StandaloneLogDeps): Promise<void
   lease.isStandaloneRetired = true;
   await log.unload?.(lease.standaloneId);
   if (!isUsed) return;
-  // The entries stay, because after `upgrade --undo` the older version needs one for each position of a journal.
+  // Delete only derived rows. After `upgrade --undo` the older version needs an entry for each journal position.
   await deleteFoldedRows(store, lease.standaloneId);
   await store.commit([progressOp('retired')]);
 }
@@ -54,7 +54,7 @@ async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Pr
   return count;
 }
 
-/** One node wrote all segments, one after the other, so their first entries give their order. */
+/** Yields a standalone log's entries in order. Its segments are sequential, so their first entries give the order. */
 async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<Draft> {
   const segments = [];
   for (const [name, { seq: last }] of Object.entries(await log.vector(id))) {

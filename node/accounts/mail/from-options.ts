@@ -1,9 +1,9 @@
-/** Whether and how this node sends e-mail, by its options. */
+/** Creates the node's mail transport from its options. */
 import { readFile } from 'node:fs/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { type Carrier, mailErrors } from './mail.js';
 
-interface CarrierOptions {
+interface MailTransportOptions {
   'mail.server': string | null;
   'mail.from': string | null;
   'mail.user': string | null;
@@ -12,24 +12,29 @@ interface CarrierOptions {
   'mail.security': 'starttls' | 'tls' | 'none';
 }
 
-/** Errors: `mail/options`. */
-export async function carrierOf(options: CarrierOptions): Promise<Carrier | undefined> {
+/**
+ * Creates the SMTP transport, or returns undefined if no mail server is configured.
+ * @throws `mail/options`
+ */
+export async function carrierOf(options: MailTransportOptions): Promise<Carrier | undefined> {
   const server = options['mail.server'];
   if (server === null) return undefined;
   const from = options['mail.from'];
-  if (from === null) throw mailErrors('options', { reason: 'mail.server is set and mail.from is not' });
+  if (from === null) throw mailErrors('options', { reason: 'mail.server is set but mail.from is missing' });
   const file = options['mail.passwordFile'];
-  const password = file === null ? options['mail.password'] : await secretIn(file);
+  const password = file === null ? options['mail.password'] : await readPasswordFile(file);
   const user = options['mail.user'];
   if (user !== null && password === null) {
-    throw mailErrors('options', { reason: 'mail.user is set, and neither mail.passwordFile nor mail.password is' });
+    throw mailErrors('options', {
+      reason: 'mail.user is set, but both mail.passwordFile and mail.password are missing',
+    });
   }
-  // Loaded only where it is used.
+  // Import lazily, so that nodes without a mail server do not load nodemailer.
   const { Smtp } = await import('./smtp.js');
   return new Smtp({ server, security: options['mail.security'], user, password, from });
 }
 
-async function secretIn(file: string): Promise<string> {
+async function readPasswordFile(file: string): Promise<string> {
   try {
     return (await readFile(file, 'utf8')).trim();
   } catch (error) {

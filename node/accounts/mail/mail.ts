@@ -1,6 +1,6 @@
 /**
- * E-mail that this node sends. A letter is on disk before anybody is told that it will come, and stays there until the
- * mail server has taken it, has refused it for good, or it is too old to be of use.
+ * The outgoing e-mail queue. A message is persisted before it is acknowledged, and stays on disk until the mail server
+ * accepts it or rejects it permanently, or until it expires.
  */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -17,17 +17,17 @@ export const mailErrors = defineErrors('mail', {
   off: {
     kind: 'unavailable',
     say: 'This Galaxy cannot send e-mail.',
-    mend: 'Ask its administrator.',
+    mend: 'Contact the administrator.',
   },
   full: {
     kind: 'unavailable',
-    say: '{max} e-mails wait to be sent already; this one was not taken.',
-    mend: 'Try again later; the administrator finds the reason in the log of the node.',
+    say: 'The e-mail could not be queued because {max} messages are already waiting to be sent.',
+    mend: "Try again later. The administrator can find the cause in the node's log.",
   },
   options: {
     kind: 'bad-request',
-    say: 'The options of e-mail do not fit together: {reason}.',
-    mend: '`galaxy-node config show` describes them.',
+    say: 'The e-mail options are invalid: {reason}.',
+    mend: 'Run `galaxy-node config show` to review the mail options.',
   },
 });
 
@@ -37,13 +37,13 @@ const letter = z.object({
   subject: z.string().max(500),
   text: z.string().max(64 * 1024),
   replyTo: z.string().max(320).optional(),
-  /** Milliseconds since 1970; after it the letter is of no use. */
+  /** When the unsent message expires, in milliseconds since 1970. */
   until: z.number(),
 });
 export type Letter = z.output<typeof letter>;
 
 export interface Carrier {
-  /** Rejects when another try may succeed. */
+  /** Sends one e-mail. Resolves with `refused` on a permanent failure, and rejects on a failure worth retrying. */
   carry(letter: Letter): Promise<'accepted' | 'refused'>;
 }
 
@@ -61,7 +61,7 @@ export class Mail implements Part {
       store: Pick<Store, 'commit' | 'iterate'>;
       clock: Clock;
       log: Logger;
-      /** Left out: this node sends none. */
+      /** The mail transport. Undefined if this node does not send e-mail. */
       carrier: Carrier | undefined;
     },
   ) {
@@ -75,15 +75,15 @@ export class Mail implements Part {
   async start(): Promise<void> {
     if (!this.isOn) return;
     await this.load();
-    this.look();
+    this.scheduleNext();
   }
 
-  /** Letters that wait are tried at once with the new carrier. Without one they stay on disk. */
+  /** Replaces the mail transport and retries queued messages immediately. Without a transport they stay on disk. */
   async use(carrier: Carrier | undefined): Promise<void> {
     if (!this.isOn && carrier !== undefined) await this.load();
     this.deps.carrier = carrier;
     for (const item of this.waiting.values()) if (Number.isFinite(item.due)) item.due = 0;
-    this.look();
+    this.scheduleNext();
   }
 
   private async load(): Promise<void> {
@@ -99,32 +99,33 @@ export class Mail implements Part {
   }
 
   /**
-   * Resolves when the letter is on disk. One with the same id takes the place of one that still waits.
-   * With `persist: false` the letter waits in memory only. Errors: `mail/off`, `mail/full`.
+   * Queues an e-mail, replacing any queued message with the same id, and resolves once it is on disk. With `persist:
+   * false` it is queued in memory only.
+   * @throws `mail/off`, `mail/full`
    */
-  async send(wish: Letter, { persist = true } = {}): Promise<void> {
+  async send(message: Letter, { persist = true } = {}): Promise<void> {
     if (!this.isOn) throw mailErrors('off');
-    if (this.waiting.size >= LETTERS_MAX && !this.waiting.has(wish.id)) {
-      this.deps.log.warn({ letter: wish.id, waiting: LETTERS_MAX }, 'an e-mail was not taken: too many wait');
+    if (this.waiting.size >= LETTERS_MAX && !this.waiting.has(message.id)) {
+      this.deps.log.warn({ letter: message.id, waiting: LETTERS_MAX }, 'failed to queue an e-mail: the queue is full');
       throw mailErrors('full', { max: LETTERS_MAX });
     }
-    const item = { letter: letter.parse(wish), tries: 0, due: 0 };
-    const before = this.waiting.get(wish.id);
-    // Counted at once: many at the same moment are many.
-    this.waiting.set(wish.id, { ...item, due: Number.POSITIVE_INFINITY });
+    const item = { letter: letter.parse(message), tries: 0, due: 0 };
+    const before = this.waiting.get(message.id);
+    // Reserve the queue slot before the await, so that concurrent sends cannot exceed the limit.
+    this.waiting.set(message.id, { ...item, due: Number.POSITIVE_INFINITY });
     try {
-      const row = { ns: NODE_NAMESPACE.mail, key: wish.id, value: JSON.stringify(item.letter) };
+      const row = { ns: NODE_NAMESPACE.mail, key: message.id, value: JSON.stringify(item.letter) };
       if (persist) await this.deps.store.commit([row]);
     } catch (error) {
-      if (before) this.waiting.set(wish.id, before);
-      else this.waiting.delete(wish.id);
+      if (before) this.waiting.set(message.id, before);
+      else this.waiting.delete(message.id);
       throw error;
     }
-    this.waiting.set(wish.id, item);
-    this.look();
+    this.waiting.set(message.id, item);
+    this.scheduleNext();
   }
 
-  /** Drops the unsent letters to and from an address. */
+  /** Drops the unsent e-mails to and from an address. */
   erase(address: string): Promise<void> {
     const matches = ({ to, replyTo }: Partial<Letter> = {}) =>
       [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
@@ -135,7 +136,7 @@ export class Mail implements Part {
     );
   }
 
-  private look(): void {
+  private scheduleNext(): void {
     this.wake?.();
     this.wake = undefined;
     if (!this.isOn || this.isSending || this.background.signal.aborted) return;
@@ -143,7 +144,7 @@ export class Mail implements Part {
     if (next === undefined || next.due === Number.POSITIVE_INFINITY) return;
     const delay = next.due - this.deps.clock.monotonic();
     if (delay > 0) {
-      this.wake = this.deps.clock.after(delay, () => this.look());
+      this.wake = this.deps.clock.after(delay, () => this.scheduleNext());
       return;
     }
     this.isSending = true;
@@ -152,7 +153,7 @@ export class Mail implements Part {
         await this.attempt(next);
       } finally {
         this.isSending = false;
-        this.look();
+        this.scheduleNext();
       }
     });
   }
@@ -160,23 +161,23 @@ export class Mail implements Part {
   private async attempt(item: { letter: Letter; tries: number; due: number }): Promise<void> {
     const { carrier, clock, log, store } = this.deps;
     const { id, until } = item.letter;
-    let end: 'accepted' | 'refused' | 'too old' = 'too old';
+    let outcome: 'accepted' | 'refused' | 'too old' = 'too old';
     if (until > clock.now() && carrier !== undefined) {
       try {
-        // A stop does not wait for a slow server: the letter is on disk, and goes with the next start.
-        end = await orAborted(carrier.carry(item.letter), this.background.signal);
+        // Shutdown does not wait for a slow server: the message is on disk and is sent after the next start.
+        outcome = await orAborted(carrier.carry(item.letter), this.background.signal);
       } catch (error) {
         if (this.background.signal.aborted) return;
         item.tries += 1;
         const delay = pauseAfter(item.tries - 1, RETRY);
         item.due = clock.monotonic() + delay;
-        log.warn({ letter: id, err: error, againInMs: delay }, 'an e-mail was not sent yet');
+        log.warn({ letter: id, err: error, againInMs: delay }, 'failed to send an e-mail; will retry');
         return;
       }
     }
-    if (end === 'accepted') log.info({ letter: id }, 'an e-mail was sent');
-    else log.warn({ letter: id, reason: end }, 'an e-mail was given up');
-    // Another one may have taken its place meanwhile.
+    if (outcome === 'accepted') log.info({ letter: id }, 'e-mail sent');
+    else log.warn({ letter: id, reason: outcome }, 'gave up sending an e-mail');
+    // A newer message with the same id may have replaced this one in the meantime.
     if (this.waiting.get(id) !== item) return;
     this.waiting.delete(id);
     await store.commit([{ ns: NODE_NAMESPACE.mail, key: id, delete: true }]);

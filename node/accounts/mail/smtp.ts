@@ -1,9 +1,9 @@
-/** The way to an SMTP server, by nodemailer: its only importer. */
+/** SMTP mail transport. This is the only file that imports nodemailer. */
 import { createTransport } from 'nodemailer';
 import type { Carrier, Letter } from './mail.js';
 
 export interface SmtpOptions {
-  /** HOST:PORT. */
+  /** Address of the SMTP server, as HOST:PORT. */
   server: string;
   security: 'starttls' | 'tls' | 'none';
   user: string | null;
@@ -11,8 +11,8 @@ export interface SmtpOptions {
   from: string;
 }
 
-/** For each step; a server that says nothing must not hold up the letters behind. */
-const STEP_MS = 20_000;
+/** Timeout for each SMTP step, so that an unresponsive server does not block the queue. */
+const STEP_TIMEOUT_MS = 20_000;
 
 export class Smtp implements Carrier {
   private readonly transport: ReturnType<typeof createTransport>;
@@ -24,14 +24,14 @@ export class Smtp implements Carrier {
         host: hostname.replace(/^\[|\]$/g, ''),
         port: Number(port),
         secure: security === 'tls',
-        // Without this a server that does not offer it, or somebody between, would get everything in the clear.
+        // Require STARTTLS, or a server or interceptor that omits it would receive everything in plain text.
         requireTLS: security === 'starttls',
         ignoreTLS: security === 'none',
         ...(user === null ? {} : { auth: { user, pass: password ?? '' } }),
-        connectionTimeout: STEP_MS,
-        greetingTimeout: STEP_MS,
-        socketTimeout: STEP_MS,
-        dnsTimeout: STEP_MS,
+        connectionTimeout: STEP_TIMEOUT_MS,
+        greetingTimeout: STEP_TIMEOUT_MS,
+        socketTimeout: STEP_TIMEOUT_MS,
+        dnsTimeout: STEP_TIMEOUT_MS,
         disableFileAccess: true,
         disableUrlAccess: true,
       },
@@ -42,13 +42,13 @@ export class Smtp implements Carrier {
   async carry({ id, to, subject, text, replyTo, until }: Letter): Promise<'accepted' | 'refused'> {
     try {
       const headers = { 'Auto-Submitted': 'auto-generated' };
-      // The same letter sent again has the same id, so that mail programs show it once; the next one about the same has another.
+      // Retries reuse the Message-ID so that mail clients deduplicate them. A new message has a different `until`.
       const messageId = `<${id}.${until}@galaxy-node>`;
       await this.transport.sendMail({ to, subject, text, headers, messageId, ...(replyTo ? { replyTo } : {}) });
       return 'accepted';
     } catch (error) {
       const { code, responseCode } = error as { code?: string; responseCode?: number };
-      // 5xx about this letter. What is wrong with the sign-in or the connection may be mended by the administrator.
+      // Only a 5xx about this message is permanent. The administrator can fix authentication and connection errors.
       const isFinal =
         (code === 'EENVELOPE' || code === 'EMESSAGE') && (responseCode === undefined || responseCode >= 500);
       if (isFinal) return 'refused';

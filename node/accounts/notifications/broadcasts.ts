@@ -1,4 +1,4 @@
-/** What this node's administrators say to everybody who opens it, signed in or not. The node's own, like its roles. */
+/** Announcements from this node's administrators to all its users, including anonymous ones. Not replicated. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
@@ -9,7 +9,11 @@ import { broadcastContent, isOn, variant } from './shapes.js';
 
 export const broadcastErrors = defineErrors('broadcasts', {
   'not-found': { kind: 'not-found', say: 'There is no broadcast with id {id}.', mend: '' },
-  'too-many': { kind: 'conflict', say: 'There are {max} broadcasts already.', mend: 'Let some expire first.' },
+  'too-many': {
+    kind: 'conflict',
+    say: 'The limit of {max} broadcasts has been reached.',
+    mend: 'Expire an existing broadcast first.',
+  },
 });
 
 const row = z.object({
@@ -24,7 +28,7 @@ const row = z.object({
 });
 export type Broadcast = Readonly<z.output<typeof row>>;
 
-const KEPT_MAX = 1000;
+const BROADCASTS_MAX = 1000;
 
 export class Broadcasts implements Part {
   private readonly all = new Map<string, Broadcast>();
@@ -40,33 +44,42 @@ export class Broadcasts implements Part {
     }
   }
 
-  /** Newest first. `waiting`: with those that are to be published later, and those that are over. */
+  /** Lists broadcasts, newest first. `waiting` includes scheduled and expired ones. */
   list({ waiting }: { waiting: boolean }): Broadcast[] {
     const now = this.deps.clock.now();
     return [...this.all.values()].filter((one) => waiting || isOn(one, now)).sort((a, b) => b.createdAt - a.createdAt);
   }
 
-  /** Errors: `broadcasts/not-found`. */
+  /**
+   * Returns a broadcast by id.
+   * @throws `broadcasts/not-found`
+   */
   get(id: string, options: { waiting: boolean }): Broadcast {
     const found = this.list(options).find((one) => one.id === id);
     if (found === undefined) throw broadcastErrors('not-found', { id });
     return found;
   }
 
-  /** Errors: `broadcasts/too-many`. */
-  async create(wish: Omit<Broadcast, 'id' | 'createdAt' | 'updatedAt'>): Promise<Broadcast> {
+  /**
+   * Creates a broadcast, evicting the oldest expired one at the limit.
+   * @throws `broadcasts/too-many`
+   */
+  async create(fields: Omit<Broadcast, 'id' | 'createdAt' | 'updatedAt'>): Promise<Broadcast> {
     const now = this.deps.clock.now();
-    if (this.all.size >= KEPT_MAX) {
-      const over = [...this.all.values()].filter(({ expiresAt }) => expiresAt !== null && expiresAt <= now);
-      const oldest = over.sort((a, b) => a.createdAt - b.createdAt)[0];
-      if (oldest === undefined) throw broadcastErrors('too-many', { max: KEPT_MAX });
+    if (this.all.size >= BROADCASTS_MAX) {
+      const expired = [...this.all.values()].filter(({ expiresAt }) => expiresAt !== null && expiresAt <= now);
+      const oldest = expired.sort((a, b) => a.createdAt - b.createdAt)[0];
+      if (oldest === undefined) throw broadcastErrors('too-many', { max: BROADCASTS_MAX });
       await this.deps.store.commit([{ ns: NODE_NAMESPACE.broadcasts, key: oldest.id, delete: true }]);
       this.all.delete(oldest.id);
     }
-    return this.put({ ...wish, id: this.deps.ids.next(), createdAt: now, updatedAt: now });
+    return this.put({ ...fields, id: this.deps.ids.next(), createdAt: now, updatedAt: now });
   }
 
-  /** Errors: `broadcasts/not-found`. */
+  /**
+   * Updates a broadcast.
+   * @throws `broadcasts/not-found`
+   */
   async change(id: string, change: Partial<Omit<Broadcast, 'id'>>): Promise<Broadcast> {
     return this.put({ ...this.get(id, { waiting: true }), ...change, updatedAt: this.deps.clock.now() });
   }

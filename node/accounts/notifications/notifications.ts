@@ -1,6 +1,6 @@
 /**
- * What users are told. A notification is in its receiver's account log, so it goes where she goes; what she has chosen about
- * notifications is a preference of hers. An urgent one reaches her whatever she has chosen.
+ * User notifications. They are stored in the recipient's account log, so they follow the user between nodes.
+ * Notification settings are an account preference, which urgent notifications ignore.
  */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
@@ -21,10 +21,10 @@ export interface NewNotification {
   expiresAt?: number | null | undefined;
 }
 
-/** As long as Galaxy keeps them. */
+/** Default lifetime of a notification, as in Galaxy. */
 export const LIFE_MS = 180 * 24 * 3_600_000;
 const PREFERENCE = 'notifications';
-const MAIL_LIFE_MS = 3 * 24 * 3_600_000;
+const MAIL_LIFETIME_MS = 3 * 24 * 3_600_000;
 
 export class Notifications {
   constructor(
@@ -38,16 +38,17 @@ export class Notifications {
     },
   ) {}
 
-  /** Whether it was sent: not to who has switched such off, nor to who is at home on another node. */
-  async send(account: string, wish: NewNotification): Promise<boolean> {
+  /** Sends a notification. Returns false if the user is deleted, has disabled the category or has another home node. */
+  async send(account: string, request: NewNotification): Promise<boolean> {
     const { accounts, accountLog, mail, ids, clock, url } = this.deps;
     if (!accounts.isHome(account)) return false;
     const view = await accounts.viewOf(account);
     const owner = view.get('account', account);
-    const chosen = preferencesOf(view)[wish.category];
-    if (owner === undefined || owner.deleted || (chosen?.enabled === false && wish.variant !== 'urgent')) return false;
+    const chosen = preferencesOf(view)[request.category];
+    if (owner === undefined || owner.deleted || (chosen?.enabled === false && request.variant !== 'urgent'))
+      return false;
     const now = clock.now();
-    const { source, variant, category, content, publishedAt = now, expiresAt } = wish;
+    const { source, variant, category, content, publishedAt = now, expiresAt } = request;
     const received = {
       ...{ id: ids.next(), source, variant, category, content },
       ...{ createdAt: now, publishedAt, expiresAt: expiresAt ?? now + LIFE_MS },
@@ -56,15 +57,15 @@ export class Notifications {
     if (mail.isOn && (chosen?.channels.email || variant === 'urgent') && publishedAt <= now) {
       const text = `${content.message}\n\n${url()}`;
       const letter = { to: owner.email, subject: `Galaxy: ${content.subject.slice(0, 400)}`, text };
-      // She has it here, and those who are told after her must have it too.
-      await mail.send({ id: received.id, until: now + MAIL_LIFE_MS, ...letter }).catch((error: unknown) => {
+      // Ignore a full mail queue: the notification is stored, and the remaining recipients must still be notified.
+      await mail.send({ id: received.id, until: now + MAIL_LIFETIME_MS, ...letter }).catch((error: unknown) => {
         if (!isDomainError(error, 'mail/full')) throw error;
       });
     }
     return true;
   }
 
-  /** Newest first: published, not over, not deleted. */
+  /** Returns the user's published, unexpired and undeleted notifications, newest first. */
   shown(view: AccountView): NotificationRecord[] {
     const now = this.deps.clock.now();
     return [...view.list('notification')]
@@ -72,7 +73,7 @@ export class Notifications {
       .sort((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? 1 : -1));
   }
 
-  /** How many of them were hers. */
+  /** Marks notifications as seen or deleted, and returns how many of the ids belong to the account. */
   async change(
     account: string,
     ids: readonly string[],
@@ -95,17 +96,17 @@ export class Notifications {
     return changed;
   }
 
-  async choose(account: string, wish: Preferences): Promise<Preferences> {
+  async choose(account: string, request: Preferences): Promise<Preferences> {
     const before = preferencesOf(await this.deps.accounts.viewOf(account));
-    const after = { ...before, ...wish };
+    const after = { ...before, ...request };
     await this.deps.accounts.setPreferences(account, { [PREFERENCE]: after });
     return after;
   }
 }
 
-/** What she has chosen, and for the rest what holds without a choice. */
+/** Returns the user's notification preferences, with defaults filled in. */
 export function preferencesOf(view: AccountView): Preferences {
   const stored = preferences.safeParse(view.get('account', view.account)?.preferences[PREFERENCE]);
-  const usual = CATEGORIES.map((category) => [category, { enabled: true, channels: { push: true, email: false } }]);
-  return { ...Object.fromEntries(usual), ...(stored.success ? stored.data : {}) };
+  const defaults = CATEGORIES.map((category) => [category, { enabled: true, channels: { push: true, email: false } }]);
+  return { ...Object.fromEntries(defaults), ...(stored.success ? stored.data : {}) };
 }

@@ -1,4 +1,4 @@
-/** Notifications as Galaxy's client and scripts describe them. */
+/** Schemas for notifications in the format of Galaxy's API. */
 import { z } from 'zod';
 
 const subject = z.string().trim().min(1).max(1024);
@@ -15,7 +15,7 @@ export const broadcastContent = z.object({
     .nullish(),
 });
 
-/** What a user may choose about: category → whether it reaches her, and how besides the page. */
+/** Notification preferences: for each category, whether it is enabled and which channels deliver it. */
 export const preferences = z.record(
   z.string().max(64),
   z.object({ enabled: z.boolean(), channels: z.object({ push: z.boolean(), email: z.boolean().default(false) }) }),
@@ -23,7 +23,7 @@ export const preferences = z.record(
 export type Preferences = z.output<typeof preferences>;
 export const CATEGORIES = ['message'] as const;
 
-/** Published, and not over yet. */
+/** Whether a notification or broadcast is published and has not expired. */
 export function isOn(
   { publishedAt, expiresAt }: { publishedAt: number; expiresAt: number | null },
   now: number,

@@ -1,7 +1,7 @@
 /**
- * From a provider's word to an account: an identity that is linked opens its account; one that is new gets an account, if its
- * owner says so; and one whose address has an account already opens it only once she has signed in with her password and
- * linked the two herself. An address alone opens nothing: providers differ in how they make sure of it.
+ * Maps an OpenID Connect sign-in to an account. A linked identity signs in; a new identity gets an account after the
+ * user confirms. If the address already has an account, the user must sign in with the password and link the identity,
+ * because providers differ in how they verify addresses.
  * The exception is a user whose password the institution no longer accepts: see `migrate`.
  */
 
@@ -19,14 +19,14 @@ import type { DirectoryAccount } from '../directory.js';
 import { accountErrors } from '../errors.js';
 import { type Claims, flow, type OpenId, openIdErrors } from './openid.js';
 
-/** How long somebody may take at the provider, and to think about a new account. */
-const KEPT_MS = 10 * 60_000;
+/** Time allowed for signing in at the provider, and again for confirming a new account. */
+const STATE_LIFETIME_MS = 10 * 60_000;
 const NAMES_TRIED_MAX = 50;
 
-const kept = z.object({
+const flowStateSchema = z.object({
   until: z.number(),
   flow: flow.optional(),
-  /** Who was signed in when it began: the identity is to be linked to her account. */
+  /** The account that was signed in when the flow began, to which the identity will be linked. */
   account: z.string().optional(),
   to: z.string().optional(),
   claims: z
@@ -40,19 +40,19 @@ const kept = z.object({
     })
     .optional(),
 });
-type Kept = z.output<typeof kept>;
+type FlowState = z.output<typeof flowStateSchema>;
 
 export type Entered =
   | { what: 'signed-in'; signedIn: SignedIn; to: string | undefined }
   | { what: 'migrated'; signedIn: SignedIn }
   | { what: 'linked' }
   | { what: 'has-account'; email: string }
-  /** `keep` for the browser, `token` for the page that asks her. */
+  /** The identity has no account yet. `keep` is encrypted state for a cookie; `token` is for the confirmation page. */
   | { what: 'new'; keep: string; token: string };
 
-/** The node where an account is at home checks the provider's word itself. */
+/** Client that forwards an ID token to the account's home node, which verifies it again. */
 export interface EntranceElsewhere {
-  enter(account: string, word: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn>;
+  enter(account: string, assertion: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn>;
 }
 
 export class Entrance {
@@ -62,7 +62,7 @@ export class Entrance {
       identities: Identities;
       accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
         Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;
-      /** Every node of the network opens what one has sealed: the browser may come back to another. */
+      /** Encrypts the flow state with the network-wide key, because the browser may return to a different node. */
       sealer: Pick<Sealer, 'seal' | 'open'>;
       elsewhere: () => EntranceElsewhere;
       clock: Clock;
@@ -71,25 +71,30 @@ export class Entrance {
     },
   ) {}
 
-  /** Errors: `openid/no-provider`, `openid/away`. */
+  /**
+   * Starts a sign-in. Returns the provider's URL and the encrypted state for the browser to store.
+   * @throws `openid/no-provider`, `openid/away`
+   */
   async begin(
     provider: string,
     redirectUri: string,
     { account, to }: { account: string | undefined; to: string | undefined },
   ): Promise<{ url: string; keep: string }> {
     const begun = await this.deps.openId.begin(provider, redirectUri);
-    return { url: begun.url, keep: this.keep({ flow: begun.flow, account, to }) };
+    return { url: begun.url, keep: this.sealState({ flow: begun.flow, account, to }) };
   }
 
-  /** Errors: `openid/refused`, `openid/away`, `accounts/identity-taken`, `accounts/deleted`, `accounts/elsewhere`. */
+  /**
+   * Handles the provider's callback and returns the outcome of the sign-in.
+   * @throws `openid/refused`, `openid/away`, `accounts/identity-taken`, `accounts/deleted`, `accounts/elsewhere`
+   */
   async finish(provider: string, keep: string, query: string, caller: string | undefined): Promise<Entered> {
     const { openId, identities, accounts } = this.deps;
-    const begun = this.kept(keep);
-    if (begun?.flow?.provider !== provider) throw stale(provider);
+    const begun = this.openState(keep);
+    if (begun?.flow?.provider !== provider) throw staleFlowError(provider);
     const claims = await openId.finish(begun.flow, query);
     if (begun.account !== undefined) {
-      if (begun.account !== caller)
-        throw openIdErrors('refused', { provider, reason: 'you are not signed in any more' });
+      if (begun.account !== caller) throw openIdErrors('refused', { provider, reason: 'you are no longer signed in' });
       await identities.link(begun.account, claims);
       return { what: 'linked' };
     }
@@ -103,16 +108,20 @@ export class Entrance {
     if (existing !== undefined) return (await this.migrate(existing, claims)) ?? { what: 'has-account', email };
     accounts.admission?.require({ action: 'sign-up', email, source: sourceOf(claims) });
     const { idToken: _, ...known } = claims;
-    const asked = this.keep({ claims: known });
-    return { what: 'new', keep: asked, token: tokenOf(asked) };
+    const sealedClaims = this.sealState({ claims: known });
+    return { what: 'new', keep: sealedClaims, token: tokenOf(sealedClaims) };
   }
 
-  /** She wants an account; `visitor`: the one that she has worked with until then. Errors: those of a sign-up. */
+  /**
+   * Creates an account for a new identity. `visitor` is the user's anonymous account, if any.
+   * @throws the errors of `Accounts.signUp`
+   */
   async create(provider: string, keep: string, token: string, visitor?: string): Promise<SignedIn> {
     const { accounts, identities, random, log } = this.deps;
-    const claims = this.kept(keep)?.claims;
-    if (claims?.provider !== provider || token !== tokenOf(keep)) throw stale(provider);
-    if (claims.email === '') throw openIdErrors('refused', { provider, reason: 'it does not say your e-mail address' });
+    const claims = this.openState(keep)?.claims;
+    if (claims?.provider !== provider || token !== tokenOf(keep)) throw staleFlowError(provider);
+    if (claims.email === '')
+      throw openIdErrors('refused', { provider, reason: 'the provider did not supply your e-mail address' });
     const name = (claims.name || (claims.email.split('@')[0] ?? ''))
       .toLowerCase()
       .replace(/[^a-z0-9._-]+/g, '-')
@@ -120,15 +129,15 @@ export class Entrance {
       .slice(0, 200);
     for (let n = 1; ; n += 1) {
       try {
-        // Nobody knows this password; a link gives her one of her own.
-        const wish = {
+        // Set a random password. The user can choose one later through a reset link.
+        const request = {
           email: claims.email,
           password: randomHex(random, 32),
           username: n === 1 ? name : `${name}-${n}`,
         };
-        const signedIn = await accounts.signUp(wish, visitor, sourceOf(claims));
+        const signedIn = await accounts.signUp(request, visitor, sourceOf(claims));
         await identities.link(signedIn.account, claims);
-        log.info({ account: signedIn.account, provider }, 'an account was made for an identity');
+        log.info({ account: signedIn.account, provider }, 'created an account for an external identity');
         return signedIn;
       } catch (error) {
         if (!isDomainError(error, 'accounts/username-exists') || n >= NAMES_TRIED_MAX) throw error;
@@ -136,14 +145,15 @@ export class Entrance {
     }
   }
 
-  /** For another node, at the account's home. */
-  async enter(account: string, word: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn> {
-    return this.openHere(account, await this.deps.openId.check(word.issuer, word.idToken, word.nonce));
+  /** Signs a user in with an ID token forwarded by another node. This node must be the account's home. */
+  async enter(account: string, assertion: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn> {
+    return this.openHere(account, await this.deps.openId.check(assertion.issuer, assertion.idToken, assertion.nonce));
   }
 
   /**
-   * Links the first identity of a user who may not use her password any more, if the provider has verified her address.
-   * Her password, keys and sessions are revoked, because somebody else may have registered that address. Undefined if passwords work.
+   * Links the first identity of a user who may no longer use a password, if the provider has verified the address.
+   * Revokes the password, keys and sessions, because another person may have registered that address. Returns undefined
+   * if passwords are still allowed.
    */
   private async migrate({ account, email }: DirectoryAccount, claims: Claims): Promise<Entered | undefined> {
     const { accounts, identities, clock } = this.deps;
@@ -155,7 +165,7 @@ export class Entrance {
     await accounts.revokeAccess?.(account);
     await accounts.admission.setVerified(account);
     await identities.link(account, claims);
-    // The revocation covers the sessions of its own millisecond.
+    // Wait briefly, because the revocation also covers sessions issued in the same millisecond.
     await sleep(clock, 2);
     return { what: 'migrated', signedIn: await accounts.signedIn(account, 'provider') };
   }
@@ -167,18 +177,21 @@ export class Entrance {
 
   private async openHere(account: string, claims: Claims): Promise<SignedIn> {
     const { accounts, identities } = this.deps;
-    if (!(await identities.opens(account, claims))) throw stale(claims.provider);
+    if (!(await identities.opens(account, claims))) throw staleFlowError(claims.provider);
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
     return accounts.signedIn(account, 'provider');
   }
 
-  private keep(what: Omit<Kept, 'until'>): string {
-    return this.deps.sealer.seal(JSON.stringify({ ...what, until: this.deps.clock.now() + KEPT_MS }), 'openid');
+  private sealState(what: Omit<FlowState, 'until'>): string {
+    return this.deps.sealer.seal(
+      JSON.stringify({ ...what, until: this.deps.clock.now() + STATE_LIFETIME_MS }),
+      'openid',
+    );
   }
 
-  private kept(text: string): Kept | undefined {
+  private openState(text: string): FlowState | undefined {
     const opened = this.deps.sealer.open(text, 'openid');
-    const found = opened === undefined ? undefined : kept.parse(JSON.parse(opened));
+    const found = opened === undefined ? undefined : flowStateSchema.parse(JSON.parse(opened));
     return found !== undefined && found.until > this.deps.clock.now() ? found : undefined;
   }
 }
@@ -187,11 +200,11 @@ function sourceOf({ emailVerified }: Pick<Claims, 'emailVerified'>): AddressSour
   return emailVerified ? 'verifying-provider' : 'provider';
 }
 
-function stale(provider: string) {
-  return openIdErrors('refused', { provider, reason: 'it was not begun in this browser, or too long ago' });
+function staleFlowError(provider: string) {
+  return openIdErrors('refused', { provider, reason: 'the sign-in has expired or was started in another browser' });
 }
 
-/** The page's address may be seen by others; what it stands for is in her browser alone. */
+/** Hashes the flow state into a token that is safe to show in a URL. The state itself stays in the browser's cookie. */
 function tokenOf(keep: string): string {
   return createHash('sha256').update(keep).digest('hex').slice(0, 32);
 }

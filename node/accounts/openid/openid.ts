@@ -1,7 +1,4 @@
-/**
- * Who somebody is by the word of an OpenID Connect provider: code flow with PKCE, state and nonce, by openid-client, which
- * nothing else imports.
- */
+/** OpenID Connect client: authorisation code flow with PKCE, state and nonce. The only importer of openid-client. */
 import { readFile } from 'node:fs/promises';
 import * as client from 'openid-client';
 import { z } from 'zod';
@@ -10,20 +7,24 @@ import { defineErrors, describeError } from '../../../protocol/runtime/errors.js
 import type { OpenIdProvider } from './options.js';
 
 export const openIdErrors = defineErrors('openid', {
-  'no-provider': { kind: 'not-found', say: 'There is no sign-in by "{provider}" here.', mend: '' },
+  'no-provider': {
+    kind: 'not-found',
+    say: 'The identity provider "{provider}" is not configured on this node.',
+    mend: '',
+  },
   away: {
     kind: 'unavailable',
-    say: 'The identity provider {provider} cannot be asked: {reason}.',
+    say: 'The identity provider {provider} could not be reached: {reason}.',
     mend: 'Try again later, or sign in with your password.',
   },
   refused: {
     kind: 'unauthenticated',
-    say: 'The sign-in by {provider} did not succeed: {reason}.',
-    mend: 'Begin it anew.',
+    say: 'Sign-in with {provider} failed: {reason}.',
+    mend: 'Start the sign-in again.',
   },
 });
 
-/** What the browser keeps, sealed, while its user is at the provider. */
+/** State of an OpenID Connect flow, which the browser stores encrypted while the user is at the provider. */
 export const flow = z.object({
   provider: z.string(),
   redirectUri: z.string(),
@@ -37,7 +38,7 @@ export interface Claims {
   provider: string;
   issuer: string;
   subject: string;
-  /** Empty: the provider does not say, or does not vouch for it. */
+  /** The user's e-mail address. Empty if the provider omits it or marks it as unverified. */
   email: string;
   /** The provider states that it has verified the address. */
   emailVerified?: boolean | undefined;
@@ -45,9 +46,9 @@ export interface Claims {
   idToken: string;
 }
 
-const ANSWER_SECONDS = 15;
-/** How old a provider's word may be that another node passes on. */
-const PASSED_ON_MAX_MS = 120_000;
+const TIMEOUT_SECONDS = 15;
+/** Maximum age of an ID token forwarded by another node. */
+const FORWARDED_TOKEN_AGE_MS_MAX = 120_000;
 
 export class OpenId {
   private readonly known = new Map<string, Promise<client.Configuration>>();
@@ -57,13 +58,16 @@ export class OpenId {
     private providers: readonly OpenIdProvider[],
   ) {}
 
-  /** Each provider is asked anew at the next sign-in, and the file with its secret is read again. */
+  /** Replaces the provider list. Discovery runs again, and secret files are re-read, at the next sign-in. */
   use(providers: readonly OpenIdProvider[]): void {
     this.providers = providers;
     this.known.clear();
   }
 
-  /** Errors: `openid/no-provider`, `openid/away`. */
+  /**
+   * Builds the provider's authorisation URL and the state for a new flow.
+   * @throws `openid/no-provider`, `openid/away`
+   */
   async begin(id: string, redirectUri: string): Promise<{ url: string; flow: Flow }> {
     const { scopes } = this.provider(id);
     const config = await this.configuration(id, 'code');
@@ -79,7 +83,10 @@ export class OpenId {
     return { url: url.href, flow: { provider: id, redirectUri, state, nonce, verifier } };
   }
 
-  /** `query`: of the address that the provider sent the browser to. Errors: `openid/refused`, `openid/away`. */
+  /**
+   * Exchanges the authorisation code for the user's claims. `query` is the callback URL's query string.
+   * @throws `openid/refused`, `openid/away`
+   */
   async finish({ provider, redirectUri, state, nonce, verifier }: Flow, query: string): Promise<Claims> {
     const config = await this.configuration(provider, 'code');
     try {
@@ -92,15 +99,21 @@ export class OpenId {
     }
   }
 
-  /** A provider's word that another node has just got, checked here again. Errors: `openid/refused`, `openid/no-provider`. */
+  /**
+   * Verifies a recent ID token forwarded by another node.
+   * @throws `openid/refused`, `openid/no-provider`
+   */
   async check(issuer: string, idToken: string, nonce: string): Promise<Claims> {
     const provider = this.providers.find((one) => one.issuer === issuer)?.id;
     if (provider === undefined) throw openIdErrors('no-provider', { provider: issuer });
     const config = await this.configuration(provider, 'id_token');
     try {
-      const answer = new URL(`http://localhost/#${new URLSearchParams({ id_token: idToken, state: 'passed-on' })}`);
-      const claims = await client.implicitAuthentication(config, answer, nonce, { expectedState: 'passed-on' });
-      if (claims.iat * 1000 < this.deps.clock.now() - PASSED_ON_MAX_MS) throw new Error('it is too old');
+      const responseUrl = new URL(
+        `http://localhost/#${new URLSearchParams({ id_token: idToken, state: 'passed-on' })}`,
+      );
+      const claims = await client.implicitAuthentication(config, responseUrl, nonce, { expectedState: 'passed-on' });
+      if (claims.iat * 1000 < this.deps.clock.now() - FORWARDED_TOKEN_AGE_MS_MAX)
+        throw new Error('the ID token is too old');
       return claimsOf(provider, claims, idToken);
     } catch (error) {
       throw openIdErrors('refused', { provider, reason: describeError(error) }, { cause: error });
@@ -113,14 +126,14 @@ export class OpenId {
     return found;
   }
 
-  /** What the provider says of itself, asked once. */
-  private async configuration(id: string, answers: 'code' | 'id_token'): Promise<client.Configuration> {
+  /** Returns the provider's configuration from OpenID discovery, cached after the first request. */
+  private async configuration(id: string, responseType: 'code' | 'id_token'): Promise<client.Configuration> {
     const provider = this.provider(id);
-    const key = `${answers} ${id}`;
-    const asked = this.known.get(key) ?? discover(provider, answers);
-    this.known.set(key, asked);
+    const key = `${responseType} ${id}`;
+    const discovery = this.known.get(key) ?? discover(provider, responseType);
+    this.known.set(key, discovery);
     try {
-      return await asked;
+      return await discovery;
     } catch (error) {
       this.known.delete(key);
       throw openIdErrors('away', { provider: id, reason: describeError(error) }, { cause: error });
@@ -130,21 +143,21 @@ export class OpenId {
 
 async function discover(
   { issuer, clientId, secretFile }: OpenIdProvider,
-  answers: 'code' | 'id_token',
+  responseType: 'code' | 'id_token',
 ): Promise<client.Configuration> {
   const secret = secretFile === undefined ? undefined : (await readFile(secretFile, 'utf8')).trim();
   const authentication = secret === undefined ? client.None() : client.ClientSecretPost(secret);
   const config = await client.discovery(new URL(issuer), clientId, secret, authentication, {
-    timeout: ANSWER_SECONDS,
-    // The options let plain HTTP pass for this machine alone.
+    timeout: TIMEOUT_SECONDS,
+    // Option validation allows plain HTTP only for issuers on the loopback interface.
     execute: issuer.startsWith('http:') ? [client.allowInsecureRequests] : [],
   });
-  if (answers === 'id_token') client.useIdTokenResponseType(config);
+  if (responseType === 'id_token') client.useIdTokenResponseType(config);
   return config;
 }
 
 function claimsOf(provider: string, claims: client.IDToken | undefined, idToken: string | undefined): Claims {
-  if (claims === undefined || idToken === undefined) throw new Error('it says nothing of who signed in');
+  if (claims === undefined || idToken === undefined) throw new Error('the provider returned no ID token');
   const { iss: issuer, sub: subject, email, email_verified: verified, preferred_username, name } = claims;
   const text = (value: unknown) => (typeof value === 'string' && value.length <= 255 ? value : '');
   return {

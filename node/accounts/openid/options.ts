@@ -1,7 +1,7 @@
-/** What the option `openid.providers` takes. */
+/** Schema of the `openid.providers` option. */
 import { z } from 'zod';
 
-/** Plain HTTP on this machine alone, for trying out: everywhere else somebody between could say who one is. */
+/** Whether the issuer uses HTTPS or is on the loopback interface. Otherwise an interceptor could forge identities. */
 function isSafeIssuer(text: string): boolean {
   const { protocol, hostname } = new URL(text);
   return protocol === 'https:' || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
@@ -17,12 +17,12 @@ export const openIdProviders = z
         .max(1024)
         .refine(isSafeIssuer, 'must begin with https://'),
       clientId: z.string().min(1).max(1024),
-      /** A file with the client's secret. Left out: a public client, by PKCE alone. */
+      /** Path of a file with the client secret. Omit it for a public client that relies on PKCE. */
       secretFile: z.string().min(1).optional(),
       scopes: z.string().max(1024).default('openid email profile'),
       icon: z.url().max(1024).optional(),
     }),
   )
   .max(50)
-  .refine((list) => new Set(list.map(({ id }) => id)).size === list.length, 'has an id twice');
+  .refine((list) => new Set(list.map(({ id }) => id)).size === list.length, 'contains a duplicate id');
 export type OpenIdProvider = z.output<typeof openIdProviders>[number];

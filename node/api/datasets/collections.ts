@@ -1,4 +1,4 @@
-/** /api/dataset_collections */
+/** Routes for creating, reading and updating collections: /api/dataset_collections. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -30,7 +30,9 @@ interface ElementBody {
   element_identifiers?: ElementBody[] | null | undefined;
 }
 
-/** `depth`: levels that may be within. A schema that calls itself would follow a request as deep as it likes. */
+/**
+ * Builds the schema of a collection element with at most `depth` nested levels. A recursive schema would be unbounded.
+ */
 function elementSchema(depth: number): z.ZodType<ElementBody> {
   return z.object({
     name: z.string().max(1024),
@@ -57,14 +59,14 @@ export const newCollection = z.object({
   rows: sampleSheet.shape.rows.nullish(),
 });
 
-/** Scripts may leave the name out. */
+/** Default name for a collection created without one. */
 const UNNAMED = 'Unnamed collection';
 
 const showQuery = z.object({ view: z.enum(['collection', 'element', 'element-reference']).optional() });
 const contentsQuery = z.object(paging);
 
-type Making = 'histories' | 'collections' | 'libraries';
-type Uses = Making | 'toolbox';
+type CreationUses = 'histories' | 'collections' | 'libraries';
+type Uses = CreationUses | 'toolbox';
 
 export const collectionRoutes: Routes<Uses> = (app, deps) => {
   const { collections } = deps;
@@ -84,14 +86,14 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
     updateCollection(deps, requireHistory(request), entityIdParam(request.params), request.body),
   );
 
-  // The second id is that of an inner collection, or of the collection itself.
+  // `:parent` is the id of a nested collection, or of the collection itself.
   app.get('/api/dataset_collections/:id/contents/:parent', async (request) => {
     const { limit, offset = 0 } = parse(contentsQuery, request.query);
     const { view, facts: whole } = await readable(request);
     const outer = whole.id;
     const parent = entityIdParam(request.params, 'parent');
     const facts = parent === outer ? whole : collections.within(view, outer, parent);
-    // What is in inner ones is asked for when somebody opens them.
+    // Omit the elements of nested collections; the client requests them when the user opens one.
     const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
     return new LongList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
   });
@@ -109,7 +111,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
     };
   });
 
-  // Those that all elements can be converted by.
+  // Lists the converters that apply to every element of the collection.
   app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
     const { extensions } = await collections.read(requireHistory(request).view, entityIdParam(request.params));
     const [first = [], ...others] = extensions.map((extension) =>
@@ -139,19 +141,25 @@ const collectionChange = z.object({
   visible: flag.nullish(),
 });
 
-/** Errors: those of `Collections.update`. */
+/**
+ * Applies an update request to a collection and returns its details.
+ * @throws the errors of `Collections.update`
+ */
 export async function updateCollection(
   { collections }: Pick<ApiDeps, 'collections'>,
   { account, view }: ReturnType<typeof requireHistory>,
   id: string,
   body: unknown,
 ) {
-  const said = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
-  const facts = await collections.update(account, id, Object.fromEntries(said));
+  const changes = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
+  const facts = await collections.update(account, id, Object.fromEntries(changes));
   return longCollection(collections, view, facts);
 }
 
-/** One of the caller's, or of a history that she may read. Errors: `histories/not-accessible`, those of `Collections.get`. */
+/**
+ * Loads the collection in the request path, if the caller owns it or may read its history.
+ * @throws `histories/not-accessible` and the errors of `Collections.get`
+ */
 export async function readableCollection(
   { histories, collections }: Pick<ApiDeps, 'histories' | 'collections'>,
   request: FastifyRequest,
@@ -162,22 +170,22 @@ export async function readableCollection(
 }
 
 export async function createCollection(
-  deps: Pick<ApiDeps, Making>,
+  deps: Pick<ApiDeps, CreationUses>,
   caller: ReturnType<typeof requireHistory>,
   body: z.output<typeof newCollection>,
 ) {
   const { histories, collections, libraries } = deps;
   const history = await histories.target(caller.view, body.history_id);
   const copies = new Map<string, string>();
-  for (const id of datasetsNamed(body.element_identifiers, 'ldda')) {
+  for (const id of collectDatasetIds(body.element_identifiers, 'ldda')) {
     const place = await libraries.dataset(caller, id);
     const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history.id);
     if (copy) copies.set(id, copy.id);
   }
   const facts = await collections.create(caller.account, {
     history: history.id,
-    ...described(body, copies),
-    // Galaxy copies by default; BioBlend and the client tell elements by their ids, and so say what they want.
+    ...toCollectionSpec(body, copies),
+    // Galaxy copies elements by default, but BioBlend and the client identify them by id and set this flag explicitly.
     copyElements: body.copy_elements ?? false,
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
@@ -185,7 +193,7 @@ export async function createCollection(
   return longCollection(collections, caller.view, facts);
 }
 
-/** Galaxy keeps it beside the datasets of a folder and lists it nowhere; whoever made it is told its id. */
+/** Creates a collection in a library folder. As in Galaxy, it appears in no listing; only the response has its id. */
 export async function createLibraryCollection(
   { collections, libraries, datasets }: Pick<ApiDeps, 'collections' | 'libraries' | 'datasets'>,
   caller: ReturnType<typeof requireHistory>,
@@ -194,22 +202,22 @@ export async function createLibraryCollection(
 ) {
   const copies = new Map<string, string>();
   const copy = async (id: string, view: AccountView) => {
-    const [made] = await libraries.addCopies(place, [{ view, record: datasets.get(view, id).record }], '');
-    if (made) copies.set(id, made.id);
+    const [created] = await libraries.addCopies(place, [{ view, record: datasets.get(view, id).record }], '');
+    if (created) copies.set(id, created.id);
   };
-  // The library is its owner's, and an id would name a collection of hers: what the caller means is written out.
+  // Expand the caller's collection ids, which would otherwise be resolved in the library owner's account.
   const inner = (id: string) => {
     const facts = collections.get(caller.view, id);
     return { type: facts.record.collectionType, elements: collections.elements(caller.view, facts) };
   };
-  const elements = body.element_identifiers.map((one) => writtenOut(one, inner));
-  for (const id of datasetsNamed(elements, 'hda')) await copy(id, caller.view);
-  for (const id of datasetsNamed(elements, 'ldda')) {
+  const elements = body.element_identifiers.map((one) => expandCollectionRefs(one, inner));
+  for (const id of collectDatasetIds(elements, 'hda')) await copy(id, caller.view);
+  for (const id of collectDatasetIds(elements, 'ldda')) {
     const { view } = await libraries.dataset(caller, id);
     if (place.view.get('dataset', id)) copies.set(id, id);
     else await copy(id, view);
   }
-  const named = described({ ...body, element_identifiers: elements }, copies);
+  const named = toCollectionSpec({ ...body, element_identifiers: elements }, copies);
   const wanted = { history: place.folder.id, ...named, copyElements: false, hideSource: false };
   const facts = await collections
     .through(libraries.writer.adding(place.view, place.adder))
@@ -217,7 +225,7 @@ export async function createLibraryCollection(
   return longCollection(collections, place.view, facts);
 }
 
-function described(body: z.output<typeof newCollection>, copies: ReadonlyMap<string, string>) {
+function toCollectionSpec(body: z.output<typeof newCollection>, copies: ReadonlyMap<string, string>) {
   return {
     name: body.name || UNNAMED,
     type: body.collection_type,
@@ -230,14 +238,14 @@ function described(body: z.output<typeof newCollection>, copies: ReadonlyMap<str
   };
 }
 
-/** Every collection that is named by its id as what is in it. */
-function writtenOut(
+/** Recursively replaces references to existing collections with their elements. */
+function expandCollectionRefs(
   one: ElementBody,
   inner: (id: string) => { type: string; elements: readonly ElementFacts[] },
 ): ElementBody {
   const { name, src, id, element_identifiers: elements } = one;
   if (src === 'new_collection')
-    return { ...one, element_identifiers: elements?.map((each) => writtenOut(each, inner)) };
+    return { ...one, element_identifiers: elements?.map((each) => expandCollectionRefs(each, inner)) };
   if (src !== 'hdca' || !id) return one;
   const nested = (type: string, list: readonly ElementFacts[]): Omit<ElementBody, 'name'> => ({
     src: 'new_collection',
@@ -251,21 +259,21 @@ function writtenOut(
   return { name, ...nested(type, within) };
 }
 
-function datasetsNamed(elements: readonly ElementBody[], from: 'hda' | 'ldda'): string[] {
+function collectDatasetIds(elements: readonly ElementBody[], from: 'hda' | 'ldda'): string[] {
   const found = elements.flatMap(({ src, id, element_identifiers: inner }) => [
     ...(src === from && id ? [id] : []),
-    ...datasetsNamed(inner ?? [], from),
+    ...collectDatasetIds(inner ?? [], from),
   ]);
   return [...new Set(found)];
 }
 
-/** `copies`: what stands in the place of a dataset. */
+/** Converts a request element to a `NewElement`. `copies` maps dataset ids to the ids of copies to use instead. */
 function newElement(
   { name, src, id, tags, collection_type: type, element_identifiers: inner }: ElementBody,
   copies: ReadonlyMap<string, string>,
 ): NewElement {
   const missing = (field: string) =>
-    apiErrors('bad-parameter', { parameter: `element_identifiers ("${name}")`, reason: `needs its ${field}` });
+    apiErrors('bad-parameter', { parameter: `element_identifiers ("${name}")`, reason: `is missing its ${field}` });
   switch (src) {
     case 'hda':
     case 'ldda':

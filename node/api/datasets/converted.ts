@@ -1,6 +1,6 @@
 /**
- * /api/datasets/{id}/converted: a dataset in other datatypes. One that is asked for and not there is made by a job of the
- * converter; it stands hidden in the dataset's history, as what a tool needed converted does.
+ * Routes for datatype conversions: /api/datasets/{id}/converted. A missing conversion is created by a converter job as
+ * a hidden dataset in the same history, like an implicit conversion for a tool.
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -30,7 +30,7 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/converted', async (request) => {
     const { view, facts } = await source(request);
-    const readable = (await conversions(deps, view, facts)).filter(({ record }) =>
+    const readable = (await listConversions(deps, view, facts)).filter(({ record }) =>
       histories.items.mayRead(request.caller, view, record),
     );
     return Object.fromEntries(readable.map(({ extension, id }) => [extension, id]));
@@ -40,30 +40,30 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
     const { view, facts } = await source(request);
     const wanted = parse(z.object(shape), request.query);
     const { ext } = request.params as { ext: string };
-    // Before anything is waited for, so that two who ask at a time ask for the same job.
+    // Derive the job id before any await, so that concurrent requests share one job.
     const job = nextJobId(view, facts.id, ext);
-    const known = (await conversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
+    const known = (await listConversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
     const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
     if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
     return chooseItemKeys(found, () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
   });
 };
 
-/** What converters made of it, or are making, and nobody has deleted; the newest last. */
-async function conversions(
+/** Lists the finished and pending conversions of a dataset, oldest first, omitting deleted and failed ones. */
+async function listConversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
   { id, extension }: DatasetFacts,
 ): Promise<DatasetFacts[]> {
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
-  const isOfIt = ({ inputs, cancelled }: JobRecord) =>
+  const usesDataset = ({ inputs, cancelled }: JobRecord) =>
     !cancelled &&
     Object.values(inputs)
       .flat()
       .some((one) => one.id === id);
-  return (await jobsOfTools(view, tools, isOfIt)).reverse().flatMap(({ outputs }) => {
-    const made = datasets.find(view, Object.values(outputs)[0] ?? '');
-    return made && !made.deleted && made.state !== 'error' ? [made] : [];
+  return (await jobsOfTools(view, tools, usesDataset)).reverse().flatMap(({ outputs }) => {
+    const output = datasets.find(view, Object.values(outputs)[0] ?? '');
+    return output && !output.deleted && output.state !== 'error' ? [output] : [];
   });
 }
 
@@ -82,16 +82,18 @@ async function convert(
   { to, job }: { to: string; job: string },
 ): Promise<DatasetFacts> {
   const { id, record, genomeBuild } = facts;
-  const ways = toolbox.convertersOf?.(facts.extension) ?? [];
-  const way = ways.find((one) => one.to === to);
-  const tool = way && toolbox.tool(way.tool);
+  const converters = toolbox.convertersOf?.(facts.extension) ?? [];
+  const converter = converters.find((one) => one.to === to);
+  const tool = converter && toolbox.tool(converter.tool);
   if (tool === undefined) {
     const others =
-      ways.length > 0 ? `what can be had: ${ways.map((one) => one.to).join(', ')}` : 'nothing can be made of it';
-    const reason = `cannot be made of a dataset of the datatype ${facts.extension}: ${others}`;
+      converters.length > 0
+        ? `the available conversions are ${converters.map((one) => one.to).join(', ')}`
+        : 'no converters are available';
+    const reason = `cannot be produced from a ${facts.extension} dataset: ${others}`;
     throw apiErrors('bad-parameter', { parameter: `The datatype ${to.slice(0, 64)}`, reason });
   }
-  // It would stand in the owner's history, and count for her.
+  // Only the owner may convert, because the result is added to the owner's history and disk usage.
   if (caller.account !== view.account) throw apiErrors('not-owner', { what: 'dataset' });
   if (facts.purged) throw datasetErrors('purged', { name: record.name });
   if (facts.content === undefined) throw datasetErrors('not-ready', { name: record.name, state: facts.state });

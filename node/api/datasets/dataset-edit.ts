@@ -1,9 +1,7 @@
 /**
- * /dataset/get_edit and /dataset/set_edit: the client's page "Edit Dataset Attributes", which is older than Galaxy's API.
- *
- * The page shows what `{message, status}` says and nothing of an answer that is an error: to it all of these read "Unable to
- * save dataset attributes". So a wish that is refused is answered with 200 and `danger`; what is no wish of hers (an id of
- * nothing, a call that the page does not make) is an error as everywhere.
+ * Legacy routes behind the client's "Edit Dataset Attributes" page: /dataset/get_edit and /dataset/set_edit.
+ * The page displays `{message, status}`, but shows any HTTP error as "Unable to save dataset attributes". A rejected
+ * edit therefore returns 200 with status `danger`. An unknown id or a malformed request is a normal error.
  */
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -33,7 +31,7 @@ const attributesForm = z.looseObject({
 });
 const datatypeForm = z.object({ datatype: one(z.string().min(1).max(255)) });
 
-interface Said {
+interface EditResponse {
   message: string;
   status: 'success' | 'info' | 'danger';
 }
@@ -46,20 +44,21 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/dataset/get_edit', async (request) => {
     const { view } = requireHistory(request);
-    const facts = editable(datasets.get(view, parse(editQuery, request.query).dataset_id));
+    const facts = requireEditable(datasets.get(view, parse(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = permissionInputs(deps.accounts, view, current);
     return datasetForms(facts, datatypes, genomeBuilds(view, deps.tables), permissions);
   });
 
-  app.put('/dataset/set_edit', async (request): Promise<Said> => {
+  app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {
     const caller = requireHistory(request);
     const form = parse(editBody, request.body);
     const facts = datasets.get(caller.view, form.dataset_id);
     try {
-      return await edit(deps, caller, editable(facts), form);
+      return await edit(deps, caller, requireEditable(facts), form);
     } catch (error) {
-      if (isDomainError(error) && isRefusal(error.code)) return { message: describeError(error), status: 'danger' };
+      if (isDomainError(error) && isEditRejection(error.code))
+        return { message: describeError(error), status: 'danger' };
       throw error;
     }
   });
@@ -72,7 +71,7 @@ function edit(
   form: Form,
 ) {
   const { account } = caller;
-  const operations: Record<Form['operation'], () => Promise<Said> | Said> = {
+  const operations: Record<Form['operation'], () => Promise<EditResponse> | EditResponse> = {
     async attributes() {
       const change = attributesChange(facts, form, datatypes);
       if (Object.keys(change).length === 0) return { message: 'There was nothing to change.', status: 'info' };
@@ -81,7 +80,7 @@ function edit(
     },
     async autodetect() {
       await datasets.detectMetadata(account, facts.id);
-      return success('The attributes of the datatype were read from the dataset again.');
+      return success("The dataset's attributes were auto-detected from its content.");
     },
     async datatype() {
       const { datatype } = parse(datatypeForm, form);
@@ -93,7 +92,7 @@ function edit(
     },
     async datatype_detect() {
       const { extension } = await datasets.detectDatatype(account, facts.id);
-      if (extension === facts.extension) return success(`The type was detected: it is ${extension}, as it was.`);
+      if (extension === facts.extension) return success(`The detected type is ${extension}, so nothing was changed.`);
       return success(`The type was detected and changed to ${extension}.`);
     },
     conversion: () => ({ message: NO_CONVERSION, status: 'danger' }),
@@ -107,7 +106,7 @@ function edit(
   return operations[form.operation]();
 }
 
-/** Only what differs from what is so already: what is saved stands against what a later look at the bytes would say. */
+/** Returns only the attributes that the form changed, because saved values override later auto-detection. */
 function attributesChange(facts: DatasetFacts, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
   const { name, info, annotation, dbkey } = parse(attributesForm, form);
   const { change: metadata, problem } = attributeChange(facts, attributesOf(facts.extension, datatypes), form);
@@ -122,16 +121,16 @@ function attributesChange(facts: DatasetFacts, form: Form, datatypes: ApiDeps['d
   };
 }
 
-function editable(facts: DatasetFacts): DatasetFacts {
+function requireEditable(facts: DatasetFacts): DatasetFacts {
   if (facts.purged) throw datasetErrors('is-purged', { name: facts.record.name });
   return facts;
 }
 
-function success(message: string): Said {
+function success(message: string): EditResponse {
   return { message, status: 'success' };
 }
 
-/** Whether her wish was refused, and not the call. */
-function isRefusal(code: string): boolean {
+/** Whether the error code rejects the user's edit, and so should be shown in the form instead of as an HTTP error. */
+function isEditRejection(code: string): boolean {
   return code === 'api/bad-parameter' || (code.startsWith('datasets/') && code !== 'datasets/not-found');
 }

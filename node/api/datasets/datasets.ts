@@ -1,4 +1,4 @@
-/** /api/datasets */
+/** Routes for listing, reading, updating and deleting datasets: /api/datasets. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -37,7 +37,7 @@ const showQuery = z.object({
   data_type: z.string().max(100).optional(),
 });
 
-/** What a client may change of a dataset, by any of Galaxy's names for it. */
+/** Schema of a dataset update, accepting all of Galaxy's aliases for each field. */
 export const datasetChange = z.object({
   name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
   annotation: z.string().overwrite(originalText).max(65_535).nullish(),
@@ -70,7 +70,7 @@ const hashRequest = z.object({
 });
 
 const TEXT_BYTES_MAX = 1_000_000;
-/** A small file's checksum is known when its request is answered; others are asked after at /api/tasks. */
+/** How long a hash request waits for the checksum. For larger files the client polls /api/tasks. */
 const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
@@ -110,13 +110,16 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     const body = parse(batchDeletion, request.body);
     const own = body.datasets.filter(({ src }) => src === 'hda').map(({ id }) => id);
     const result = await datasets.deleteAll(account, own, { purge: body.purge ?? false });
-    // An id of a library is no id of a history, even where the two read alike.
+    // Never treat a library dataset's id as a history dataset's id, even if the two are equal.
     const others = body.datasets.filter(({ src }) => src !== 'hda');
     return {
       success_count: result.successes,
       errors: [
         ...result.errors.map(({ item, message }) => ({ dataset: { id: item.id, src: 'hda' }, error_message: message })),
-        ...others.map((dataset) => ({ dataset, error_message: 'There are no library datasets on this node.' })),
+        ...others.map((dataset) => ({
+          dataset,
+          error_message: 'Library datasets cannot be deleted through this endpoint.',
+        })),
       ],
     };
   });
@@ -152,7 +155,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
 
   app.get('/api/datasets/:id/storage', async (request) => {
     const { view, facts: dataset } = await facts(request);
-    // The client shows the reader's own quota, or else says that there is none.
+    // Report whether the reader has a quota, because the client's storage panel shows the reader's own.
     const hasQuota =
       request.caller.view !== undefined && deps.accounts.usage.limitOf(request.caller.view) !== undefined;
     return storageDetails(dataset, await deps.userCopies?.storage(view, dataset.record), hasQuota);
@@ -196,29 +199,29 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
     requireHistory(request);
     const { hash_function: name, extra_files_path: path } = parse(hashRequest, request.body);
     const { view, facts: found } = await facts(request);
-    const wish = { algorithm: name ?? 'md5', ...(path ? { path } : {}) };
-    const task = await deps.checksums.ask(view, found, wish, CHECKSUM_WAIT_MS);
+    const hashOptions = { algorithm: name ?? 'md5', ...(path ? { path } : {}) };
+    const task = await deps.checksums.ask(view, found, hashOptions, CHECKSUM_WAIT_MS);
     return { id: task.id, ignored: false, name: 'compute_dataset_hash', queue: '' };
   });
 
-  // Its collection, when Galaxy's client follows an element.
+  // Lists the collections that contain the dataset. Galaxy's client uses this to navigate from an element.
   app.get('/api/datasets/:id/collections', async (request) => {
     const { view, facts: found } = await facts(request);
     const holding = await collections.holding(view, found.id);
-    // Who may read one dataset is not shown what lies beside it.
+    // Access to one dataset does not grant access to the other elements of its collections.
     const shown = holding.filter(({ record }) => histories.items.mayReadAround(request.caller, view, record));
     return new LongList(shown, (collection) => longCollection(collections, view, collection));
   });
 };
 
-/** Whether there is something to look at, as visualisations ask it. */
+/** Maps a dataset state to the data availability value that visualisations expect. */
 function dataState(state: DatasetFacts['state']): string {
   if (state === 'ok') return 'data';
   if (state === 'error' || state === 'failed_metadata') return 'error';
   return ['empty', 'discarded'].includes(state) ? 'no data' : 'pending';
 }
 
-/** Whether a job that has not ended reads it. */
+/** Whether the dataset is an input of an unfinished job. */
 function isInUse(view: AccountView, id: string, jobs: Pick<ApiDeps['jobs'], 'local'>): boolean {
   for (const record of view.openJobs()) {
     const isDone = TERMINAL.has(stateOf({ record, local: jobs.local(record.id) }));

@@ -1,4 +1,4 @@
-/** /api/datatypes: what kinds of data there are and which is a kind of which. */
+/** Routes for datatypes, their class hierarchy and their converters: /api/datatypes. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance } from 'fastify';
@@ -22,18 +22,18 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
 
   app.get('/api/datatypes', async (request): Promise<string[] | Details[]> => {
     const query = parse(listQuery, request.query);
-    const shown = choose(datatypes, query.upload_only);
+    const shown = listDatatypes(datatypes, query.upload_only);
     return query.extension_only ? shown.map((datatype) => datatype.extension) : shown.map(details);
   });
   app.get('/api/datatypes/mapping', async () => mapping(datatypes));
   app.get('/api/datatypes/types_and_mapping', async (request): Promise<Schemas['DatatypesCombinedMap']> => {
     const query = parse(mappingQuery, request.query);
     return {
-      datatypes: choose(datatypes, query.upload_only).map((datatype) => datatype.extension),
+      datatypes: listDatatypes(datatypes, query.upload_only).map((datatype) => datatype.extension),
       datatypes_mapping: mapping(datatypes),
     };
   });
-  // Galaxy names the classes that sniff, in the order tried. Ours are tried most special first.
+  // Galaxy lists the sniffer classes in the order they are tried. This node tries the most specific first.
   app.get('/api/datatypes/sniffers', async () => unique(datatypes.all().map((datatype) => datatype.className)));
   app.get('/api/datatypes/converters', async (): Promise<Schemas['DatatypeConverter'][]> => {
     const from = (source: string) =>
@@ -61,14 +61,14 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
     );
   }
 
-  app.get('/api/datatypes/:datatype', async (request) => details(known(datatypes, request.params)));
+  app.get('/api/datatypes/:datatype', async (request) => details(requireDatatype(datatypes, request.params)));
   app.get('/api/datatypes/:datatype/visualizations', async (request) => {
-    known(datatypes, request.params);
+    requireDatatype(datatypes, request.params);
     return [];
   });
 }
 
-function choose(datatypes: Datatypes, uploadOnly: boolean): Datatype[] {
+function listDatatypes(datatypes: Datatypes, uploadOnly: boolean): Datatype[] {
   const shown = datatypes.all().filter((datatype) => !uploadOnly || datatype.displayInUpload);
   return shown.sort((a, b) => (a.extension < b.extension ? -1 : 1));
 }
@@ -95,7 +95,7 @@ function details(datatype: Datatype): Details {
   };
 }
 
-/** Galaxy's client asks "is this class a kind of that one", by class names. */
+/** Builds the map of datatype classes to their superclasses, which Galaxy's client uses for subtype checks. */
 function mapping(datatypes: Datatypes): Mapping {
   const extToClass: Mapping['ext_to_class_name'] = {};
   const classes: Mapping['class_to_classes'] = {};
@@ -111,7 +111,7 @@ function mapping(datatypes: Datatypes): Mapping {
   return { ext_to_class_name: extToClass, class_to_classes: classes };
 }
 
-function known(datatypes: Datatypes, params: unknown): Datatype {
+function requireDatatype(datatypes: Datatypes, params: unknown): Datatype {
   const { datatype } = params as { datatype: string };
   const found = datatypes.get(datatype);
   if (!found) throw apiErrors('no-such', { what: 'datatype', id: datatype });

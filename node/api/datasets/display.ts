@@ -1,9 +1,7 @@
 /**
- * The bytes of a dataset: /datasets/{id}/display and its API forms.
- *
- * A dataset is foreign content in our origin. It is sent with `nosniff` and a sandboxing Content-Security-Policy, so
- * that an HTML page or SVG in a dataset runs no script and reads nothing of the user's; types that a browser would run
- * or render as a document of ours stay plain.
+ * Routes that serve a dataset's content: /datasets/{id}/display and its API equivalents.
+ * Datasets are untrusted content on this origin. They are sent with `nosniff` and a sandboxing Content-Security-Policy,
+ * so HTML or SVG cannot run scripts or read user data. Script and style types are sent as plain text.
  */
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -26,20 +24,22 @@ const displayQuery = z.object({
   ck_size: z.coerce.number().int().positive().optional(),
 });
 
-/** What a preview shows of a text; the rest is one click away. */
+/** Maximum number of bytes in the preview of a text dataset. */
 const PREVIEW_BYTES_MAX = 1_000_000;
 const CHUNK_BYTES_MAX = 1_000_000;
-/** A longer line is shown in parts. */
+/** Maximum length of one line in the table viewer. A longer line is split across chunks. */
 const LINE_BYTES_MAX = 16_000_000;
 const LINE_END = 0x0a;
 
 const SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:";
 
-/** Shown in the browser as what they are; everything else that is not text is offered as a download. */
+/** MIME types that are displayed in the browser. Other types are sent as downloads. */
 const INLINE =
   /^(text\/(plain|html|csv|tab-separated-values)|application\/(json|pdf|xml)|image\/(png|jpeg|gif|bmp|tiff|webp|svg\+xml)|text\/xml)/;
 const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
-/** Our pages may load scripts and styles from this origin, so no dataset is served with such a type. */
+/**
+ * Script and style MIME types. Datasets never get these, because our pages trust scripts and styles from this origin.
+ */
 const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
 type Uses = 'histories' | 'datasets';
@@ -66,18 +66,18 @@ export const displayRoutes: Routes<Uses> = (app, deps) => {
       return display(deps, request, reply, entityIdParam(request.params), file);
     },
   });
-  // An index that was made with the dataset: from the client's list of downloads, and as `meta_files` says.
+  // Serves a dataset's index file. The client's download menu uses one path, and `meta_files` the other.
   for (const path of ['/api/datasets/:id', '/api/histories/:history/contents/:id']) {
     app.get(`${path}/metadata_file`, (request, reply) => metadataFile(deps, request, reply));
   }
-  // Where the client shows an image or the next lines of a table.
+  // Legacy route that the client uses to display images and to page through tables.
   app.get('/dataset/display', (request, reply) => {
     const { dataset_id: id } = parse(z.object({ dataset_id: entityId }), request.query);
     return display(deps, request, reply, id);
   });
 };
 
-/** The content, or a part of it, as its query asks. `named`: one of its extra files. */
+/** Sends a dataset's content, preview, chunk or range, according to the request. `named` selects an extra file. */
 export async function display(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
@@ -91,19 +91,19 @@ export async function display(
   const history = (request.params as { history?: string }).history;
   if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
   const { staysAt, record } = deps.datasets.get(view, id);
-  if (query.preview && staysAt !== undefined) return awayNotice(record.name, staysAt, reply);
+  if (query.preview && staysAt !== undefined) return linkedFileNotice(record.name, staysAt, reply);
   const signal = closedSignal(reply);
   const open = await deps.datasets.open(view, id, { ...(file ? { file } : {}), signal }).catch((error: unknown) => {
     const { status, body, internal } = answerOf(error);
-    // What is broken here is logged as every such error is.
+    // A preview shows expected errors as text. Internal errors are rethrown so that they are logged.
     if (!query.preview || internal || (isDomainError(error) && error.kind === 'moved')) throw error;
     if (status >= 500) reply.code(status);
     return body.err_msg;
   });
   if (typeof open === 'string') return notice(open, reply);
   const attached = query.to_ext !== undefined;
-  foreign(reply);
-  if (query.offset !== undefined) return chunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
+  setSandboxHeaders(reply);
+  if (query.offset !== undefined) return readChunk(open, query.offset, query.ck_size ?? CHUNK_BYTES_MAX);
   const type = contentType(open.mimetype, query.raw ?? false);
   if (query.preview && !attached) {
     if (!TEXTUAL.test(open.mimetype) && !INLINE.test(open.mimetype)) return binaryNotice(open, reply);
@@ -125,7 +125,7 @@ export async function display(
     reply.code(416).header('content-range', `bytes */${open.size}`).removeHeader('content-disposition');
     return reply
       .type('application/json')
-      .send(refusalBody(416, `The range begins after the end, at ${open.size} bytes.`));
+      .send(refusalBody(416, `The requested range starts beyond the end of the file, which has ${open.size} bytes.`));
   }
   if (range) reply.header('content-range', `bytes ${range.start}-${range.end - 1}/${open.size}`);
   return send(request, reply, open, type, range ?? { start: 0, end: open.size }, range ? 206 : 200);
@@ -138,13 +138,13 @@ async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, 
   const history = (request.params as { history?: string }).history;
   if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
   const open = await deps.datasets.open(view, id, { file, signal: closedSignal(reply) });
-  foreign(reply);
+  setSandboxHeaders(reply);
   reply.header('content-disposition', disposition(open, 'attachment', undefined));
   return send(request, reply, open, open.mimetype, { start: 0, end: open.size }, 200);
 }
 
-/** What keeps a dataset from acting as a page of ours. */
-function foreign(reply: FastifyReply): void {
+/** Sets the headers that stop untrusted dataset content from running as a page of this origin. */
+function setSandboxHeaders(reply: FastifyReply): void {
   reply.header('content-security-policy', SANDBOX);
   reply.header('x-content-type-options', 'nosniff');
   reply.header('cache-control', 'private, no-cache');
@@ -166,8 +166,8 @@ function send(
   return reply.send(Readable.from(open.stream(range), { objectMode: false, highWaterMark: 256 * 1024 }));
 }
 
-/** A piece of a table for the client's viewer: the whole lines that fit, and at least one, however long. */
-async function chunk(open: OpenDataset, offset: number, sizeMax: number): Promise<object> {
+/** Reads a chunk for the client's table viewer: as many whole lines as fit, and at least one. */
+async function readChunk(open: OpenDataset, offset: number, sizeMax: number): Promise<object> {
   const start = Math.min(offset, open.size);
   const end = Math.min(start + Math.min(sizeMax, CHUNK_BYTES_MAX), open.size);
   let bytes = end > start ? await untilLineEnd(open, start, end, false) : Buffer.alloc(0);
@@ -182,7 +182,7 @@ async function chunk(open: OpenDataset, offset: number, sizeMax: number): Promis
   return { ck_data: decodeText(bytes), offset: start + bytes.length, data_line_offset: 0 };
 }
 
-/** The bytes from `start` to `end`; `stops`: no more than to the end of the first line. */
+/** Reads the bytes from `start` to `end`. With `stops`, reading ends after the first newline. */
 async function untilLineEnd(open: OpenDataset, start: number, end: number, stops: boolean): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for await (const part of open.stream({ start, end })) {
@@ -196,22 +196,22 @@ async function untilLineEnd(open: OpenDataset, start: number, end: number, stops
 function binaryNotice(open: OpenDataset, reply: FastifyReply): string {
   reply.type('text/plain; charset=utf-8');
   return (
-    `This dataset holds ${open.facts.extension} data of ${niceSize(open.size)}, which cannot be shown as text.\n` +
+    `This dataset contains ${niceSize(open.size)} of ${open.facts.extension} data, which cannot be shown as text.\n` +
     'Download it, or use a tool that reads it.\n'
   );
 }
 
-function awayNotice(name: string, staysAt: string, reply: FastifyReply): string {
+function linkedFileNotice(name: string, staysAt: string, reply: FastifyReply): string {
   return notice(
-    `The data of "${name}" stays at ${staysAt}: it is a file there that was linked, not copied.\n` +
-      'It can be read, and tools can run on it, there.',
+    `"${name}" is linked to a file at ${staysAt} and was not copied to this node.\n` +
+      'You can view it and run tools on it only at that node.',
     reply,
   );
 }
 
-/** The client frames a preview, whatever state the dataset is in: there a reader wants words, not JSON. */
+/** Returns a plain-text message for the client's preview frame, where a JSON error would be unreadable. */
 function notice(text: string, reply: FastifyReply): string {
-  foreign(reply);
+  setSandboxHeaders(reply);
   reply.type('text/plain; charset=utf-8');
   return `${text}\n`;
 }
@@ -221,7 +221,7 @@ function contentType(mimetype: string, raw: boolean): string {
   return TEXTUAL.test(mimetype) && !mimetype.includes('charset') ? `${mimetype}; charset=utf-8` : mimetype;
 }
 
-/** `Galaxy3-[name].ext`, as Galaxy names downloads. */
+/** Builds a Content-Disposition header with Galaxy's download name, such as `Galaxy3-[name].ext`. */
 export function disposition(open: OpenDataset, kind: 'inline' | 'attachment', toExt: string | undefined): string {
   const { facts, file } = open;
   const extension = toExt && /^[\w.+-]+$/.test(toExt) && toExt !== 'data' ? toExt : facts.extension;
@@ -232,10 +232,10 @@ export function disposition(open: OpenDataset, kind: 'inline' | 'attachment', to
   return attachment(name, kind);
 }
 
-/** The plain form first, because BioBlend reads only that. */
+/** Builds a Content-Disposition header. The ASCII `filename` comes first, because BioBlend reads only that. */
 export function attachment(name: string, kind: 'inline' | 'attachment' = 'attachment'): string {
   const plain = name.replace(/[^\x20-\x7e]|["\\/%;:*?<>|']/g, '_').slice(0, 200);
-  // By way of bytes: half a character would make encodeURIComponent throw.
+  // Round-trip through UTF-8, because a lone surrogate would make `encodeURIComponent` throw.
   const whole = Buffer.from(name.replace(/[/\\]/g, '_').slice(0, 200)).toString('utf8');
   const encoded = encodeURIComponent(whole).replace(/['()*]/g, hexEscape);
   return `${kind}; filename="${plain}"; filename*=UTF-8''${encoded}`;
@@ -245,7 +245,7 @@ function hexEscape(character: string): string {
   return `%${character.charCodeAt(0).toString(16).toUpperCase()}`;
 }
 
-/** Aborts when the caller has gone away. */
+/** Returns a signal that aborts when the response closes, such as when the client disconnects. */
 export function closedSignal(reply: FastifyReply): AbortSignal {
   const controller = new AbortController();
   reply.raw.once('close', () => controller.abort(new Error('the caller closed the connection')));

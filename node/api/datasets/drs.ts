@@ -1,6 +1,6 @@
 /**
- * Datasets by the Data Repository Service of the GA4GH (version 1.2): with its `drs_id`, any program that speaks it finds
- * a dataset's size, checksums and address. As in Galaxy, none that is restricted is described so, not even to its owner.
+ * GA4GH Data Repository Service (DRS) 1.2: resolves a `drs_id` to a dataset's size, checksums and URL. As in Galaxy,
+ * restricted datasets are not exposed, even to their owners.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -20,11 +20,11 @@ import { display } from './display.js';
 type DrsObject = components['schemas']['DrsObject'];
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'checksums' | 'options';
 
-/** Who asks for a large dataset comes again. */
+/** How long a DRS request waits for a checksum before telling the client to retry. */
 const CHECKSUM_WAIT_MS = 10_000;
 const RETRY_SECONDS = 30;
-/** Galaxy's code for "accepted, ask again". */
-const LATER = 202_001;
+/** Galaxy's error code for "accepted, retry later". */
+const RETRY_LATER_CODE = 202_001;
 
 export const drsRoutes: Routes<Uses> = (app, deps) => {
   const { options } = deps;
@@ -32,19 +32,19 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
   app.get('/ga4gh/drs/v1/service-info', async (request) => {
     const url = requestAddress(request, options.publicUrl);
     const { hostname } = new URL(url);
-    // As a package is named: the host from its end on.
+    // Use reverse domain name notation, unless the host is an IP address.
     const organization = /^[\d.]+$|:/.test(hostname) ? hostname : hostname.split('.').reverse().join('.');
     return {
       id: `${organization}.drs`,
       name: 'Galaxy DRS API',
-      description: 'Datasets of this Galaxy by the Data Repository Service of the GA4GH',
+      description: "Serves this Galaxy's datasets through the GA4GH Data Repository Service",
       organization: { name: organization, url },
       type: { group: 'org.ga4gh', artifact: 'drs', version: '1.2.0' },
       version: `${GALAXY_VERSION.major}.${GALAXY_VERSION.minor}`,
     };
   });
 
-  // The specification has both: a passport travels in the body of a POST. Who calls is known by Galaxy's own means.
+  // The DRS specification also defines POST, for sending a passport. Both methods use Galaxy's own authentication.
   const method = ['GET', 'POST'];
   app.route({ method, url: '/ga4gh/drs/v1/objects/:id', handler: (request, reply) => show(deps, request, reply) });
   app.route({
@@ -52,7 +52,7 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
     url: '/ga4gh/drs/v1/objects/:id/access/:access',
     handler: async (request) => {
       const { access } = request.params as { access: string };
-      // Each object says its address itself.
+      // There are no access ids, because every DRS object includes its download URL.
       throw apiErrors('no-such', { what: 'access', id: access });
     },
   });
@@ -60,12 +60,15 @@ export const drsRoutes: Routes<Uses> = (app, deps) => {
   app.route({
     method: ['GET', 'HEAD'],
     url: '/api/drs_download/:id',
-    handler: async (request, reply) => display(deps, request, reply, (await named(deps, request)).facts.id),
+    handler: async (request, reply) => display(deps, request, reply, (await resolveObject(deps, request)).facts.id),
   });
 };
 
-/** Errors: `datasets/not-found`, `datasets/not-accessible`. */
-async function named(
+/**
+ * Resolves the DRS object id in the request path to a dataset.
+ * @throws `datasets/not-found`, `datasets/not-accessible`
+ */
+async function resolveObject(
   { histories, datasets }: Pick<ApiDeps, 'histories' | 'datasets'>,
   request: FastifyRequest,
 ): Promise<{ id: string; view: AccountView; facts: DatasetFacts }> {
@@ -77,7 +80,7 @@ async function named(
   const wanted = parse(entityId, dataset);
   const view = datasets.held(await histories.holderOf(request.caller, wanted), wanted);
   const facts = datasets.get(view, wanted);
-  // An id of a library is no id of a history, even where the two read alike.
+  // The prefix must match the dataset's location: `ldda` for a library, `hda` for a history.
   if ((libraryAround(view, facts.record.history) !== undefined) !== (kind === 'ldda')) {
     throw datasetErrors('not-found', { id });
   }
@@ -85,7 +88,7 @@ async function named(
 }
 
 async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: FastifyReply) {
-  const { id, view, facts } = await named(deps, request);
+  const { id, view, facts } = await resolveObject(deps, request);
   const { record, purged, size } = facts;
   if (record.access?.length) throw apiErrors('no-such', { what: 'public dataset', id });
   if (purged) throw datasetErrors('purged', { name: record.name });
@@ -94,7 +97,10 @@ async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: F
     const { state, result } = await deps.checksums.ask(view, facts, { algorithm: 'md5' }, CHECKSUM_WAIT_MS);
     if (state === 'STARTED') {
       reply.code(202).header('retry-after', String(RETRY_SECONDS));
-      return { err_msg: 'The checksum of this object is being worked out. Ask again in a moment.', err_code: LATER };
+      return {
+        err_msg: 'The checksum of this object is being computed. Try again in a moment.',
+        err_code: RETRY_LATER_CODE,
+      };
     }
     known = [{ algorithm: 'md5', value: result }];
   }

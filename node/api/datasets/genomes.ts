@@ -1,6 +1,6 @@
 /**
- * /api/genomes: names of genome builds to mark data with: those that the node knows, and what the user added; a dataset may
- * be marked with any other by the API. Sequences are there of what the administrator has installed.
+ * Routes for genome builds (/api/genomes): the node's known builds and the user's custom builds. The API also accepts
+ * any other build name on a dataset. Sequences are available for genomes that an administrator has installed.
  */
 
 import type { FastifyRequest } from 'fastify';
@@ -16,7 +16,7 @@ import { apiErrors } from '../http/errors.js';
 import { parse, whole } from '../http/validation.js';
 import { closedSignal } from './display.js';
 
-/** What a person reads, and the name; her own first. */
+/** Lists genome builds as [label, key] pairs, with the user's custom builds before the node's. */
 export function genomeBuilds(
   view: AccountView | undefined,
   tables?: ToolContext['tables'],
@@ -48,12 +48,12 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
     requireAccount(request);
     const { id } = request.params as { id: string };
     const fasta = installedFasta(tables, id);
-    if (fasta === undefined) throw apiErrors('no-such', { what: 'genome with sequences', id });
+    if (fasta === undefined) throw apiErrors('no-such', { what: 'sequence data for the genome', id });
     return { id, fasta };
   };
-  /** A line of the table may name what is not there. */
+  /** Maps a read failure to "not found", because a data table row may point to a missing file. */
   const missing = (id: string) => (cause: unknown) => {
-    throw apiErrors('no-such', { what: 'file with the sequences of the genome', id }, { cause });
+    throw apiErrors('no-such', { what: 'sequence file for the genome', id }, { cause });
   };
 
   app.get('/api/genomes/:id/indexes', async (request, reply) => {
@@ -69,17 +69,18 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
       throw apiErrors('bad-parameter', { parameter: 'high', reason: `must be at most ${BASES_MAX} bases after low` });
     }
     const sequence = await readSequence(fasta, chrom, { low, high }).catch(missing(id));
-    if (sequence === undefined) throw apiErrors('no-such', { what: `sequence of ${id}`, id: chrom });
+    if (sequence === undefined) throw apiErrors('no-such', { what: `${id} sequence named`, id: chrom });
     return reply.type(PLAIN).send(sequence);
   });
 
   app.get('/api/genomes', async ({ caller }) => genomeBuilds(caller.view, tables));
 
-  // What a genome browser asks: chromosomes from one on, so many at a time.
+  // Returns a page of chromosomes for a genome browser: `num` entries starting at `chrom`.
   app.get('/api/genomes/:id', async ({ caller: { view }, params, query }, reply) => {
     const { id } = params as { id: string };
     const build = view && buildsOf(view).find(({ key }) => key === id);
-    if (view === undefined || build === undefined) throw apiErrors('no-such', { what: 'genome with sequences', id });
+    if (view === undefined || build === undefined)
+      throw apiErrors('no-such', { what: 'sequence data for the genome', id });
     const { num, chrom } = parse(genomeQuery, query);
     const all = await own.chromosomes(view.account, build, closedSignal(reply));
     const first = chrom

@@ -1,4 +1,4 @@
-/** Deferred datasets made real: the upload that was put off, as a new dataset of a history. */
+/** Routes that materialise a deferred dataset by fetching its source into a new dataset in a history. */
 import { z } from 'zod';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { fetchOf } from '../../jobs/submit/deferred.js';
@@ -17,7 +17,7 @@ export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 
     return datasets.facts(view, dataset);
   };
 
-  /** Whoever waits for it asks for the state of a task with the job's id. */
+  /** Submits the fetch job and returns it as a task, whose state the client polls by the job id. */
   const materialize = async (
     caller: Caller & { account: string },
     history: string,

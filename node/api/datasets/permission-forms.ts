@@ -1,7 +1,4 @@
-/**
- * The forms with which Galaxy's client asks who may read datasets: those of a history that will be made in it, and those of
- * histories that a user will make.
- */
+/** Forms for default dataset permissions: for new datasets in a history, and for a user's new histories. */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { requireAccount } from '../http/auth.js';
@@ -46,7 +43,7 @@ export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { hi
   });
 };
 
-/** The two lists of the form; `view`: of who chooses. */
+/** Builds the "manage" and "access" role selectors of a permissions form. `view` is the editing user's account. */
 export function permissionInputs(
   accounts: ApiDeps['accounts'],
   view: AccountView,
@@ -67,25 +64,31 @@ export function permissionInputs(
     input(
       'DATASET_MANAGE_PERMISSIONS',
       'manage permissions',
-      'Users with one of these roles may say who can read a dataset.',
+      'Users with any of these roles can change who may read a dataset.',
       manage?.length ? manage : [view.account],
     ),
     input(
       'DATASET_ACCESS',
       'access',
-      'Users with all of these roles can read a dataset. With no role, only those you share its history with can.',
+      'Users must have all of these roles to read a dataset. If no role is set, only users you share its history with can read it.',
       access ?? [],
     ),
   ];
 }
 
-/** Errors: `api/bad-parameter` for a role that is none of those offered. */
+/**
+ * Parses the roles selected in a permissions form.
+ * @throws `api/bad-parameter` for a role that the form did not offer
+ */
 export function chosenRoles(accounts: ApiDeps['accounts'], view: AccountView, form: unknown) {
   const { DATASET_ACCESS: access, DATASET_MANAGE_PERMISSIONS: manage } = parse(permissionsForm, form);
   const known = new Set(choosableRoles(accounts, view).map(({ id }) => id));
   for (const role of [...(access ?? []), ...(manage ?? [])]) {
     if (known.has(role)) continue;
-    throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+    throw apiErrors('bad-parameter', {
+      parameter: `The role ${role}`,
+      reason: 'is not one of the roles that you can select',
+    });
   }
   return { access: access ?? [], manage: manage ?? [view.account] };
 }

@@ -25,7 +25,7 @@ const rawQuery = z.object({
   provider: z.enum(PROVIDERS).default('dataset-column'),
   offset: count.default(0),
   limit: count.optional(),
-  // So spelt in Galaxy.
+  // The misspelling `indeces` matches Galaxy's API.
   indeces: columns.optional(),
   column_count: count.max(COLUMNS_MAX).optional(),
   column_types: texts.optional(),
@@ -36,8 +36,8 @@ const rawQuery = z.object({
   provide_blank: flag.default(false),
 });
 
-/** Not offered: see data-providers.ts. */
-const REFUSED = ['filters', 'regex_list'] as const;
+/** Query parameters of Galaxy's data providers that are not supported; see data-providers.ts. */
+const UNSUPPORTED_PARAMETERS = ['filters', 'regex_list'] as const;
 
 export async function rawData(
   { datasets }: Pick<ApiDeps, 'datasets'>,
@@ -46,9 +46,9 @@ export async function rawData(
   facts: DatasetFacts,
   request: FastifyRequest,
 ): Promise<{ data: JsonValue[] }> {
-  for (const parameter of REFUSED) {
+  for (const parameter of UNSUPPORTED_PARAMETERS) {
     if ((request.query as Record<string, unknown>)[parameter] === undefined) continue;
-    throw apiErrors('bad-parameter', { parameter, reason: 'is not offered here: filter the dataset with a tool' });
+    throw apiErrors('bad-parameter', { parameter, reason: 'is not supported; filter the dataset with a tool instead' });
   }
   const query = parse(rawQuery, request.query);
   const open = await datasets.open(view, facts.id);

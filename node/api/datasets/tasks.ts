@@ -1,4 +1,4 @@
-/** /api/tasks: how far something is that a request began, for who was told the id of a task. */
+/** Routes for polling the state and result of asynchronous tasks: /api/tasks. */
 import type { FastifyRequest } from 'fastify';
 import { failureOf } from '../../data/datasets/facts.js';
 import { requireHistory } from '../http/auth.js';
@@ -8,12 +8,12 @@ import { entityIdParam } from '../http/validation.js';
 
 interface Task {
   state: 'PENDING' | 'STARTED' | 'SUCCESS' | 'FAILURE';
-  /** Empty while it goes on; of a failure the reason. */
+  /** The task's result or failure reason. Empty while the task is running. */
   result: string;
 }
 
 export const taskRoutes: Routes<'histories' | 'checksums'> = (app, { histories, checksums }) => {
-  /** As in Galaxy, one that nobody knows is one that waits. */
+  /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
     const { view } = requireHistory(request);
     const id = entityIdParam(request.params);

@@ -12,21 +12,21 @@ import type { ApiContext } from '../http/route-file.js';
 import type { Exchange } from './forwarding.js';
 import { hasKeyInUrl, isUnderNetworkName } from './requests.js';
 
-/** `1` asks for direct transfers, and `0` forbids them. */
+/** Request header that enables (`1`) or disables (`0`) transfers that bypass the proxy. */
 const DIRECT_HEADER = 'x-galaxy-direct';
-/** These clients follow a redirect by default and keep their headers. Nothing in a request shows whether curl has `-L`. */
+/** User agents that follow redirects by default and resend their headers. curl is excluded, since it needs `-L`. */
 const FOLLOWING_CLIENTS = /^(python-requests|bioblend|wget)\//i;
 /** Host names that the public DNS does not resolve. */
 const INTERNAL_NAMES = /^[^.]+$|\.(internal|local|localdomain|lan|home\.arpa)$/;
 
 type Deps = Pick<ApiContext, 'options'> & Partial<Pick<ApiContext, 'server'>>;
 
-/** The address at which the client should make this transfer. `bytes` is undefined if the size is not known in advance. */
+/** Returns this node's URL if a transfer should bypass the proxy. `bytes` is undefined if the size is unknown. */
 export function directUrlFor(request: FastifyRequest, { options, server }: Deps, bytes: number | undefined) {
   const url = server?.detour?.()?.routes?.directUrl;
   const bytesMin = options['network.directBytesMin'];
   if (server === undefined || url === undefined || bytesMin === null) return undefined;
-  // The later chunks of an upload under the network's name would reach other machines.
+  // An upload created at the network's host name counts as proxied, because later chunks may reach other machines.
   const isProxied = !isDirect(request) || (request.method === 'POST' && isUnderNetworkName(request, { server }));
   if (!isProxied || (bytes ?? bytesMin) < bytesMin || !canFollow(request)) return undefined;
   const { protocol, hostname } = new URL(url);
@@ -36,8 +36,8 @@ export function directUrlFor(request: FastifyRequest, { options, server }: Deps,
 }
 
 /**
- * A direct upload keeps its address when the account moves. A former home that may not proxy for the account therefore redirects
- * each further chunk to the network's address. Returns whether the request is answered.
+ * Redirects an upload chunk to the network's address if the account has moved and this node may not proxy for it. A
+ * direct upload's URL still points at the former home. Returns whether a response was sent.
  */
 export function redirectChunk({ context, detour: { routes }, request, reply }: Exchange, account: string): boolean {
   const url = context.server.networkUrl?.();
@@ -65,7 +65,9 @@ export function installDirectDownloads(app: FastifyInstance, context: ApiContext
   });
 }
 
-/** A coordinator on the same machine or private network verifies a URL that a client elsewhere cannot use. */
+/**
+ * Whether the client can plausibly reach `hostname`. A URL that the coordinator verified may be loopback or private.
+ */
 function mayReach(client: string, hostname: string): boolean {
   if (isLoopbackHost(hostname)) return isLoopbackHost(client);
   const isInternal = parseAddress(hostname) ? !isPublicAddress(hostname) : INTERNAL_NAMES.test(hostname);

@@ -1,4 +1,4 @@
-/** Sends a request on through the tunnel, and repeats it only when that cannot do anything twice. */
+/** Forwards HTTP requests to other peers through the tunnel, retrying only when no effect can be duplicated. */
 import type { Writable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Whom } from '../../../protocol/calls/detour.js';
@@ -29,15 +29,15 @@ export interface Exchange {
   body: Body;
 }
 
-const AGAIN_MS = 250;
+const RETRY_DELAY_MS = 250;
 
-/** A body that this node has read and not kept. */
+/** Placeholder for a request body that was read without being buffered, and so cannot be forwarded. */
 export const CONSUMED_BODY: Body = { isWhole: false, sendTo: () => {}, stop: () => {}, release: () => {} };
 
-/** Resolves with true when the request is answered, and with false when it is this node's own to answer. */
+/** Forwards a request to the account's home node. Returns true if a response was sent, false to handle it locally. */
 export async function sendToHome(
   exchange: Exchange,
-  whom: Whom,
+  user: Whom,
   isAlwaysProxied: boolean,
   { prefersRelay = false } = {},
 ): Promise<boolean> {
@@ -46,45 +46,56 @@ export async function sendToHome(
   const guide = detour.routes ?? detour.guide;
   const end = clock.monotonic() + ARRIVAL_WAIT_MS;
   // A large body can be sent only once, so it must not go to a former home.
-  if (mayBeLarge(request)) detour.routes?.refresh(whom);
+  if (mayBeLarge(request)) detour.routes?.refresh(user);
   for (let attempt = 0; ; attempt++) {
-    const route = await choose(detour, { whom, client: request.clientAddress, isAlwaysProxied, prefersRelay });
+    const route = await chooseRoute(detour, {
+      whom: user,
+      client: request.clientAddress,
+      isAlwaysProxied,
+      prefersRelay,
+    });
     if (route.to === 'here') {
-      if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange, whom);
+      if (attempt > 0 && request.raw.readableDidRead && request.body === undefined) return relayBack(exchange, user);
       if (route.homeUrl !== undefined) noteHome(request, route.homeUrl);
       return false;
     }
     if (!isDirect(request)) {
-      // A node never passes on what came through the tunnel, so no request goes in circles. Both nodes search again.
-      guide.forget(whom);
+      // Never forward a request that came through the tunnel, to prevent loops. Both nodes look the home up again.
+      guide.forget(user);
       throw homeErrors('moved');
     }
     if (route.to === 'forbidden') return redirectOrThrow(exchange, route.homeUrl, route.error);
     if (isToolRequest(request)) return redirectOrThrow(exchange, route.homeUrl, entranceErrors('interactive-tool'));
     if (!body.isWhole) throw entranceErrors('moving');
     if ((await sendTo(exchange, route.peer)) === 'answered') return true;
-    guide.forget(whom);
+    guide.forget(user);
     if (!body.isWhole || clock.monotonic() >= end) throw entranceErrors('moving');
-    prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(whom) ?? false);
-    if (!prefersRelay || attempt > 0) await sleep(clock, AGAIN_MS);
+    prefersRelay = route.peer !== detour.routes?.coordinator && (detour.routes?.mayRelay(user) ?? false);
+    if (!prefersRelay || attempt > 0) await sleep(clock, RETRY_DELAY_MS);
   }
 }
 
-/** The account has moved here after the body went to another node. Only a new request can be parsed, so the gateway sends one. */
-async function relayBack(exchange: Exchange, whom: Whom): Promise<true> {
+/**
+ * Resends a request through the gateway when the account moved to this node after the body stream was consumed. Only a
+ * new request can be parsed.
+ */
+async function relayBack(exchange: Exchange, user: Whom): Promise<true> {
   const { routes } = exchange.detour;
-  if (routes?.mayRelay(whom) && (await sendTo(exchange, routes.coordinator)) === 'answered') return true;
+  if (routes?.mayRelay(user) && (await sendTo(exchange, routes.coordinator)) === 'answered') return true;
   throw entranceErrors('moving');
 }
 
-/** Makes one attempt. Any result but `answered` means that the request may be sent again. Errors: `detour/broken`, `tunnel/busy`. */
+/**
+ * Proxies the request to a peer once. Any result but `answered` means that a retry is safe.
+ * @throws `detour/broken`, `tunnel/busy`
+ */
 export async function sendTo(exchange: Exchange, peerId: string): Promise<ProxyOutcome['kind']> {
   const { context, detour, request, reply, body } = exchange;
   const isRelay = peerId === detour.routes?.coordinator;
   const target = { peerId, name: isRelay ? 'coordinator' : detour.nameOf(peerId) };
   const proto = isSecure(request, context.options.publicUrl) ? 'https' : 'http';
   const forwarded = { client: request.clientAddress, proto, host: hostOf(request) };
-  // The gateway has waited for a moving account already, so its answer is final.
+  // The gateway has already waited for a moving account, so its response is final.
   const options = { holdMoved: !isRelay, isRelay, body };
   const outcome = await proxy(detour.tunnel, request.raw, reply.raw, target, forwarded, options);
   if (outcome.kind === 'answered' || reply.raw.destroyed) {
@@ -98,7 +109,7 @@ export async function sendTo(exchange: Exchange, peerId: string): Promise<ProxyO
   return outcome.kind;
 }
 
-/** A body that this node has read already. The request's headers are made to fit it. */
+/** Wraps an already read body for forwarding, and updates the request's length headers to match. */
 export function bodyFromText({ raw: { headers } }: FastifyRequest, text: string): Body {
   const bytes = Buffer.from(text);
   delete headers['transfer-encoding'];
@@ -106,8 +117,8 @@ export function bodyFromText({ raw: { headers } }: FastifyRequest, text: string)
   return { isWhole: true, sendTo: (node: Writable) => void node.end(bytes), stop: () => {}, release: () => {} };
 }
 
-/** A program that embeds the server may give it a guide without routes. */
-async function choose({ routes, guide }: DetourLine, query: RouteQuery): Promise<ProxyRoute> {
+/** Chooses the node to serve a request. Falls back to `guide` if an embedding program supplies no `routes`. */
+async function chooseRoute({ routes, guide }: DetourLine, query: RouteQuery): Promise<ProxyRoute> {
   if (routes !== undefined) return routes.choose(query);
   const peer = await guide.wayTo(query.whom, query.client);
   return peer === undefined ? { to: 'here' } : { to: 'peer', peer };
@@ -117,7 +128,7 @@ function mayBeLarge({ headers }: FastifyRequest): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > KEPT_BYTES.eachMax;
 }
 
-/** A browser is sent to the home. A script gets the error, because after a redirect it would keep sending its key here. */
+/** Redirects a browser to the home node. A script gets the error, or it would keep sending its key to this node. */
 function redirectOrThrow({ request, reply }: Exchange, homeUrl: string | undefined, error: Error): true {
   if (homeUrl === undefined || !isPageLoad(request) || hasKeyInUrl(request)) throw error;
   reply.header('cache-control', 'no-store').redirect(homeUrl + localTarget(request.url), 307);

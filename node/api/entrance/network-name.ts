@@ -1,6 +1,7 @@
 /**
- * Requests that reach a node under the network's name. Consecutive requests of one browser may reach different machines, so an
- * entrance keeps no state of its own: it relays to the coordinator whatever depends on the network's cookies or on routing.
+ * Handles requests addressed to the network's shared host name. A browser's consecutive requests may reach different
+ * machines, so an entrance is stateless: it relays requests that depend on network cookies or routing to the
+ * coordinator.
  */
 import type { FastifyRequest } from 'fastify';
 import { MONITOR_PATHS } from '../../../protocol/ops/monitor/monitor.js';
@@ -11,15 +12,18 @@ import { type Exchange, sendTo } from './forwarding.js';
 import { isScript, whose } from './requests.js';
 
 const COORDINATOR_PATHS = /^\/(network|api\/network|operator|peers)([/?]|$)/;
-/** The steps of a sign-in that belong to one particular node, which the coordinator finds. */
+/** Paths of sign-in steps that must reach one particular node, so the coordinator routes them. */
 const SIGN_IN_PATHS = /^\/(galaxy-node\/(enter|hand-off)|authnz)([/?]|$)/;
 const NETWORK_COOKIE = 'galaxy_network';
 
-/** Resolves with true when the request is answered. Errors: `entrance/not-approved`, `entrance/no-coordinator`. */
+/**
+ * Handles a request addressed to the network's host name. Returns whether a response was sent.
+ * @throws `entrance/not-approved`, `entrance/no-coordinator`
+ */
 export async function serveNetworkName(exchange: Exchange): Promise<boolean> {
   const { context, detour, request, reply } = exchange;
   const { routes } = detour;
-  // A load balancer asks each machine about itself.
+  // Never relay monitoring requests, because a load balancer checks each machine individually.
   if (routes === undefined || MONITOR_PATHS.includes(request.routeOptions.url ?? '')) return false;
   if (routes.isEntrance && routes.canRelay && needsCoordinator(exchange)) {
     let outcome = await sendTo(exchange, routes.coordinator);
@@ -32,7 +36,7 @@ export async function serveNetworkName(exchange: Exchange): Promise<boolean> {
   if (!routes.isEntrance && !detour.guide.isNeeded) {
     throw entranceErrors('not-approved', { node: context.identity.name });
   }
-  // Without the coordinator the browser stays under this name, and its session leads to its home.
+  // While the coordinator is down, the browser stays on this host name and is routed by its session.
   const path = request.url.split('?')[0];
   if (path === '/network/signed-out') reply.clearCookie(NETWORK_COOKIE, { path: '/' });
   else if (!['/network/go', '/network/signed-in'].includes(path ?? '')) throw entranceErrors('no-coordinator');

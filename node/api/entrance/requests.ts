@@ -1,4 +1,4 @@
-/** What a node needs to know about a request in order to route it. Nothing here authenticates anybody. */
+/** Extracts the information needed to route a request. These functions do not authenticate the caller. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Whom } from '../../../protocol/calls/detour.js';
@@ -31,7 +31,7 @@ export function isScript(request: FastifyRequest): boolean {
   return request.routeOptions.url === BASIC_AUTH_PATH || keyOf(request) !== undefined;
 }
 
-/** Such a URL is never repeated in a redirect, which would put the key into more logs. */
+/** Whether the URL contains an API key. Such URLs are never redirected, to keep the key out of more logs. */
 export function hasKeyInUrl(request: FastifyRequest): boolean {
   return Boolean((request.query as Record<string, unknown>).key);
 }
@@ -46,12 +46,12 @@ export function isAddressedTo(request: FastifyRequest, url: string | null | unde
   return Boolean(url) && URL.parse(url ?? '')?.host === host.replace(/:(80|443)$/, '');
 }
 
-/** Whether the client has used the network's name, and so has not chosen this node. */
+/** Whether the request is addressed to the network's shared host name rather than to this node's own. */
 export function isUnderNetworkName(request: FastifyRequest, { server }: Pick<ApiContext, 'server'>): boolean {
   return isAddressedTo(request, server.networkUrl?.());
 }
 
-/** Whether this browser would get no answer at the network's name. A request that came under that name proves the opposite. */
+/** Whether the network's address is unreachable for this browser. False if the request arrived at that address. */
 export async function isNetworkNameDead(
   request: FastifyRequest,
   context: Pick<ApiContext, 'server'>,

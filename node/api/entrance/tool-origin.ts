@@ -12,7 +12,7 @@ export function isToolRequest(request: FastifyRequest): boolean {
   return request.routeOptions.url === `${PATH_ROOT}*`;
 }
 
-/** Install it after authentication. */
+/** Redirects or rejects interactive tool requests that arrive on a shared origin. Install after authentication. */
 export function installToolOrigin(app: FastifyInstance, context: ApiContext): void {
   const { options, server } = context;
   app.addHook('onRequest', (request, reply, done) => {
@@ -22,7 +22,7 @@ export function installToolOrigin(app: FastifyInstance, context: ApiContext): vo
     const mayRedirect = isPageLoad(request) && !hasKeyInUrl(request);
     const redirect = (url: string) => void reply.header('cache-control', 'no-store').redirect(url, 307);
     if (isUnderToolsName(request, context)) {
-      // This host name has cookies of its own.
+      // The tools' host name has separate cookies, so the user may need to sign in again.
       if (!mayRedirect || !isNobody(request.caller)) return done();
       return redirect(`/login/start?redirect=${encodeURIComponent(target)}`);
     }
@@ -33,7 +33,7 @@ export function installToolOrigin(app: FastifyInstance, context: ApiContext): vo
   });
 }
 
-/** Nothing is proxied under this name. It does not count if it is also the node's or the network's name. */
+/** Whether the request uses the dedicated host name for interactive tools, on which nothing is proxied. */
 export function isUnderToolsName(request: FastifyRequest, context: ApiContext): boolean {
   const { options } = context;
   if (tunnelPeerOf(request.raw) !== undefined || !isAddressedTo(request, options['interactive.publicUrl']))
@@ -41,7 +41,10 @@ export function isUnderToolsName(request: FastifyRequest, context: ApiContext): 
   return !isAddressedTo(request, options.publicUrl) && !isUnderNetworkName(request, context);
 }
 
-/** The gateway of a network without entrances serves tools, because a node without a public URL has no other way. */
+/**
+ * Whether the request's origin also serves other nodes' users. The gateway of a network without entrances is exempt,
+ * because it is the only route to the tools of a node without a public URL.
+ */
 function isSharedOrigin(request: FastifyRequest, context: ApiContext): boolean {
   const routes = context.server.detour?.()?.routes;
   if (routes === undefined) return false;

@@ -1,4 +1,4 @@
-/** Collections, and whole histories, as one file to download. */
+/** Routes that download a collection or a history's contents as a zip archive. */
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -44,22 +44,25 @@ export const archiveRoutes: Routes<Uses> = (app, deps) => {
   for (const path of ['', '/:filename.:format']) {
     app.get(`/api/histories/:history/contents/archive${path}`, async (request, reply) => {
       const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-      const said = parse(archiveQuery, { ...(request.query as object), ...namesIn(request) });
-      if (said.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
+      const query = parse(archiveQuery, { ...(request.query as object), ...namesIn(request) });
+      if (query.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
       await histories.catchUp(view, [record]);
-      const { items } = await datasets.longPage(view, record.id, wanted(said));
-      const name = said.filename || record.name;
+      const { items } = await datasets.longPage(view, record.id, toContentsQuery(query));
+      const name = query.filename || record.name;
       const files: ArchivedDataset[] = [];
       const paths = historyPaths(view, items, (id) => datasets.get(view, id), name);
       await new Slices('listing an archive').each(paths, (some) => {
-        for (const file of readable(deps, request, view, some)) files.push(file);
+        for (const file of filterReadable(deps, request, view, some)) files.push(file);
       });
-      return (said.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
+      return (query.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
     });
   }
 };
 
-/** Errors: those of `Collections.get`. */
+/**
+ * Sends the readable datasets of a collection as a zip archive.
+ * @throws the errors of `Collections.get`
+ */
 export function sendCollection(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
@@ -70,11 +73,11 @@ export function sendCollection(
 ): unknown {
   const item = deps.collections.get(view, id, history);
   const files = collectionPaths(view, item, (dataset) => deps.datasets.get(view, dataset));
-  return sendZip(deps, reply, view, readable(deps, request, view, files), `${item.hid} ${item.record.name}`);
+  return sendZip(deps, reply, view, filterReadable(deps, request, view, files), `${item.hid} ${item.record.name}`);
 }
 
-/** Whoever reads a history does not thereby read what is restricted in it. */
-function readable(
+/** Filters out datasets that the caller may not read. Access to a history does not cover its restricted datasets. */
+function filterReadable(
   { histories, datasets }: Pick<ApiDeps, Uses>,
   { caller }: Pick<FastifyRequest, 'caller'>,
   view: AccountView,
@@ -88,21 +91,21 @@ function namesIn({ params }: FastifyRequest): object {
   return { ...(filename === undefined ? {} : { filename }), ...(format === undefined ? {} : { format }) };
 }
 
-/** What was deleted is left out unless a filter speaks of it. */
-function wanted({ q = [], qv = [], order, limit, offset }: z.output<typeof archiveQuery>): ContentsQuery {
-  const speaks = (field: string) => q.some((name) => name === field || name.startsWith(`${field}-`));
+/** Builds the contents query for an archive. Deleted and hidden items are excluded unless a filter mentions them. */
+function toContentsQuery({ q = [], qv = [], order, limit, offset }: z.output<typeof archiveQuery>): ContentsQuery {
+  const hasFilter = (field: string) => q.some((name) => name === field || name.startsWith(`${field}-`));
   return {
     q,
     qv,
-    ...(speaks('deleted') ? {} : { deleted: false }),
-    ...(speaks('visible') ? {} : { visible: true }),
+    ...(hasFilter('deleted') ? {} : { deleted: false }),
+    ...(hasFilter('visible') ? {} : { visible: true }),
     ...(order ? { order } : {}),
     ...(limit === undefined ? {} : { limit }),
     ...(offset === undefined ? {} : { offset }),
   };
 }
 
-/** Its length is not known before it has been sent. */
+/** Streams datasets as a zip archive. The response has no Content-Length. */
 export function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,

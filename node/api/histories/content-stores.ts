@@ -1,4 +1,4 @@
-/** Single datasets and collections as archives: taken away, and brought into a history that is there. */
+/** Routes that export single datasets and collections as archives, and import archives into an existing history. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -32,21 +32,21 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/histories/:history/contents_from_store', async (request, reply) => {
     const caller = requireHistory(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
-    const said = parse(storeBody, request.body);
+    const body = parse(storeBody, request.body);
     const wanted = parse(z.object(shape), request.query);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
-    const made = await histories.imports.into(caller.account, history.id, store, {
+    const store = await storeNamed(deps, caller, body, closedSignal(reply), shareOf(request));
+    const imported = await histories.imports.into(caller.account, history.id, store, {
       node: deps.identity.peerId,
-      discarded: said.discarded_data ?? undefined,
+      discarded: body.discarded_data ?? undefined,
     });
     const items = [
-      ...made.datasets.map((id) => datasets.get(caller.view, id)).filter(({ visible }) => visible),
-      ...made.collections.map((id) => collections.get(caller.view, id)),
+      ...imported.datasets.map((id) => datasets.get(caller.view, id)).filter(({ visible }) => visible),
+      ...imported.collections.map((id) => collections.get(caller.view, id)),
     ];
     return items.map((item) => answerItem(deps, caller.view, item, wanted, true));
   });
 
-  // It lists what was written to file sources, and these are only read.
+  // Galaxy lists exports to file sources here. File sources are read-only on this node, so the list is empty.
   app.get('/api/exports', async (request) => {
     requireAccount(request);
     parse(exportsQuery, request.query);
@@ -74,7 +74,10 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
   }
 };
 
-/** Errors: those of `Datasets.get` and `Collections.get`. */
+/**
+ * Sends one dataset or collection as an export archive.
+ * @throws the errors of `Datasets.get` and `Collections.get`
+ */
 export async function sendItem(
   deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
@@ -84,7 +87,7 @@ export async function sendItem(
   const { histories, datasets, collections } = deps;
   const item = wanted.kind === 'dataset' ? datasets.get(view, wanted.id) : collections.get(view, wanted.id);
   const history = histories.own(view, item.record.history);
-  // What is asked for by its id is wanted, however its history shows it.
+  // An item requested by id is exported even if it is hidden or deleted.
   const options = { includeFiles: wanted.includeFiles, includeDeleted: true, includeHidden: true };
   if (wanted.kind === 'collection') await reserveExport(reply, view, history.id);
   const members = await new Slices('exporting a history item').run(

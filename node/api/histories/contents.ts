@@ -1,4 +1,4 @@
-/** /api/histories/{id}/contents */
+/** Routes for the datasets and collections in a history: /api/histories/{id}/contents. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -92,7 +92,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
   const readable = (request: FastifyRequest) =>
     histories.readable(request.caller, entityIdParam(request.params, 'history'));
 
-  /** The one that the path names; in a history that may be read it can still be restricted. */
+  /** Returns the dataset in the request path. Throws if it is restricted, even in a readable history. */
   const openDataset = (request: FastifyRequest, view: OwnedHistory['view'], history: string) => {
     const facts = datasets.get(view, entityIdParam(request.params), history);
     if (histories.items.mayRead(request.caller, view, facts.record)) return facts;
@@ -107,11 +107,11 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const isDetailed = detailChooser(query, deps.clock.now());
     // In this list Galaxy adds `keys` to the summary, where other routes send the keys alone.
     const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
-    const answers = new LongList(found.items, (item) => {
-      const isClosed = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
-      return isClosed ? datasetClosed(item) : answerItem(deps, view, item, wanted, isDetailed(item));
+    const responses = new LongList(found.items, (item) => {
+      const isRestricted = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
+      return isRestricted ? datasetClosed(item) : answerItem(deps, view, item, wanted, isDetailed(item));
     });
-    return { found, answers };
+    return { found, answers: responses };
   };
 
   for (const [path, only] of [
@@ -287,9 +287,9 @@ export function answerItem(
 }
 
 /**
- * The web client (`v=dev`) keeps one object for an item in its list and in its details, and a summary empties it of all
- * that only the details have. Its first look at a page asks for what changed since now, in detail where an item is open,
- * and a summary of the list follows at once: what the slack lets through to the first is in detail in both.
+ * Returns a predicate for the items to list in full detail. The web client (`v=dev`) shares one object between an
+ * item's list and detail views, and a summary erases the details. On page load it requests details of recent changes
+ * and then a summary list, so recently changed items must be detailed in both responses.
  */
 function detailChooser(query: z.output<typeof listQuery>, now: number): (item: ItemFacts) => boolean {
   if (query.details === 'all') return () => true;
@@ -298,7 +298,7 @@ function detailChooser(query: z.output<typeof listQuery>, now: number): (item: I
   return (item) => ids.has(item.id) || (item.updatedAt >= recent && datasetCount(item) <= RECENT_ELEMENTS_MAX);
 }
 
-/** The details of a collection have all its elements, which the client asks for by themselves when it shows them. */
+/** Largest recently changed collection to list in detail. Details include all elements, which the client can page. */
 const RECENT_ELEMENTS_MAX = 100;
 
 function datasetCount(item: ItemFacts): number {
@@ -328,7 +328,7 @@ function kindOf(type: ContentType): ItemRef['kind'] {
 
 function bulkOperation({ operation, params }: z.output<typeof bulkBody>): BulkOperation {
   const missing = (parameter: string) =>
-    apiErrors('bad-parameter', { parameter, reason: `is missing: ${operation} needs it` });
+    apiErrors('bad-parameter', { parameter, reason: `is required for the ${operation} operation` });
   switch (operation) {
     case 'change_datatype':
       if (!params?.datatype) throw missing('params.datatype');

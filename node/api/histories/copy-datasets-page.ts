@@ -1,13 +1,13 @@
-/** The page behind "Copy Datasets" in the menu of a history, which the client leaves to the server. Pure. */
+/** Renders the server-side page for "Copy Datasets" in the history menu. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { formPage } from '../http/form-page.js';
 
 export interface CopyPage {
-  /** Where it comes from; among `histories`. */
+  /** Id of the source history, which is one of `histories`. */
   source: string;
   histories: readonly { id: string; name: string }[];
   items: readonly { value: string; hid: number; name: string; isCollection: boolean }[];
-  /** There are more than these. */
+  /** Whether `items` was truncated. */
   isCut: boolean;
   message?: { text: string; isError: boolean };
 }
@@ -17,21 +17,21 @@ export function copyPage({ source, histories, items, isCut, message }: CopyPage)
     `<option value="${escapeHtml(id)}"${id === source ? ' selected' : ''}>${escapeHtml(name)}</option>`;
   const box = (field: string, value: string, label: string) =>
     `<li><label><input type="checkbox" name="${field}" value="${escapeHtml(value)}"> ${escapeHtml(label)}</label></li>`;
-  const said = message ? `<p role="${message.isError ? 'alert' : 'status'}">${escapeHtml(message.text)}</p>` : '';
-  const things = items.map(({ value, hid, name, isCollection }) =>
+  const notice = message ? `<p role="${message.isError ? 'alert' : 'status'}">${escapeHtml(message.text)}</p>` : '';
+  const itemBoxes = items.map(({ value, hid, name, isCollection }) =>
     box('source_content_ids', value, `${hid}: ${name}${isCollection ? ' (collection)' : ''}`),
   );
   const targets = histories.map(({ id, name }) => box('target_history_ids', id, name));
   return formPage(
     'Copy datasets and collections',
-    `${said}
+    `${notice}
 <form method="get" action="/dataset/copy_datasets">
 <p><label>From the history <select name="source_history">${histories.map(choice).join('')}</select></label>
 <button type="submit">Show</button></p>
 </form>
 <form method="post" action="/dataset/copy_datasets">
 <input type="hidden" name="source_history" value="${escapeHtml(source)}">
-<fieldset><legend>Copy</legend><ul>${things.join('\n') || '<li>There is nothing in this history.</li>'}</ul>
+<fieldset><legend>Copy</legend><ul>${itemBoxes.join('\n') || '<li>There is nothing in this history.</li>'}</ul>
 ${isCut ? `<p>Only the newest ${items.length} are shown.</p>` : ''}</fieldset>
 <fieldset><legend>Into</legend><ul>${targets.join('\n')}</ul>
 <p><label>A new history <input type="text" name="new_history_name" maxlength="255"></label></p></fieldset>

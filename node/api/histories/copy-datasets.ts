@@ -1,4 +1,4 @@
-/** Items of one history into others: /dataset/copy_datasets, a page, and the same for programs. */
+/** Routes that copy items between histories: the /dataset/copy_datasets page and its API equivalent. */
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
@@ -14,7 +14,7 @@ import { type CopyPage, copyPage } from './copy-datasets-page.js';
 type Uses = 'histories' | 'datasets' | 'collections';
 type Caller = ReturnType<typeof requireAccount>;
 
-/** A long history shows its newest. */
+/** Maximum number of items that the copy page lists, newest first, and that one request may copy. */
 const SHOWN_MAX = 1000;
 const TARGETS_MAX = 100;
 
@@ -69,7 +69,7 @@ async function copyAll(
   body: z.output<typeof form>,
 ): Promise<NonNullable<CopyPage['message']>> {
   const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
-  if (chosen.length === 0) return { text: 'Choose what is to be copied.', isError: true };
+  if (chosen.length === 0) return { text: 'Select the datasets or collections to copy.', isError: true };
   if (targets.length === 0 && !name) return { text: 'Choose a history to copy into.', isError: true };
   const items = chosen.map((text): ItemRef => {
     const [kind, id = ''] = text.split('|');
@@ -81,29 +81,36 @@ async function copyAll(
     return { text: `Copied into: ${histories.map((target) => target.name).join(', ')}.`, isError: false };
   } catch (error) {
     if (!isDomainError(error)) throw error;
-    return { text: `${progress.copied} were copied. ${describeError(error)}`, isError: true };
+    return {
+      text: `Copying stopped after ${progress.copied} ${progress.copied === 1 ? 'item' : 'items'}. ${describeError(error)}`,
+      isError: true,
+    };
   }
 }
 
-interface Copying {
+interface CopyRequest {
   items: readonly ItemRef[];
   targets: readonly string[];
-  /** A new history besides. */
+  /** Name of a new history to create as an additional target. */
   name?: string | null | undefined;
 }
 
-/** The histories that it was copied into. Errors: `api/bad-parameter`, and those of what is read, made and copied. */
+/**
+ * Copies items into each target history and returns those histories.
+ * @throws `api/bad-parameter` and errors from reading, creating and copying
+ */
 async function copyItems(
   { histories, datasets, collections }: Pick<ApiDeps, Uses>,
   { account, view }: Pick<Caller, 'account' | 'view'>,
-  { items, targets: chosen, name }: Copying,
+  { items, targets: chosen, name }: CopyRequest,
   progress = { copied: 0 },
 ): Promise<HistoryRecord[]> {
-  if (items.length === 0) throw apiErrors('bad-parameter', { parameter: 'What is to be copied', reason: 'is missing' });
+  if (items.length === 0)
+    throw apiErrors('bad-parameter', { parameter: 'The list of items to copy', reason: 'is missing' });
   if (chosen.length === 0 && !name) {
     throw apiErrors('bad-parameter', { parameter: 'The history to copy into', reason: 'is missing' });
   }
-  // Each is looked at before the first copy is made.
+  // Check that all items exist before copying any.
   for (const { kind, id } of items) kind === 'dataset' ? datasets.get(view, id) : collections.record(view, id);
   const targets = await Promise.all(chosen.map((id) => histories.target(view, id)));
   if (name) targets.push(await histories.create(account, { name }));

@@ -1,4 +1,4 @@
-/** /api/histories */
+/** Routes for listing, creating, updating and deleting histories: /api/histories. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -61,8 +61,8 @@ const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: flag.op
 
 export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   const { histories } = deps;
-  const answer = historyReply(histories);
-  const shaped = async (request: FastifyRequest, found: readonly OwnedHistory[], wanted: Wanted) => {
+  const respond = historyReply(histories);
+  const serializeAll = async (request: FastifyRequest, found: readonly OwnedHistory[], wanted: Wanted) => {
     await histories.catchUpAll(found);
     const detailed = wantsIds(wanted, 'summary') ? historyDetailed : historyWithoutIds;
     return found.map(({ view, record: { id } }) => {
@@ -74,7 +74,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     });
   };
   const allDetailed = (request: FastifyRequest, view: AccountView, records: readonly HistoryRecord[]) =>
-    shaped(
+    serializeAll(
       request,
       records.map((record) => ({ account: view.account, view, record })),
       { view: 'detailed' },
@@ -88,13 +88,13 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     if (query.show_published) return histories.published(wanted, request.caller);
     const { view } = request.caller;
     if (view === undefined) return { histories: [], total: 0 };
-    // As in Galaxy, a visitor has one history.
+    // As in Galaxy, an anonymous user has only one history.
     if (request.caller.via === 'visitor') {
       const record = histories.pickCurrent(view);
       return record ? { histories: [{ account: view.account, view, record }], total: 1 } : { histories: [], total: 0 };
     }
     if (query.show_shared && !query.show_own) return histories.sharedWith(view.account, wanted);
-    return own(histories, view, wanted);
+    return listOwnHistories(histories, view, wanted);
   };
 
   app.get('/api/histories', async (request, reply) => {
@@ -102,14 +102,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
     reply.header('total_matches', found.total);
-    return shaped(request, found.histories, query);
+    return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/published', async (request, reply) => {
     const query = parse(listQuery, request.query);
     const found = await histories.published(coreQuery(query), request.caller);
     reply.header('total_matches', found.total);
-    return shaped(request, found.histories, query);
+    return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
@@ -117,14 +117,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const found = await histories.sharedWith(account, coreQuery(query));
     reply.header('total_matches', found.total);
-    return shaped(request, found.histories, query);
+    return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/deleted', async (request) => {
     const { view } = requireAccount(request);
     const query = parse(listQuery, request.query);
-    const found = await own(histories, view, { ...coreQuery(query), deleted: true });
-    return shaped(request, found.histories, query);
+    const found = await listOwnHistories(histories, view, { ...coreQuery(query), deleted: true });
+    return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/archived', async (request) => {
@@ -132,16 +132,16 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
-    return shaped(request, (await own(histories, view, archivedOnly)).histories, query);
+    return serializeAll(request, (await listOwnHistories(histories, view, archivedOnly)).histories, query);
   });
 
-  // The client asks this on its sign-in page too.
+  // The client also requests this count on its sign-in page, so it must work without an account.
   app.get('/api/histories/count', async ({ caller }) => (caller.view === undefined ? 0 : histories.count(caller.view)));
 
   app.get('/api/histories/most_recently_used', async (request, reply) => {
     const { view } = request.caller;
     const record = view && histories.mostRecent(view);
-    return view && record ? answer(reply, view, record) : null;
+    return view && record ? respond(reply, view, record) : null;
   });
 
   app.post('/api/histories', async (request, reply) => {
@@ -168,7 +168,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
         })
       : await histories.create(caller.account, { name: body.name ?? undefined });
     if (caller.via === 'visitor') await histories.setCurrent(caller.account, record.id);
-    return answer(reply, caller.view, record);
+    return respond(reply, caller.view, record);
   });
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
@@ -180,9 +180,9 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   app.post('/api/histories/from_store', async (request, reply) => {
     const { history_id: id } = await fromStore(request, reply);
     const { view } = requireAccount(request);
-    return answer(reply, view, histories.own(view, id));
+    return respond(reply, view, histories.own(view, id));
   });
-  // Who asks this way waits for a task; it has ended when it is told of.
+  // The caller expects a task to poll. The import has already finished when its task id is returned.
   app.post('/api/histories/from_store_async', async (request, reply) => {
     const { id } = await fromStore(request, reply);
     return { id, ignored: false, name: 'import_model_store', queue: '' };
@@ -204,53 +204,53 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return answer(reply, caller.view, await histories.undelete(caller.account, id));
+    return respond(reply, caller.view, await histories.undelete(caller.account, id));
   });
 
   app.get('/api/histories/:id', async (request, reply) => {
     const query = parse(z.object(shape), request.query);
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
-    return answer(reply, view, record, query);
+    return respond(reply, view, record, query);
   });
 
   app.put('/api/histories/:id', async (request, reply) => {
     const caller = requireHistory(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const body = parse(change, request.body);
-    // Nobody could find it by a name.
+    // Sharing requires a registered account, because sharing links contain the owner's public name.
     if (body.published || body.importable) requireAccount(request);
     const record = body.purged
       ? await histories.delete(caller.account, id, { purge: true })
       : await histories.update(caller.account, id, coreChange(body));
-    return answer(reply, caller.view, record);
+    return respond(reply, caller.view, record);
   });
 
   app.delete('/api/histories/:id', async (request, reply) => {
     const caller = requireHistory(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
-    return answer(reply, caller.view, await histories.delete(caller.account, id, { purge }));
+    return respond(reply, caller.view, await histories.delete(caller.account, id, { purge }));
   });
 
   app.post('/api/histories/:id/archive', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return answer(reply, caller.view, await histories.archive(caller.account, id));
+    return respond(reply, caller.view, await histories.archive(caller.account, id));
   });
 
   app.put('/api/histories/:id/archive/restore', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return answer(reply, caller.view, await histories.restoreArchived(caller.account, id));
+    return respond(reply, caller.view, await histories.restoreArchived(caller.account, id));
   });
 
   app.put('/api/histories/:id/set_as_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
-    return answer(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
+    return respond(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
   });
 };
 
-async function own(
+async function listOwnHistories(
   histories: ApiDeps['histories'],
   view: AccountView,
   query: HistoryQuery,

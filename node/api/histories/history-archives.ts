@@ -1,4 +1,4 @@
-/** Histories as files that any Galaxy opens, and the address where every prepared archive is fetched. */
+/** Routes that export histories in Galaxy's archive format, and the download route for all prepared archives. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -66,10 +66,10 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
     return send(deps, request, reply, view, wantedBy(parse(requestId, request.params).id));
   });
 
-  const answer = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
+  const serializeExport = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
     const path = `/api/histories/${history.id}/exports`;
     const address = requestAddress(request, deps.options.publicUrl) + path;
-    // An id alone opens nothing, so the address of a history that is shared by link carries that link's slug.
+    // An id alone grants no access, so the export URL of a history that is shared by link includes the link's slug.
     const query = history.importable && !history.published ? `?slug=${encodeURIComponent(history.slug ?? '')}` : '';
     return {
       id: name,
@@ -77,14 +77,14 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
       ready: true,
       preparing: false,
       up_to_date: true,
-      // As in Galaxy, this one is relative: scripts put the server's address in front of it.
+      // As in Galaxy, `download_url` is relative: scripts prepend the server's address.
       download_url: `${path}/${name}`,
       external_download_latest_url: `${address}/latest${query}`,
       external_download_permanent_url: `${address}/${name}${query}`,
     };
   };
 
-  // Clients repeat this request, without a body, until the export is ready. Here it is ready at once.
+  // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
   app.put('/api/histories/:id/exports', async (request) => {
     const { view } = requireHistory(request);
     const history = histories.own(view, entityIdParam(request.params));
@@ -93,15 +93,15 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
     const name =
       last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
     const job = await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
-    return answer(request, history, name, job);
+    return serializeExport(request, history, name, job);
   });
 
-  // An archive is made when it is fetched, so the default export is always ready, and the client's page offers it.
+  // Archives are generated on download, so the default export is always ready for the client to offer.
   app.get('/api/histories/:id/exports', async (request) => {
     const { view } = requireHistory(request);
     const history = histories.own(view, entityIdParam(request.params));
     const last = histories.exports.last(view, history.id);
-    return [answer(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
+    return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
   });
 
   app.get('/api/histories/:id/exports/:export', async (request, reply) => {
@@ -110,7 +110,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [linkKey({ id, slug })] : [])]);
     const reader: Reader = { view: request.caller.view, admin: false, links, request: request.id };
     const { view } = await histories.readable(reader, id).catch((error) => {
-      // A user gets the same answer for a private history as for a missing one.
+      // Respond identically for a private and a missing history, to avoid revealing that it exists.
       throw reader.view && isDomainError(error, 'histories/not-accessible')
         ? historyErrors('not-found', { id })
         : error;
@@ -123,14 +123,14 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'i
   });
 };
 
-function nameOf(history: string, asked: z.output<typeof exportBody>): string {
+function nameOf(history: string, options: z.output<typeof exportBody>): string {
   return exportName({
     of: 'history',
     history,
-    format: (asked.gzip ?? true) ? 'tar.gz' : 'tar',
+    format: (options.gzip ?? true) ? 'tar.gz' : 'tar',
     includeFiles: true,
-    includeDeleted: asked.include_deleted ?? false,
-    includeHidden: asked.include_hidden ?? false,
+    includeDeleted: options.include_deleted ?? false,
+    includeHidden: options.include_hidden ?? false,
   });
 }
 

@@ -1,4 +1,4 @@
-/** /api/histories/{id}/graph: what came of what, for who draws it. */
+/** Route for a history's provenance graph: /api/histories/{id}/graph. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import { type GraphNode, historyGraph, type NodeRef } from '../../data/histories/graph.js';
@@ -27,23 +27,23 @@ const query = z.object({
 export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = (app, deps) => {
   const { histories, datasets, toolbox } = deps;
 
-  app.get('/api/histories/:id/graph', async ({ caller, params, query: said }) => {
+  app.get('/api/histories/:id/graph', async ({ caller, params, query: rawQuery }) => {
     const { view, record } = await histories.readable(caller, entityIdParam(params));
-    const wish = parse(query, said);
-    const seed = pair('seed', wish.seed_src, wish.seed_id);
-    const around = pair('seed_scope', wish.seed_scope_src, wish.seed_scope_id);
+    const options = parse(query, rawQuery);
+    const seed = pair('seed', options.seed_src, options.seed_id);
+    const around = pair('seed_scope', options.seed_scope_src, options.seed_scope_id);
     const graph = await historyGraph(view, await datasets.allItems(view, record.id), {
       maySee: (item) => item.kind === 'collection' || histories.items.mayRead(caller, view, item.record),
-      limit: wish.limit,
-      includeDeleted: wish.include_deleted,
+      limit: options.limit,
+      includeDeleted: options.include_deleted,
       around,
-      ...(seed ? { seed: { ...seed, direction: wish.direction, depth: wish.depth } } : {}),
+      ...(seed ? { seed: { ...seed, direction: options.direction, depth: options.depth } } : {}),
     });
     if (graph.isSeedThere === false) {
-      throw apiErrors('bad-parameter', { parameter: 'seed_id', reason: 'names nothing in this graph' });
+      throw apiErrors('bad-parameter', { parameter: 'seed_id', reason: 'does not match any item in this graph' });
     }
     return {
-      nodes: graph.nodes.map((node) => shown(toolbox, node)),
+      nodes: graph.nodes.map((node) => serializeNode(toolbox, node)),
       edges: graph.edges,
       truncated: {
         item_count_capped: graph.isCapped,
@@ -60,7 +60,7 @@ function pair(name: string, src: NodeRef['src'] | undefined, id: string | undefi
   throw apiErrors('bad-parameter', { parameter: `${name}_${src ? 'id' : 'src'}`, reason: 'is missing' });
 }
 
-function shown(toolbox: ApiDeps['toolbox'], node: GraphNode): Schemas['GraphNode'] {
+function serializeNode(toolbox: ApiDeps['toolbox'], node: GraphNode): Schemas['GraphNode'] {
   if ('job' in node) {
     return { ...node.ref, tool_id: node.job.tool, tool_name: toolOf(toolbox, node.job)?.name ?? null };
   }

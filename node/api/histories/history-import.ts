@@ -1,4 +1,4 @@
-/** Archives of Galaxy that a user sends, or has sent before, or names by a URL, and what one of a history becomes. */
+/** Reads Galaxy export archives from a form, an earlier upload or a URL, and imports them as histories. */
 
 import { z } from 'zod';
 import { UNSHARED } from '../../../protocol/runtime/input/shares.js';
@@ -35,7 +35,7 @@ export type ImportUses =
 const SOURCE_CHARS_MAX = 16 * 1024 ** 2;
 const source = z.string().max(SOURCE_CHARS_MAX).nullish();
 
-/** What endpoints take that make something from a store; each takes more. */
+/** Request fields common to all endpoints that import a model store (a Galaxy export archive). */
 export const storeBody = z.looseObject({
   store_content_uri: z.string().min(1).max(SOURCE_CHARS_MAX).nullish(),
   store_dict: z.record(z.string(), z.unknown()).nullish(),
@@ -44,7 +44,10 @@ export const storeBody = z.looseObject({
 });
 export type StoreBody = z.output<typeof storeBody>;
 
-/** What a client names as a store. Errors: as `storeGiven`. */
+/**
+ * Loads the model store given by `store_content_uri` or `store_dict`.
+ * @throws the errors of `storeGiven`
+ */
 export function storeNamed(
   deps: Pick<ApiDeps, ImportUses>,
   caller: { account: string },
@@ -58,22 +61,22 @@ export function storeNamed(
 
 export function requireSource({ store_content_uri: uri, store_dict: content }: StoreBody): void {
   if (!uri && !content) {
-    throw apiErrors('bad-parameter', { parameter: 'store_content_uri', reason: 'is missing, and store_dict too' });
+    throw apiErrors('bad-parameter', { parameter: 'store_content_uri', reason: 'or store_dict is required' });
   }
 }
 
-/** Answers when the history is there. */
+/** Imports an archive as a new history, and resolves when the import is complete. */
 export async function importArchive(
   deps: Pick<ApiDeps, ImportUses>,
   caller: ReturnType<typeof requireAccount>,
-  given: FormBody,
+  form: FormBody,
   signal: AbortSignal,
   share = UNSHARED,
 ) {
   const { account, view } = caller;
-  const store = await storeGiven(deps, caller, given, signal, { share, isNewHistory: true });
+  const store = await storeGiven(deps, caller, form, signal, { share, isNewHistory: true });
   const job = randomHex(deps.random, 8);
-  const { discarded_data: discarded } = parse(storeBody.pick({ discarded_data: true }), given.fields);
+  const { discarded_data: discarded } = parse(storeBody.pick({ discarded_data: true }), form.fields);
   const history = await deps.histories.imports.asHistory(account, store, {
     ...{ job, node: deps.identity.peerId },
     discarded: discarded ?? undefined,
@@ -86,7 +89,10 @@ export async function importArchive(
   };
 }
 
-/** Read whole, with its files in the blob store, when there is room for them. Errors: those of `readStore`, and of quotas. */
+/**
+ * Reads the model store in a request and saves its files as blobs, checking the user's quota.
+ * @throws quota errors and the errors of `readStore`
+ */
 export async function storeGiven(
   deps: Pick<ApiDeps, ImportUses>,
   { account }: { account: string },
@@ -96,9 +102,9 @@ export async function storeGiven(
 ): Promise<ReadStore> {
   try {
     await deps.accounts.usage.requireRoom(account);
-    const said = parse(storeBody.pick({ store_dict: true }), fields).store_dict;
-    if (said && !fields.store_content_uri) return storeFrom(said);
-    const file = files.get('archive_file') ?? (await other(deps, account, fields, signal));
+    const storeDict = parse(storeBody.pick({ store_dict: true }), fields).store_dict;
+    if (storeDict && !fields.store_content_uri) return storeFrom(storeDict);
+    const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));
     files.set('archive_file', file);
     await options.share?.reserve('archive');
     const store = await readStore(file.path, deps.blobs, {
@@ -118,7 +124,7 @@ function sizeOf({ files }: ReadStore): number {
   return Array.from(files.values()).reduce((sum, { size }) => sum + size, 0);
 }
 
-async function other(
+async function obtainArchiveFile(
   deps: Pick<ApiDeps, ImportUses>,
   account: string,
   fields: Record<string, unknown>,
@@ -140,15 +146,15 @@ async function other(
   const bytes = isSourceUri(planned.url)
     ? readSource({ clock }, sourcePlace(fileSourcesOf(deps, { account }), planned.url), limits)
     : download({ clock }, planned, { ...limits, privateHosts });
-  return uploads.receive('history', inWords(bytes));
+  return uploads.receive('history', wrapFetchErrors(bytes));
 }
 
 async function* bytesOf(planned: PlannedSource): AsyncGenerator<Uint8Array> {
   if (planned.kind === 'text') yield Buffer.from(planned.text);
 }
 
-/** What goes wrong at the other end is no fault of this node. */
-async function* inWords(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/** Reports download failures as a bad `archive_source` parameter instead of an internal error. */
+async function* wrapFetchErrors(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* bytes;
   } catch (cause) {

@@ -1,6 +1,6 @@
 /**
- * /history/…: what Galaxy's client still asks outside the API. The poll is `current_history_json?since=T`, every three
- * seconds from each open page; unchanged is JSON `null` with 200.
+ * Legacy /history/… routes that Galaxy's client still uses. Each open page polls `current_history_json?since=T` every
+ * three seconds, and gets 200 with JSON `null` if nothing has changed.
  */
 import { z } from 'zod';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -21,17 +21,17 @@ const onlyCurrent = z.object({
 });
 const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 
-/** Up to so many items, a browser's poll has `state_ids` too: a script may speak as a browser does, and so few cost nothing. */
+/** Largest history for which a browser's poll includes `state_ids`. Scripts may poll like browsers and need them. */
 const POLLED_IDS_MAX = 1000;
 
 export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histories, jobs }) => {
-  const answer = historyReply(histories);
+  const respond = historyReply(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {
     const { since } = parse(pollQuery, request.query);
     const { account, view, via } = request.caller;
     reply.type('application/json');
-    // Where everybody must sign in; the client shows that instead.
+    // Without an account or anonymous access there is no history; the client shows its sign-in prompt.
     if (account === undefined || view === undefined) return 'null';
     const record = await histories.current(account);
     const known = since === undefined ? undefined : parseTime(since);
@@ -39,8 +39,8 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
     if (known !== undefined && !isAhead && histories.changedAt(view, record) <= known) return 'null';
     await histories.catchUp(view, [record]);
     const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
-    if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) return answer(reply, view, record);
-    // Galaxy's client never reads the ids.
+    if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) return respond(reply, view, record);
+    // Omit `state_ids`, which Galaxy's client never reads.
     const now = histories.own(view, record.id);
     const shown = { ...historyWithoutIds(view, now, histories.stats(view, now)), owner: ownerField(request, view) };
     // Galaxy's client ignores a response that is not later than the time it knows, until the page is reloaded.
@@ -50,13 +50,13 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
   app.get('/history/create_new_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const record = await histories.createCurrent(account);
-    return answer(reply, view, record);
+    return respond(reply, view, record);
   });
 
   app.get('/history/set_as_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const record = await histories.setCurrent(account, parse(chosen, request.query).id);
-    return answer(reply, view, record);
+    return respond(reply, view, record);
   });
 
   // "Resume Paused Jobs" in the history's menu calls this. A job stays paused while its input is still unusable.
@@ -76,8 +76,8 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
     }
     const left = paused();
     const oldest = left.at(-1);
-    if (oldest === undefined) return { message: 'No job of this history is paused any more.', status: 'success' };
-    const subject = left.length === 1 ? 'One job stays' : `${left.length} jobs stay`;
+    if (oldest === undefined) return { message: 'This history no longer has any paused jobs.', status: 'success' };
+    const subject = left.length === 1 ? 'One job is still' : `${left.length} jobs are still`;
     return { message: `${subject} paused: ${jobs.local(oldest.id)?.reason}.`, status: 'warning' };
   });
 
@@ -91,6 +91,6 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
     const caller = requireHistory(request);
     const { id } = await histories.changeable(caller, parse(chosen, request.query).id);
     const { name } = await histories.update(caller.account, id, parse(renamed, request.body));
-    return { message: `The history is called "${name}" now.`, status: 'success' };
+    return { message: `The history was renamed to "${name}".`, status: 'success' };
   });
 };

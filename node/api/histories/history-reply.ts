@@ -1,4 +1,4 @@
-/** How routes answer with one history. */
+/** Serialises a single history as an HTTP response. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { Histories } from '../../data/histories/histories.js';
@@ -13,7 +13,7 @@ export type HistoryReply = (
   wanted?: Wanted,
 ) => Promise<Buffer>;
 
-/** A history's `owner` says whether it is the caller's. The web client would show "true" or "false" as the author's name. */
+/** Whether the caller owns the history. Undefined for the web client, which would show it as the author's name. */
 export function ownerField(request: FastifyRequest, view: AccountView): boolean | undefined {
   return isWebClient(request) ? undefined : view.account === request.caller.account;
 }
@@ -21,7 +21,7 @@ export function ownerField(request: FastifyRequest, view: AccountView): boolean 
 export function historyReply(histories: Pick<Histories, 'catchUp' | 'own' | 'stats'>): HistoryReply {
   return async (reply, view, record, wanted = {}) => {
     await histories.catchUp(view, [record]);
-    // It may have changed meanwhile, and a client must not get the old name with the new time.
+    // Re-read the history after the await, so that the client never gets stale fields with a new update time.
     const now = histories.own(view, record.id);
     const json = historyJson(view, now, histories.stats(view, now), wanted, ownerField(reply.request, view));
     reply.type('application/json; charset=utf-8');

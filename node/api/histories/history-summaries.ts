@@ -1,4 +1,4 @@
-/** What is asked of a history as a whole: how its jobs stand, what to cite, and one change of many items. */
+/** Routes for a history's job state summaries, citations and batch updates. */
 
 import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
@@ -41,12 +41,12 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     return { id, model: 'ImplicitCollectionJobs', populated_state: population.is, states };
   };
 
-  // The client asks it of every collection that is being made.
+  // The client polls this route for every collection whose jobs are still running.
   app.get('/api/histories/:id/jobs_summary', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const { ids = [], types = [] } = parse(summaryQuery, request.query);
     if (types.length > 0 && types.length !== ids.length) {
-      throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must be as many as there are ids' });
+      throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must have as many entries as ids' });
     }
     const summaryOf = async (id: string, index: number) => {
       if ((types[index] ?? 'Job') === 'Job') {
@@ -64,7 +64,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     return summaries;
   });
 
-  // One item has the job that made it, or the jobs that a collection came of.
+  // Job summaries for one item: the job that created a dataset, or the jobs that created a collection.
   app.get('/api/histories/:history/contents/datasets/:id/jobs_summary', async (request) => {
     const id = entityIdParam(request.params);
     const view = datasets.held(await histories.holderOf(request.caller, id), id);
@@ -113,7 +113,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     };
   });
 
-  // How the client changes the build of a collection: by a copy of it, since the old one may be what a job has read.
+  // The client changes a collection's genome build by copying it, because jobs may have used the original.
   app.post('/api/dataset_collections/:id/copy', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const { dbkey } = parse(copyBody, request.body);

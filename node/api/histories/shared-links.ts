@@ -1,4 +1,6 @@
-/** The links that "Share or publish" shows: /u/NAME/h/…, /p/…, /v/… and /w/… lead to the client's page of the thing. */
+/**
+ * Sharing links from "Share or publish". /u/NAME/h/…, /p/…, /v/… and /w/… redirect to the item's page in the client.
+ */
 
 import { z } from 'zod';
 import { linkKey } from '../../data/sharing/access.js';
@@ -35,12 +37,12 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
       }
       reply.code(404).type('text/html; charset=utf-8');
       return entryPage({
-        title: `There is no such ${what}`,
+        title: `Shared ${what} not found`,
         text: [
-          `No shared ${what} is at /u/${user}/${letter}/${slug} here.`,
-          'Ask its owner whether it is still shared, and for its link.',
+          `There is no shared ${what} at /u/${user}/${letter}/${slug}.`,
+          'Ask the owner whether it is still shared, and for the current link.',
         ],
-        link: { url: `/${list}/list_published`, text: `See what is published` },
+        link: { url: `/${list}/list_published`, text: 'Browse published items' },
       });
     });
   }

@@ -1,6 +1,6 @@
 /**
- * Who may read a history, a page, a visualisation, a workflow or a dataset: /api/histories/{id}/sharing and what changes it, the
- * same of the others, /api/datasets/{id}/permissions.
+ * Routes for sharing histories, pages, visualisations and workflows (such as /api/histories/{id}/sharing), and for
+ * dataset permissions (/api/datasets/{id}/permissions).
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -24,7 +24,7 @@ export const roleList = z
   .pipe(z.array(entityId).max(100));
 const permissionsBody = z.object({
   action: z.enum(['set_permissions', 'make_private', 'remove_restrictions']).nullish(),
-  // By the name that Galaxy's forms give a list, and by those of its scripts.
+  // Accept both the `[]` field names that Galaxy's forms send and the plain names that scripts use.
   'access_ids[]': roleList.optional(),
   access_ids: roleList.optional(),
   access: roleList.optional(),
@@ -35,13 +35,13 @@ const permissionsBody = z.object({
 
 const privateForm = z.object({ history_id: entityId.optional(), all_histories: flag.optional() });
 
-/** What the routes ask of a kind of thing that can be shared. */
+/** The operations that the sharing routes need for one kind of shareable item. */
 interface Sharable {
   path: string;
   kind: ShownKind;
   own(caller: Caller, id: string): Promise<unknown>;
   show(account: string, id: string, change: ShownChange): Promise<unknown>;
-  /** Undefined: nothing in it has rights of its own. */
+  /** Shares the item with users. Returns a report only if its contents have their own permissions, as in a history. */
   shareWith(
     account: string,
     id: string,
@@ -71,15 +71,15 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
       if (change.importable || change.published) await sharing.openDatasets(account, id);
       await histories.update(account, id, change);
     },
-    shareWith: (...wish) => sharing.shareWith(...wish),
+    shareWith: (...args) => sharing.shareWith(...args),
   };
-  const ofOthers = <K extends ShownKind>(path: string, kind: K, things: () => ShownThings<K>): Sharable => ({
+  const ofOthers = <K extends ShownKind>(path: string, kind: K, items: () => ShownThings<K>): Sharable => ({
     path,
     kind,
-    own: (caller, id) => things().changeable(caller, id),
-    show: (account, id, change) => things().show(account, id, change),
+    own: (caller, id) => items().changeable(caller, id),
+    show: (account, id, change) => items().show(account, id, change),
     async shareWith(account, id, people) {
-      await things().show(account, id, { people });
+      await items().show(account, id, { people });
       return undefined;
     },
   });
@@ -129,7 +129,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
     });
   }
 
-  // The client's "Make private", of one history or of all.
+  // Backs the client's "Make private" action, for one history or for all.
   app.post('/history/make_private', async (request) => {
     const { account, view } = requireAccount(request);
     const form = { ...(request.query as object), ...(request.body as object | undefined) };
@@ -138,7 +138,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
     const wasShared = await sharing.closeHistories(account, all ? undefined : id);
     const where = all ? 'all histories' : `history "${histories.own(view, id ?? '').name}"`;
     return {
-      message: `Only you can read the datasets in ${where}, and those that will be made there.`,
+      message: `Only you can now read the existing and future datasets in ${where}.`,
       sharing_status_changed: wasShared,
     };
   });
@@ -183,7 +183,10 @@ function permissionChange(
   for (const role of [...(access ?? []), ...(manage ?? [])]) {
     const isKnown = caller.admin || role === view.account || role === caller.account;
     if (!isKnown && !accounts.roles.get(role, view.account) && !view.get('role', role)) {
-      throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+      throw apiErrors('bad-parameter', {
+        parameter: `The role ${role}`,
+        reason: 'is not one of the roles that you can select',
+      });
     }
   }
   return { ...(access ? { access } : {}), ...(manage ? { manage } : {}) };
@@ -196,7 +199,7 @@ function roleNames(accounts: ApiDeps['accounts'], view: AccountView, { access, m
   return { access_dataset_roles: named(access), manage_dataset_roles: named(manage), modify_item_roles: [] };
 }
 
-/** A user's own role is named by her address, which only her own log says here. */
+/** Returns a role's display name. A private role shows its user's e-mail address only if `view` is that user's. */
 export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id: string): string {
   return (
     accounts.roles.get(id, view.account)?.name ??
@@ -217,8 +220,8 @@ async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<t
 }
 
 /**
- * Finds users of any node by address or id. Each is recorded under her id, because an address in another user's log
- * could never be erased.
+ * Finds users of any node by address or id. Only ids are stored, because an address in another user's log could never
+ * be erased.
  */
 async function findPeople(
   accounts: ApiDeps['accounts'],

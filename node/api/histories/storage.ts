@@ -1,4 +1,4 @@
-/** /api/storage: what a user has put away and may purge, so that she gets room. */
+/** Routes for the storage dashboard (/api/storage), where users purge deleted and archived items to free space. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
@@ -20,7 +20,7 @@ const listQuery = z.object({
 });
 const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 
-const NAME = 'listing what was put away';
+const LISTING_TASK = 'listing deleted and archived items';
 
 export const storageRoutes: Routes<Uses> = (app, deps) => {
   const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
@@ -33,7 +33,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
       const { offset = 0, limit = 100, order = 'update_time-dsc' } = parse(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
-      const found = await new Slices(NAME).sorted(await items(requireAccount(request).view), compare);
+      const found = await new Slices(LISTING_TASK).sorted(await items(requireAccount(request).view), compare);
       return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
     });
     app.get(`/api/storage/${path}/summary`, async (request) => {
@@ -63,12 +63,14 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
         total_item_count: wanted.size,
         success_item_count: 0,
         total_free_bytes: 0,
-        errors: [] as Wrong[],
+        errors: [] as CleanupError[],
       };
       for (const id of wanted) {
         const item = known.get(id);
-        const wrong = item ? await tried(() => purge(account, id)) : 'It was not put away, or is not yours.';
-        if (wrong !== undefined) result.errors.push({ item_id: id, error: wrong });
+        const failure = item
+          ? await captureErrorMessage(() => purge(account, id))
+          : 'This item cannot be purged: it has not been deleted or archived, or does not belong to you.';
+        if (failure !== undefined) result.errors.push({ item_id: id, error: failure });
         else {
           result.success_item_count += 1;
           result.total_free_bytes += item?.size ?? 0;
@@ -80,9 +82,9 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
 };
 
 type Purge = (account: string, id: string) => Promise<unknown>;
-type Wrong = components['schemas']['StorageItemCleanupError'];
+type CleanupError = components['schemas']['StorageItemCleanupError'];
 
-async function tried(act: () => Promise<unknown>): Promise<string | undefined> {
+async function captureErrorMessage(act: () => Promise<unknown>): Promise<string | undefined> {
   try {
     await act();
     return undefined;
@@ -94,7 +96,7 @@ async function tried(act: () => Promise<unknown>): Promise<string | undefined> {
 
 async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
   const items: Item[] = [];
-  await new Slices(NAME).each(view.list('dataset'), (record) => {
+  await new Slices(LISTING_TASK).each(view.list('dataset'), (record) => {
     if (!record.deleted || record.purged) return;
     const { size } = datasets.facts(view, record);
     items.push({
@@ -111,9 +113,9 @@ async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: Accoun
 async function storedHistories(
   { histories }: Pick<ApiDeps, Uses>,
   view: AccountView,
-  ...marks: ('deleted' | 'archived')[]
+  ...flags: ('deleted' | 'archived')[]
 ): Promise<Item[]> {
-  const records = [...view.list('history')].filter((record) => marks.some((mark) => record[mark]) && !record.purged);
+  const records = [...view.list('history')].filter((record) => flags.some((mark) => record[mark]) && !record.purged);
   await histories.catchUp(view, records);
   return records.map((record) => ({
     id: record.id,

@@ -1,4 +1,4 @@
-/** Archives of what a user has, sent while they are made: nothing of them is kept here. */
+/** Streams export archives as they are generated, without storing them on the node. */
 import { Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import type { components } from '@galaxyproject/galaxy-api-client';
@@ -17,7 +17,7 @@ import type { ApiDeps } from '../http/context.js';
 import { shareOf } from '../http/request-share.js';
 import { flag, parse } from '../http/validation.js';
 
-/** By the names that Galaxy has for them. */
+/** Maps Galaxy's export format names to archive formats. */
 export const ARCHIVE_FORMATS = {
   tgz: 'tar.gz',
   'tar.gz': 'tar.gz',
@@ -31,11 +31,11 @@ export const storeChoices = z.object({
   include_hidden: flag.nullish(),
 });
 
-export function exportOptions(said: z.output<typeof storeChoices>): ExportOptions {
+export function exportOptions(input: z.output<typeof storeChoices>): ExportOptions {
   return {
-    includeFiles: said.include_files ?? true,
-    includeDeleted: said.include_deleted ?? false,
-    includeHidden: said.include_hidden ?? false,
+    includeFiles: input.include_files ?? true,
+    includeDeleted: input.include_deleted ?? false,
+    includeHidden: input.include_hidden ?? false,
   };
 }
 
@@ -43,26 +43,29 @@ const archiveBody = storeChoices.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip']).nullish(),
 });
 
-/** What the body of a request to prepare an archive asks for. */
+/** Parses the format and options from a request to prepare an export archive. */
 export function archiveAsked(body: unknown): ExportOptions & { format: ArchiveFormat } {
-  const said = parse(archiveBody, body ?? {});
-  return { format: ARCHIVE_FORMATS[said.model_store_format ?? 'tar.gz'], ...exportOptions(said) };
+  const input = parse(archiveBody, body ?? {});
+  return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...exportOptions(input) };
 }
 
-/** Errors: `histories/not-writable`, always: no file source takes files. */
+/**
+ * Rejects an export to a file source, because all file sources are read-only.
+ * @throws `histories/not-writable`
+ */
 export function refuseWriting(body: unknown): never {
   const { target_uri: place } = parse(z.object({ target_uri: z.string().min(1).max(4096) }), body);
   throw historyErrors('not-writable', { place });
 }
 
-/** The request is what is asked about later; `ignored` says that the task behind it is not. */
+/** Builds the response for a prepared download. Clients poll `storage_request_id`; the task is marked as ignored. */
 export function prepared(id: string): components['schemas']['AsyncFile'] {
   return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
 }
 
 const SMALL_HISTORY_ITEMS = 1000;
 
-/** The lists of an archive stay in memory until they are sent, so an export from a large history takes a slot. */
+/** Reserves an export slot for a large history, because an archive's item lists stay in memory until they are sent. */
 export async function reserveExport({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
   if (view.nextHid(history) > SMALL_HISTORY_ITEMS) await shareOf(request).reserve('export');
 }
@@ -70,10 +73,10 @@ export async function reserveExport({ request }: FastifyReply, view: AccountView
 export function crateRoot(
   { clock }: Pick<ApiDeps, 'clock'>,
   view: AccountView,
-  said: Pick<CrateRoot, 'name' | 'description' | 'license'>,
+  input: Pick<CrateRoot, 'name' | 'description' | 'license'>,
 ): CrateRoot {
   const owner = view.get('account', view.account)?.username ?? 'a visitor';
-  return { ...said, published: new Date(clock.now()).toISOString(), owner };
+  return { ...input, published: new Date(clock.now()).toISOString(), owner };
 }
 
 export function datasetDescriber(
@@ -86,14 +89,14 @@ export function datasetDescriber(
   };
 }
 
-/** A zip is a Research Object Crate: it also describes what is in it. */
+/** Sends an export archive. The zip format is an RO-Crate, so it also gets a metadata file. */
 export function sendArchive(
   deps: Pick<ApiDeps, 'datasets' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
   view: AccountView,
-  said: { name: string; description: string; format: ArchiveFormat; members: readonly StoreMember[] },
+  input: { name: string; description: string; format: ArchiveFormat; members: readonly StoreMember[] },
 ): unknown {
-  const { name, description, format, members } = said;
+  const { name, description, format, members } = input;
   if (format !== 'zip') return sendStore(deps, reply, view, { name, format, members });
   const crate = new Crate(crateRoot(deps, view, { name, description }), members, datasetDescriber(deps, view));
   return sendStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
@@ -128,13 +131,13 @@ export function sendStore(
   reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
   if (isZip) return reply.send(Readable.from(coalesce(zipOf(opened)), { objectMode: false }));
   const tar = Readable.from(coalesce(tarOf(opened)), { objectMode: false });
-  // Readers accept a tar that ends between two members, and Caddy 2.6 hides a break in a response without a length.
+  // Send Content-Length so that truncation is detected: Caddy 2.6 hides it otherwise, and tar readers may not notice.
   if (format === 'tar') return reply.header('content-length', tarLength(opened)).send(tar);
-  const packed = createGzip({ level: 1 });
-  // A file that cannot be had ends the download where it is: who receives it sees that the end is missing.
-  tar.on('error', (error) => packed.destroy(error));
-  packed.on('close', () => tar.destroy());
-  return reply.send(tar.pipe(packed));
+  const gzip = createGzip({ level: 1 });
+  // Abort the download if a file cannot be read, so that the client sees a truncated archive.
+  tar.on('error', (error) => gzip.destroy(error));
+  gzip.on('close', () => tar.destroy());
+  return reply.send(tar.pipe(gzip));
 }
 
 async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {

@@ -1,4 +1,4 @@
-/** Tags one by one, of histories and of what is in them, and all of a thing at once by PUT /api/tags. */
+/** Routes for individual tags on histories, their items and workflows. PUT /api/tags replaces all tags of an item. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -14,13 +14,13 @@ type Tag = components['schemas']['ItemTagsResponse'];
 type Uses = 'histories' | 'datasets' | 'collections' | 'pages' | 'workflows';
 type Owner = Caller & { account: string; view: NonNullable<Caller['view']> };
 
-/** A thing that has tags. */
+/** An item that can be tagged, with a method to update its tags. */
 interface Tagged {
   id: string;
-  /** The association's class, by Galaxy's name. */
+  /** Galaxy's model class name for the item's tag association. */
   model: string;
   tags: readonly string[];
-  change(how: (tags: readonly string[]) => string[]): Promise<unknown>;
+  change(update: (tags: readonly string[]) => string[]): Promise<unknown>;
 }
 
 const tagName = z.string().trim().min(1).max(255);
@@ -40,7 +40,7 @@ const allBody = z.object({
 
 export const tagRoutes: Routes<Uses> = (app, deps) => {
   const change = ({ account }: Owner, kind: 'history' | 'dataset' | 'collection', id: string) => {
-    return (how: (tags: readonly string[]) => string[]) => deps.histories.retag(account, kind, id, how);
+    return (update: (tags: readonly string[]) => string[]) => deps.histories.retag(account, kind, id, update);
   };
   const history = async (caller: Owner, id: string): Promise<Tagged> => {
     const { tags = [] } = await deps.histories.changeable(caller, id);
@@ -57,7 +57,7 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
 
   const workflow = async (caller: Owner, id: string): Promise<Tagged> => {
     const { tags = [] } = await deps.workflows.shown.changeable(caller, id);
-    const change: Tagged['change'] = (how) => deps.workflows.update(caller.account, id, { tags: how(tags) });
+    const change: Tagged['change'] = (update) => deps.workflows.update(caller.account, id, { tags: update(tags) });
     return { id, model: 'StoredWorkflowTagAssociation', tags, change };
   };
 
@@ -72,35 +72,38 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
   ];
   for (const [path, find] of paths) {
     app.get(path, async (request) => {
-      const thing = await find(request);
-      return thing.tags.map((tag) => shown(thing, tag));
+      const item = await find(request);
+      return item.tags.map((tag) => serializeTag(item, tag));
     });
     app.get(`${path}/:tag`, async (request) => {
-      const thing = await find(request);
-      return shown(thing, held(thing, request));
+      const item = await find(request);
+      return serializeTag(item, requireTag(item, request));
     });
     for (const method of ['POST', 'PUT'] as const) {
       app.route({
         method,
         url: `${path}/:tag`,
         handler: async (request) => {
-          const thing = await find(request);
+          const item = await find(request);
           const { tag: name } = parse(tagParams, request.params);
           const value = parse(valueBody, request.body)?.value;
           const tag = tagText(value ? `${name}:${value}` : name);
-          await thing.change((tags) => {
+          await item.change((tags) => {
             const others = tags.filter((one) => nameOf(one) !== nameOf(tag));
             if (others.length < TAGS_MAX) return [...others, tag];
-            throw apiErrors('bad-parameter', { parameter: 'tag', reason: `is one too many: ${TAGS_MAX} are possible` });
+            throw apiErrors('bad-parameter', {
+              parameter: 'tag',
+              reason: `cannot be added: an item can have at most ${TAGS_MAX} tags`,
+            });
           });
-          return shown(thing, tag);
+          return serializeTag(item, tag);
         },
       });
     }
     app.delete(`${path}/:tag`, async (request) => {
-      const thing = await find(request);
-      const tag = held(thing, request);
-      await thing.change((tags) => tags.filter((one) => one !== tag));
+      const item = await find(request);
+      const tag = requireTag(item, request);
+      await item.change((tags) => tags.filter((one) => one !== tag));
       return true;
     });
   }
@@ -115,7 +118,7 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
     return reply.code(204).send();
   });
 
-  // Tools have no tags of their users here.
+  // User-defined tool tags are not supported.
   app.get('/api/tags/tool_tags', async () => ({}));
 };
 
@@ -123,14 +126,14 @@ function nameOf(tag: string): string {
   return tag.split(':')[0] as string;
 }
 
-function held({ tags }: Tagged, request: FastifyRequest): string {
+function requireTag({ tags }: Tagged, request: FastifyRequest): string {
   const { tag: name } = parse(tagParams, request.params);
   const found = tags.find((tag) => tag === name || nameOf(tag) === name);
   if (found === undefined) throw apiErrors('no-such', { what: 'tag', id: name });
   return found;
 }
 
-function shown({ id, model }: Tagged, tag: string): Tag {
+function serializeTag({ id, model }: Tagged, tag: string): Tag {
   const name = nameOf(tag);
   const value = tag.slice(name.length + 1);
   return { model_class: model, id: derivedId(id, `tag ${name}`), user_tname: name, user_value: value || null };

@@ -1,6 +1,6 @@
 /**
- * Recognises the requests that a node answers for its administrator while her account is at home elsewhere. Her own
- * work still goes to her home. See docs/decisions/079-administrators.md.
+ * Identifies the administration requests that a node serves even if the administrator's home is another node. The
+ * administrator's own work still goes to the home node. See docs/decisions/079-administrators.md.
  */
 import type { FastifyRequest } from 'fastify';
 
@@ -39,19 +39,22 @@ export function isAdminPage(path: string | undefined): boolean {
   return /^\/(admin|node)([/?]|$)/.test(path ?? '');
 }
 
-/** Whether the client chose this node. A request that a peer has forwarded is meant for the account's home. */
+/** Whether the request came straight from the client, rather than being forwarded by a peer. */
 export function isDirect(request: FastifyRequest): boolean {
   return !('remotePeer' in request.raw.socket);
 }
 
 const meantForHome = new WeakSet<FastifyRequest>();
 
-/** A request under the network's name reaches this node by chance, so it must get the same answer at every machine. */
+/**
+ * Marks a request for routing to the account's home. Requests to the network's host name reach an arbitrary node, so
+ * they must not administer it.
+ */
 export function markForHome(request: FastifyRequest): void {
   meantForHome.add(request);
 }
 
-/** This only chooses the node that answers. It grants nothing, so the client's `Referer` can be believed. */
+/** Whether the request administers this node. Used only for routing, so trusting `Referer` grants no rights. */
 export function isAdministration(request: FastifyRequest): boolean {
   if (!isDirect(request) || meantForHome.has(request)) return false;
   const [path = ''] = request.url.split('?');
@@ -59,7 +62,7 @@ export function isAdministration(request: FastifyRequest): boolean {
   if (root === 'api' && RESOURCES.has(resource)) return true;
   if (OTHER_PATHS.some((paths) => paths.test(path))) return true;
   if (request.headers['run-as'] || (request.query as Record<string, unknown>).run_as) return true;
-  // The admin pages are part of Galaxy's client, which also reads the user's histories when it starts.
+  // Serve all GETs from admin pages too, because the client also loads the user's histories when it starts.
   const page = request.headers.referer?.replace(/^https?:\/\/[^/]+/, '');
   return request.method === 'GET' && (READ_PATHS.test(path) || isAdminPage(page));
 }

@@ -1,13 +1,13 @@
 /**
- * Connects every route to the audit log. It names the caller as the actor of the events that a request causes, and records
- * each request of an administrator that can change something or that needs her rights.
+ * Connects every route to the audit log. Attributes a request's events to its caller, and records each request by an
+ * administrator that can change state or needs admin rights.
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { idsIn } from '../../accounts/audit-entries.js';
 import type { Actor, AuditLog } from '../../accounts/audit-log.js';
 import { hasEffects } from './auth.js';
 
-/** Tracking an actor slows every promise (see effects.ts). These routes are busy, and change no permission. */
+/** Busy routes that change no permissions, and so skip actor tracking, which slows every promise (see effects.ts). */
 const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
 /** Only these parameters are searched for ids, because a password or a name can look like one. */
 const ID_PARAMETER = /(^|_)(ids?|users|groups|roles)$/;
@@ -24,7 +24,7 @@ export function installAudit(app: FastifyInstance, audit: AuditLog): void {
   });
 
   app.addHook('onSend', (request, reply, _payload, done) => {
-    // `caller` is unset if an earlier hook has answered.
+    // `caller` is unset if an earlier hook has already sent the response.
     const { caller, method, routeOptions } = request;
     if (caller?.admin !== true && caller?.actingAdmin === undefined) return done();
     const isForAnother = caller.actingAdmin !== undefined;

@@ -1,10 +1,9 @@
 /**
- * Who is calling: an API key, the master key, or a signed session in a cookie; else nobody. Set once per request, before
- * any handler. What a caller may do is decided by the core; here is only who she is.
- *
- * A browser sends the cookie along with what other sites make it do. So a request with an effect that comes in with the
- * cookie must come from a page of this origin: SameSite=Lax, then Sec-Fetch-Site, then Origin. The forms of sign-in and
- * sign-up carry Galaxy's session_csrf_token besides. Keys in a header need none of this.
+ * Authenticates each request by API key, master key or session cookie before any handler runs. Authorisation is left to
+ * the domain services.
+ * To prevent CSRF, a state-changing request with a cookie must come from this origin, checked by SameSite=Lax, Origin
+ * and Sec-Fetch-Site. The sign-in and sign-up forms also carry Galaxy's session_csrf_token. Requests with an API key
+ * need none of these checks.
  */
 import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -23,14 +22,14 @@ import { forgetMoves, goesInCircles } from './moved.js';
 import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
-/** Before sign-in: a random value to which the sign-in form is bound. */
+/** Cookie with a random value from which the CSRF token is derived before sign-in. */
 const VISIT_COOKIE = 'galaxyvisit';
-/** The sharing links that this browser has opened. */
+/** Cookie that stores the sharing links that the browser has opened. */
 export const LINKS_COOKIE = 'galaxylinks';
 
 const ANONYMOUS: Caller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
-/** Galaxy changes things on GET here. Routes and not addresses, which can be written in many ways. */
+/** GET routes that change state in Galaxy. Matched by route pattern, because a URL has many spellings. */
 const UNSAFE_GETS: ReadonlySet<string | undefined> = new Set([
   '/history/create_new_current',
   '/history/set_as_current',
@@ -41,20 +40,20 @@ const UNSAFE_GETS: ReadonlySet<string | undefined> = new Set([
 ]);
 const KEY_CHARS_MAX = 200;
 const OWN_HISTORY = /^\/history\/current_history_json\b/;
-/** Signing in and up. */
-const ENTRANCE = /^\/(user|authnz)\//;
+/** Paths of the sign-in and sign-up routes. */
+const SIGN_IN_PATHS = /^\/(user|authnz)\//;
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** The session behind `caller`, when it came by cookie. */
+    /** The caller's session, if the request was authenticated by cookie. */
     session: Session | undefined;
-    /** The visitor's own: for counting failures. Found out when it is asked for. */
+    /** The client's IP address, for throttling failed attempts. Computed on access. */
     readonly clientAddress: string;
-    /** The route let the request pass only because an administrator sent it. The audit log records such requests. */
+    /** Whether the request was allowed only because of admin rights. The audit log records such requests. */
     usesAdminRights: boolean;
   }
   interface FastifyContextConfig {
-    /** The route does not ask who calls: plain files. */
+    /** Whether the route skips authentication, as static files do. */
     public?: boolean;
   }
 }
@@ -62,9 +61,9 @@ declare module 'fastify' {
 export type AuthDeps = Pick<ApiDeps, 'accounts' | 'options' | 'random' | 'log'>;
 
 export interface AuthOptions {
-  /** Origins besides this server's own whose pages are ours: the network's address. Asked at each request. */
+  /** Returns additional origins that pass the CSRF check, such as the network's address. Called for each request. */
   origins?: () => readonly string[];
-  /** Waits for an account that is just arriving here, throws for one that is at home elsewhere. */
+  /** Waits for an account that is moving to this node, and throws if its home is another node. */
   whenHere?: WhenHere;
   /** The coordinator's PeerId, once this node belongs to a network. */
   coordinator?: () => string | undefined;
@@ -83,7 +82,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
       const address = addressOf(this, proxies.ranges);
       const peer = tunnelPeerOf(this.raw);
       if (peer === undefined || peer === (options.coordinator?.() ?? peer)) return address;
-      // What a member states is counted apart, so that it cannot use up the allowance of an address that it does not serve.
+      // Throttle addresses reported by a member separately, so that a member cannot exhaust another client's allowance.
       return `${clientOf(address)} via ${peer}`;
     },
   });
@@ -91,7 +90,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     request.caller = ANONYMOUS;
     if (request.routeOptions.config?.public) return;
     const key = keyOf(request);
-    const gate = { origins: options.origins, whenHere: orAdministering(deps, request, options.whenHere) };
+    const gate = { origins: options.origins, whenHere: allowRemoteAdmin(deps, request, options.whenHere) };
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);
     else await callerBySession(deps, request, reply, gate);
     const { admin, account } = request.caller;
@@ -102,8 +101,8 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
   });
 }
 
-/** Extends `whenHere`: an administrator whose home is elsewhere is authenticated against a current copy of her log. */
-function orAdministering({ accounts }: AuthDeps, request: FastifyRequest, whenHere?: WhenHere): WhenHere | undefined {
+/** Wraps `whenHere` so that an administrator with another home node is authenticated against a fresh log copy. */
+function allowRemoteAdmin({ accounts }: AuthDeps, request: FastifyRequest, whenHere?: WhenHere): WhenHere | undefined {
   if (whenHere === undefined) return undefined;
   return async (account) => {
     try {
@@ -117,7 +116,7 @@ function orAdministering({ accounts }: AuthDeps, request: FastifyRequest, whenHe
   };
 }
 
-/** Lets the caller read by id what a sharing link leads to, until the browser is closed or the user signs out. */
+/** Grants the caller access by id to a sharing link's target, until the browser closes or the user signs out. */
 export function rememberLink(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -134,13 +133,19 @@ function scriptOf({ account, via }: Caller): string | undefined {
 
 type Owner = Caller & { account: string; view: AccountView };
 
-/** The caller, who must have signed in. Errors: `api/sign-in-needed`. */
+/**
+ * Returns the caller, who must be a signed-in user.
+ * @throws `api/sign-in-needed`
+ */
 export function requireAccount(request: FastifyRequest): Owner {
   if (request.caller.via === 'visitor') throw apiErrors('sign-in-needed');
   return requireHistory(request);
 }
 
-/** Returns the caller, who must be a user or a visitor with a history. Errors: `api/sign-in-needed`, `api/user-needed`. */
+/**
+ * Returns the caller, who must have a registered or an anonymous account.
+ * @throws `api/sign-in-needed`, `api/user-needed`
+ */
 export function requireHistory(request: FastifyRequest): Owner {
   const { account, view } = request.caller;
   if (account === undefined || view === undefined) {
@@ -149,20 +154,29 @@ export function requireHistory(request: FastifyRequest): Owner {
   return { ...request.caller, account, view };
 }
 
-/** Errors: `api/sign-in-needed`, `api/admin-needed`. */
+/**
+ * Returns the caller, who must be an administrator.
+ * @throws `api/sign-in-needed`, `api/admin-needed`
+ */
 export function requireAdmin(request: FastifyRequest): Caller {
   request.usesAdminRights = request.caller.admin;
   if (request.caller.admin) return request.caller;
   throw apiErrors(isNobody(request.caller) ? 'sign-in-needed' : 'admin-needed');
 }
 
-/** For any caller who is somebody: an account, or the master key. Errors: `api/sign-in-needed`. */
+/**
+ * Returns the caller, who must be a signed-in user or use the master key.
+ * @throws `api/sign-in-needed`
+ */
 export function requireCaller(request: FastifyRequest): Caller {
   if (isNobody(request.caller)) throw apiErrors('sign-in-needed');
   return request.caller;
 }
 
-/** As `requireCaller`, or a visitor. Errors: `api/sign-in-needed`. */
+/**
+ * Like `requireCaller`, but also accepts an anonymous account.
+ * @throws `api/sign-in-needed`
+ */
 export function requireSomebody(request: FastifyRequest): Caller {
   return request.caller.via === 'visitor' ? request.caller : requireCaller(request);
 }
@@ -172,7 +186,10 @@ export function hasEffects({ method, routeOptions }: FastifyRequest): boolean {
   return !SAFE_METHODS.has(method) || UNSAFE_GETS.has(routeOptions.url);
 }
 
-/** Checks that the caller's key or session was not revoked while the request waited. Errors: `api/bad-key`, `api/sign-in-needed`. */
+/**
+ * Checks that the caller's key or session was not revoked while the request waited.
+ * @throws `api/bad-key`, `api/sign-in-needed`
+ */
 export async function requireUnrevoked(
   request: FastifyRequest,
   { accounts }: Pick<ApiDeps, 'accounts'>,
@@ -185,12 +202,12 @@ export async function requireUnrevoked(
   }
 }
 
-/** Has not signed in. */
+/** Whether the caller is not signed in, with or without an anonymous account. */
 export function isNobody({ via }: Pick<Caller, 'via'>): boolean {
   return via === 'anonymous' || via === 'visitor';
 }
 
-/** The token that pages embed and forms send back. Sets the visit cookie of a visitor who has none. */
+/** Returns the CSRF token for pages to embed. Sets the visit cookie if the browser has neither it nor a session. */
 export function csrfTokenFor(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -206,34 +223,40 @@ export function csrfTokenFor(
   return visitToken(visit);
 }
 
-/** Whether a form's token belongs to this browser. */
+/** Whether a form's CSRF token matches the browser's session or visit cookie. */
 export function hasCsrfToken(request: FastifyRequest, token: unknown): boolean {
   if (typeof token !== 'string') return false;
-  if (request.session && sameText(token, request.session.csrf)) return true;
+  if (request.session && constantTimeEquals(token, request.session.csrf)) return true;
   const visit = request.cookies[VISIT_COOKIE];
-  return visit !== undefined && sameText(token, visitToken(visit));
+  return visit !== undefined && constantTimeEquals(token, visitToken(visit));
 }
 
-/** The visitor's address. A request on a peer's stream has only what the peer says. */
+/** Returns the client's IP address. For a tunnelled request, this is the address that the peer reports. */
 export function addressOf(request: FastifyRequest, trustedProxies: readonly Cidr[]): string {
   const { remoteAddress: direct, remotePeer } = request.raw.socket as { remoteAddress?: string; remotePeer?: string };
   const forwarded = request.headers['x-forwarded-for'];
-  // Through the tunnel the other end is a proxy, which states the address and lets no client state it.
+  // In the tunnel, the proxying peer sets X-Forwarded-For itself and discards any value from the client.
   if (direct !== undefined && remotePeer === undefined) return clientAddress(direct, forwarded, trustedProxies);
   return (
     (typeof forwarded === 'string' ? forwarded.split(',')[0]?.trim().slice(0, 64) : undefined) || (direct ?? 'unknown')
   );
 }
 
-/** Errors: `api/cross-site`. For forms outside /api that work without a session: sign-in, sign-up. */
+/**
+ * Checks the origin and CSRF token of a form that works without a session, such as sign-in and sign-up.
+ * @throws `api/cross-site`
+ */
 export function refuseForeignForm(request: FastifyRequest, deps: AuthDeps, options: AuthOptions, token: unknown): void {
   refuseForeign(request, deps, options);
   if (!hasCsrfToken(request, token)) throw apiErrors('cross-site');
 }
 
-/** Errors: `api/cross-site`. For what signs somebody in, which nobody else may do to her: she would work in his account. */
+/**
+ * Rejects a cross-site request. Sign-in routes need this, or an attacker could sign a user in to the wrong account.
+ * @throws `api/cross-site`
+ */
 export function refuseForeign(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): void {
-  if (isForeign(request, deps, options)) throw apiErrors('cross-site');
+  if (isCrossSite(request, deps, options)) throw apiErrors('cross-site');
 }
 
 export function setSessionCookie(
@@ -242,16 +265,16 @@ export function setSessionCookie(
   token: string,
   deps: Pick<ApiDeps, 'accounts' | 'options'>,
 ): void {
-  const lifeMs = deps.accounts.sessions.open(token)?.visitor ? VISITOR_LIFE_MS : deps.accounts.sessions.lifeMs;
+  const lifetimeMs = deps.accounts.sessions.open(token)?.visitor ? VISITOR_LIFE_MS : deps.accounts.sessions.lifeMs;
   reply.setCookie(SESSION_COOKIE, token, {
     ...cookieOptions(request, deps.options.publicUrl),
-    maxAge: Math.floor(lifeMs / 1000),
+    maxAge: Math.floor(lifetimeMs / 1000),
   });
 }
 
 /**
- * She has shown that the account is hers. What she made here as a visitor comes along, wherever it is at home; at another
- * node than this one she gets her session there. An administrator also gets one here.
+ * Completes a sign-in: moves any anonymous data to the account and sets the session cookie. A user with another home
+ * node gets the session there instead; an administrator also gets one on this node.
  */
 export async function letIn(
   request: FastifyRequest,
@@ -260,11 +283,11 @@ export async function letIn(
   deps: Pick<ApiDeps, 'accounts' | 'options'>,
 ): Promise<void> {
   const { visitors, sessions } = deps.accounts;
-  // Not every route asks who calls.
+  // Read the cookie directly, because public routes skip authentication.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
   const administers = deps.accounts.isAdmin(account) && isDirect(request);
-  // The session must carry the account's latest cutoff.
+  // Refresh the log copy, so that the new session carries the account's latest revocation cutoff.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
 }
@@ -275,7 +298,7 @@ export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply,
 
 export function keyOf(request: FastifyRequest): string | undefined {
   const { key: query } = request.query as Record<string, unknown>;
-  // The address wins, as in Galaxy: a link with a key means that key, whatever a script sends with every request.
+  // As in Galaxy, a key in the URL takes precedence over the header.
   const key = query === undefined || query === '' ? request.headers['x-api-key'] : query;
   if (key === undefined || key === '') return undefined;
   if (typeof key !== 'string' || key.length > KEY_CHARS_MAX) throw apiErrors('bad-key');
@@ -283,7 +306,7 @@ export function keyOf(request: FastifyRequest): string | undefined {
 }
 
 export function isMasterKey(key: string, { masterApiKey }: AuthDeps['options']): boolean {
-  return masterApiKey !== null && sameText(key, masterApiKey);
+  return masterApiKey !== null && constantTimeEquals(key, masterApiKey);
 }
 
 async function callerByKey(
@@ -301,7 +324,7 @@ async function callerByKey(
   return runAs(deps, request, { ...found, admin: accounts.isAdmin(found.account), via: 'api-key' });
 }
 
-/** An administrator may act as another user by naming her. */
+/** Applies the `run-as` header or `run_as` parameter, with which an administrator acts as another user. */
 async function runAs(deps: AuthDeps, request: FastifyRequest, caller: Caller): Promise<Caller> {
   const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
   if (named === undefined || named === '') return caller;
@@ -324,9 +347,9 @@ async function callerBySession(
   options: AuthOptions,
 ): Promise<void> {
   const token = request.cookies[SESSION_COOKIE];
-  if (token === undefined || token === '') return welcome(deps, request, reply);
+  if (token === undefined || token === '') return startAnonymousSession(deps, request, reply);
   const known = await deps.accounts.sessionOf(token, options.whenHere).catch((error: unknown) => {
-    // The network's address has sent her back again and again: it does not know her. Then she signs in anew.
+    // A redirect loop means that the network's address does not recognise the user, so force a new sign-in.
     if (isDomainError(error, 'homes/moved') && goesInCircles(request)) return undefined;
     throw error;
   });
@@ -335,9 +358,9 @@ async function callerBySession(
   if (!found) {
     clearSessionCookie(request, reply, deps.options.publicUrl);
     forgetMoves(request, reply, cookieOptions(request, deps.options.publicUrl));
-    return welcome(deps, request, reply);
+    return startAnonymousSession(deps, request, reply);
   }
-  if (hasEffects(request) && isForeign(request, deps, options)) throw apiErrors('cross-site');
+  if (hasEffects(request) && isCrossSite(request, deps, options)) throw apiErrors('cross-site');
   const { session, view } = found;
   request.session = session;
   const { sessions } = deps.accounts;
@@ -345,7 +368,7 @@ async function callerBySession(
     if (sessions.isDue(session)) {
       setSessionCookie(request, reply, sessions.issueVisitor(session.account, session).token, deps);
     }
-    return asVisitor(deps, request, session, view);
+    return setAnonymousCaller(deps, request, session, view);
   }
   request.caller = {
     account: session.account,
@@ -359,46 +382,46 @@ async function callerBySession(
   }
 }
 
-/** As in Galaxy, whoever opens a page, or asks for her history, gets a session that leads back to what she makes. */
-async function welcome(deps: AuthDeps, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+/** Starts an anonymous session, as Galaxy does, when the caller loads a page or requests the current history. */
+async function startAnonymousSession(deps: AuthDeps, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { visitors, sessions } = deps.accounts;
-  if (!(isVisit(request) || OWN_HISTORY.test(request.url)) || !visitors.mayCome) return;
+  if (!(isClientPageRequest(request) || OWN_HISTORY.test(request.url)) || !visitors.mayCome) return;
   const { token, session } = sessions.issueVisitor(visitors.newAccount());
   setSessionCookie(request, reply, token, deps);
   request.session = session;
-  await asVisitor(deps, request, session, undefined);
+  await setAnonymousCaller(deps, request, session, undefined);
 }
 
-/** She has a history from the moment on when she needs one. Who only looks around leaves nothing behind. */
-async function asVisitor(
+/** Sets the caller to the anonymous account, creating it only when the request needs a history. */
+async function setAnonymousCaller(
   { accounts }: AuthDeps,
   request: FastifyRequest,
   { account }: Session,
   known: AccountView | undefined,
 ): Promise<void> {
-  const isThere = known?.get('account', account) !== undefined;
+  const exists = known?.get('account', account) !== undefined;
   const needsHistory =
-    OWN_HISTORY.test(request.url) || (!SAFE_METHODS.has(request.method) && !ENTRANCE.test(request.url));
-  // The web client asks for its history and for what needs one, such as a tool's form, in no fixed order.
+    OWN_HISTORY.test(request.url) || (!SAFE_METHODS.has(request.method) && !SIGN_IN_PATHS.test(request.url));
+  // The web client may request a tool form before its history, so any of its API calls creates the account.
   const isClientCall = request.url.startsWith('/api/') && isWebClient(request) && accounts.visitors.mayCome;
-  if (!isThere && !needsHistory && !isClientCall) return;
-  const view = isThere ? known : await accounts.visitors.open(account);
+  if (!exists && !needsHistory && !isClientCall) return;
+  const view = exists ? known : await accounts.visitors.open(account);
   request.caller = { account, view, admin: false, via: 'visitor', request: request.id };
 }
 
-/** A page of the client's, also when a program fetches it. */
-function isVisit({ method, url, headers, routeOptions }: FastifyRequest): boolean {
+/** Whether the request fetches a page of the web client, from a browser or a script. */
+function isClientPageRequest({ method, url, headers, routeOptions }: FastifyRequest): boolean {
   const wantsPage = headers.accept === undefined || headers.accept === '*/*' || headers.accept.includes('text/html');
   const isPage = routeOptions.url === undefined || routeOptions.url === '/';
   return method === 'GET' && isPage && wantsPage && !/^\/(api|static|login|register)(\/|\?|$)/.test(url);
 }
 
-/** Whether a browser says that another site's page made it send this. What is not a browser says nothing. */
-function isForeign(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): boolean {
+/** Whether the Origin or Sec-Fetch-Site header shows a cross-site request. Non-browser clients send neither. */
+function isCrossSite(request: FastifyRequest, deps: AuthDeps, options: AuthOptions): boolean {
   const origin = request.headers.origin;
   const ours = () => {
     const host = request.headers.host?.toLowerCase();
-    // Behind the network's address. No other site's page can set this header: browsers would ask first.
+    // The network's gateway sets X-Forwarded-Host. A cross-site page cannot set it without a CORS preflight.
     const forwarded = request.headers['x-forwarded-host'];
     const hosts = [host, typeof forwarded === 'string' ? forwarded.toLowerCase() : undefined];
     const own = hosts.flatMap((name) => (name === undefined ? [] : [`http://${name}`, `https://${name}`]));
@@ -414,7 +437,7 @@ export function cookieOptions(request: FastifyRequest, publicUrl: string | null)
   return { path: '/', httpOnly: true, sameSite: 'lax' as const, secure: isSecure(request, publicUrl) };
 }
 
-/** A Secure cookie would never come back over plain HTTP, so it is decided by how this request came. */
+/** Whether the client used HTTPS. Decided per request, because a Secure cookie is never returned over plain HTTP. */
 export function isSecure(request: FastifyRequest, publicUrl: string | null): boolean {
   const forwarded = request.headers['x-forwarded-proto'];
   if (typeof forwarded === 'string') return forwarded.split(',')[0]?.trim() === 'https';
@@ -427,8 +450,8 @@ function visitToken(visit: string): string {
   return createHash('sha256').update(`galaxy visit ${visit}`).digest('hex').slice(0, 32);
 }
 
-/** Without telling by its time how much of it was right. */
-function sameText(a: string, b: string): boolean {
+/** Compares two strings in constant time. */
+function constantTimeEquals(a: string, b: string): boolean {
   const digest = (text: string) => hash('sha256', text, 'buffer');
   return timingSafeEqual(digest(a), digest(b));
 }

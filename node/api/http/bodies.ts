@@ -11,14 +11,14 @@ import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, fieldsLimit } from './error
 import { bodyBudget, shareOf } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
-/** A body needs a slot of its caller's share once it is larger than this. */
+/** Size above which a request body needs one of the caller's limited slots for large requests. */
 const SMALL_BODY_BYTES = 64 * 1024;
 
-const keptBodies = new WeakMap<FastifyRequest, string>();
+const bufferedBodies = new WeakMap<FastifyRequest, string>();
 
-/** The text of a JSON or form body, if it is small enough to be kept in case the account moves during the request. */
+/** Returns the buffered text of a small JSON or form body, for forwarding if the account moves mid-request. */
 export function keptBodyOf(request: FastifyRequest): string | undefined {
-  return keptBodies.get(request);
+  return bufferedBodies.get(request);
 }
 
 export async function installBodies(app: FastifyInstance, fileBytesMax: number): Promise<void> {
@@ -30,7 +30,7 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
       const reader = new BodyReader(request);
       reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
       const text = await reader.text(payload);
-      if (text.length <= KEPT_BYTES.eachMax) keptBodies.set(request, text);
+      if (text.length <= KEPT_BYTES.eachMax) bufferedBodies.set(request, text);
       return decode(text, reader);
     });
   // Galaxy's clients often send the JSON type without a body.
@@ -47,7 +47,7 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
   });
 }
 
-/** Reads the texts of one request: its whole body, or the fields of its multipart form. */
+/** Reads a request's body, or the text fields of its multipart form, within the caller's size limits. */
 export class BodyReader {
   readonly budget: Budget;
   private bytes = 0;
@@ -56,12 +56,12 @@ export class BodyReader {
     this.budget = bodyBudget(request);
   }
 
-  /** Resolves in the caller's turn. */
+  /** Reads the stream as UTF-8, then waits for the fair scheduler to admit the caller. */
   async text(stream: Readable): Promise<string> {
     const share = shareOf(this.request);
     const chunks: Buffer[] = [];
     try {
-      // Destroying the stream would close the connection before the refusal is sent.
+      // Do not destroy the stream, which would close the connection before the error response is sent.
       for await (const data of stream.iterator({ destroyOnReturn: false })) {
         const chunk: Buffer = typeof data === 'string' ? Buffer.from(data) : data;
         this.bytes += chunk.length;
@@ -70,7 +70,7 @@ export class BodyReader {
         chunks.push(chunk);
       }
     } catch (cause) {
-      throw isDomainError(cause) ? cause : apiErrors('malformed-body', { reason: 'it ends too early' }, { cause });
+      throw isDomainError(cause) ? cause : apiErrors('malformed-body', { reason: 'it is truncated' }, { cause });
     }
     await share.turn();
     return Buffer.concat(chunks).toString('utf8');
@@ -96,7 +96,7 @@ function formFields(text: string, budget: Budget): Record<string, unknown> {
   return fields;
 }
 
-/** Node's parser builds a new string for each plus sign, which takes seconds for a field that has millions. */
+/** Replaces `+` with spaces in advance. Node's parser allocates a string for each, which takes seconds for millions. */
 function withSpaces(text: string): string {
   const [plus, space] = [0x2b, 0x20];
   const bytes = Buffer.from(text);

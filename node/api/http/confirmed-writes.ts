@@ -1,9 +1,11 @@
-/** Holds back every response until a second holder has what its request wrote, so that no route has to ask for it. */
+/** Delays each response until the log entries that its request wrote are replicated to a second holder. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { SecondHolder } from '../../network/replication/second-holder.js';
 import { hasEffects } from './auth.js';
 
-/** Call it before `installAuth`, which may create a visitor's account. */
+/**
+ * Delays responses until their writes are replicated. Call before `installAuth`, which may create an anonymous account.
+ */
 export function installConfirmedWrites(app: FastifyInstance, secondHolder: Pick<SecondHolder, 'mark' | 'wait'>): void {
   const marks = new WeakMap<FastifyRequest, number>();
   const held = new WeakSet<FastifyRequest>();
@@ -16,7 +18,7 @@ export function installConfirmedWrites(app: FastifyInstance, secondHolder: Pick<
     if (held.has(request)) return;
     const mark = marks.get(request);
     const isRead = !hasEffects(request);
-    // Static files and health checks never wait. A public route that signs somebody in ends with a redirect.
+    // Static files and health checks never wait. Public sign-in routes do, and are recognised by their redirect.
     const isStatic = isRead && request.routeOptions.config?.public && !reply.hasHeader('location');
     if (mark === undefined || isStatic || reply.statusCode >= 400) return done();
     const waiting = secondHolder.wait(mark, { account: request.caller?.account, isRead });

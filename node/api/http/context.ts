@@ -1,6 +1,6 @@
 /**
- * What route files may use, and who is calling. Route files take `Pick<ApiDeps, …>` of what they need, validate with
- * zod, call core, and shape the answer; they decide nothing.
+ * The dependencies available to routes, and the caller's identity. A route file picks what it needs from `ApiDeps`,
+ * validates input with zod, calls the domain services and serialises the result. It contains no business logic.
  */
 
 import type { FastifyInstance } from 'fastify';
@@ -54,13 +54,13 @@ export interface ApiDeps {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Where browsers reach this Galaxy: for what is read outside of it, such as e-mail. No request has a say in it. */
+  /** Returns the configured base URL for external links, such as in e-mail. Never derived from a request. */
   siteUrl: () => string;
-  /** See seek-tools.ts. */
+  /** Returns a hosted account to its own node if only that node has the needed tools; see seek-tools.ts. */
   seekTools?: (account: string, needs: readonly Need[]) => Promise<void>;
-  /** The names of the other serving nodes that have all of `needs`. */
+  /** Returns the names of the other online nodes that have all the tools and data in `needs`. */
   namesOfNodesWith?: (needs: readonly Need[], signal: AbortSignal) => Promise<string[]>;
-  /** Name and PeerId of this node; every answer carries `X-Galaxy-Node`. */
+  /** Name and PeerId of this node, sent in the `X-Galaxy-Node` header of every response. */
   identity: { name: string; peerId: string };
   accounts: Accounts;
   audit?: AuditLog | undefined;
@@ -68,6 +68,7 @@ export interface ApiDeps {
   verification?: EmailVerification | undefined;
   impersonations: Impersonations;
   identities: Identities;
+  /** Handles sign-in through OpenID Connect providers. */
   entrance: Entrance;
   notifications: Notifications;
   broadcasts: Broadcasts;
@@ -87,7 +88,7 @@ export interface ApiDeps {
   sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
     Partial<Pick<ShedService, 'installPrograms'>>;
   jobs: JobService;
-  /** Absent while they are switched off. */
+  /** The interactive tools service. Undefined if interactive tools are disabled. */
   interactive?: InteractiveTools | undefined;
   toolRequests: ToolRequests;
   landings: Landings;
@@ -104,11 +105,11 @@ export interface ApiDeps {
   visualizations: Pick<Visualizations, 'list' | 'for' | 'get' | 'logo'>;
 }
 
-/** Set on each request before its handler runs (`request.caller`). */
+/** The authenticated identity behind a request, set as `request.caller` before the handler runs. */
 export interface Caller {
-  /** Undefined: nobody, or the master key without `run_as`. */
+  /** The caller's account id. Undefined for an unauthenticated caller, and for the master key without `run_as`. */
   account: string | undefined;
-  /** The caller's own things; loaded when `account` is set. */
+  /** The view of the caller's account data. Loaded whenever `account` is set. */
   view: AccountView | undefined;
   admin: boolean;
   /** The caller is an administrator whose home is another node, so `view` is a read-only copy. */
@@ -117,13 +118,13 @@ export interface Caller {
   isProxied?: boolean;
   /** Whether the request came through a proxy that this owner's placement rules forbid. */
   hasForbiddenProxy?: (owner: string) => boolean;
-  /** An administrator acts as this account's owner. */
+  /** Set if an administrator is impersonating this user. */
   isActing?: true;
   /** The administrator behind an impersonation or `run_as`. The master key has no account. */
   actingAdmin?: { account: string | undefined };
-  /** `visitor`: somebody with a history, who has not signed up. */
+  /** How the caller was authenticated. `visitor` has an anonymous account; `anonymous` has no account at all. */
   via: 'session' | 'api-key' | 'master-key' | 'visitor' | 'anonymous';
-  /** The id of the request, which its jobs carry. */
+  /** The request id, which is recorded on the jobs that the request creates. */
   request?: string;
   /** The sharing links that the caller has opened. */
   links?: ReadonlySet<string> | undefined;

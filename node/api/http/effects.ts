@@ -1,48 +1,47 @@
 /**
- * Whether a request has changed anything yet. An account may leave in the middle of a request; the network's address sends
- * such a request again to the new home, but only when this node can say that nothing of it was done. The log's changes know
- * of no request, so a request runs in an async context of its own, in which they are noted.
- *
- * Before Node 24, keeping such contexts makes every promise of the process dearer. So they are kept only while a request
- * is under way for which the answer matters: one that is not sent again anyway, at a node from which accounts can leave.
+ * Tracks whether a request has changed anything yet. If an account moves mid-request, the gateway retries at the new
+ * home only when this node reports no effects. Log writes do not know their request, so each request runs in its own
+ * async context.
+ * Before Node 24, async contexts slow down every promise. They are therefore enabled only on member nodes, and only
+ * during requests that are not already safe to repeat.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isSafe } from '../../../protocol/wire/http-proxy.js';
 
-interface Noted {
+interface EffectState {
   any: boolean;
 }
 
-/** A request that is not followed may have done anything. */
-const UNKNOWN: Noted = { any: true };
+/** State for an untracked request, which is assumed to have had effects. */
+const UNKNOWN: EffectState = { any: true };
 
 export class RequestEffects {
-  private readonly current = new AsyncLocalStorage<Noted>();
-  private readonly requests = new WeakMap<FastifyRequest, Noted>();
-  private followed = 0;
+  private readonly current = new AsyncLocalStorage<EffectState>();
+  private readonly requests = new WeakMap<FastifyRequest, EffectState>();
+  private trackedCount = 0;
 
   constructor(private readonly isInNetwork: () => boolean = () => true) {}
 
-  /** `handle` is everything that may have an effect. */
+  /** Runs `handle`, which must contain all of the request's work, and tracks whether it changes anything. */
   follow(request: FastifyRequest, { raw }: Pick<FastifyReply, 'raw'>, handle: () => void): void {
-    // No `close` follows when its sender has gone already.
+    // Skip tracking if the client has disconnected, because no `close` event would follow.
     if (isSafe(request) || !this.isInNetwork() || raw.destroyed) {
       this.requests.set(request, UNKNOWN);
       handle();
       return;
     }
-    const noted: Noted = { any: false };
-    this.requests.set(request, noted);
-    this.followed += 1;
+    const state: EffectState = { any: false };
+    this.requests.set(request, state);
+    this.trackedCount += 1;
     raw.once('close', this.leave);
-    this.current.run(noted, handle);
+    this.current.run(state, handle);
   }
 
-  /** Something was changed, or may have been: by the request in whose context this is called. */
+  /** Records that the request in the current async context has changed something, or may have. */
   note(): void {
-    const noted = this.current.getStore();
-    if (noted !== undefined) noted.any = true;
+    const state = this.current.getStore();
+    if (state !== undefined) state.any = true;
   }
 
   hasNone(request: FastifyRequest): boolean {
@@ -50,7 +49,7 @@ export class RequestEffects {
   }
 
   private readonly leave = (): void => {
-    this.followed -= 1;
-    if (this.followed === 0) this.current.disable();
+    this.trackedCount -= 1;
+    if (this.trackedCount === 0) this.current.disable();
   };
 }

@@ -1,22 +1,22 @@
-/** The small page between two nodes, when the way does not go on at once. Pure. */
+/** Renders the small status page shown when a redirect between nodes has to wait or has failed. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 export interface EntryPage {
   title: string;
-  /** Paragraphs. */
+  /** The paragraphs of the page. */
   text: readonly string[];
   link: { url: string; text: string };
-  /** Goes on by itself. */
+  /** Delay after which the page follows `link` automatically. */
   retrySeconds?: number;
-  /** On a page about a failure: the id by which an administrator finds it in the log. */
+  /** Request id shown on an error page, with which an administrator can find the failure in the log. */
   request?: string;
 }
 
 export function entryPage({ title, text, link, retrySeconds, request }: EntryPage): string {
   const url = escapeHtml(link.url);
   const id = request === undefined ? '' : `\n<p><small>Request id: ${escapeHtml(request)}</small></p>`;
-  // By script first: only a script takes along what follow.js noted behind the address.
-  const again =
+  // Prefer a script to a meta refresh, because only a script preserves the URL fragment that follow.js set.
+  const retryMarkup =
     retrySeconds === undefined
       ? ''
       : `<script src="/static/galaxy-node/again.js" data-seconds="${retrySeconds}" defer></script>
@@ -25,7 +25,7 @@ export function entryPage({ title, text, link, retrySeconds, request }: EntryPag
 <html lang="en">
 <head><meta charset="utf-8"><title>${escapeHtml(title)}</title>
 <meta name="viewport" content="width=device-width, initial-scale=1"><meta name="referrer" content="no-referrer">
-<link rel="icon" href="/static/favicon.svg" type="image/svg+xml"><link rel="stylesheet" href="/static/pages.css">${again}</head>
+<link rel="icon" href="/static/favicon.svg" type="image/svg+xml"><link rel="stylesheet" href="/static/pages.css">${retryMarkup}</head>
 <body>
 <main role="status"><h1>${escapeHtml(title)}</h1>
 ${text.map((paragraph) => `<p>${escapeHtml(paragraph)}</p>`).join('\n')}

@@ -1,6 +1,6 @@
 /**
- * From an error to what Galaxy's clients expect: `{err_msg, err_code}` and a status. The only place that knows Galaxy's
- * codes; route files throw DomainErrors and never set a status for a failure.
+ * Maps errors to the status and `{err_msg, err_code}` body that Galaxy's clients expect. Only this file knows Galaxy's
+ * error codes; routes throw `DomainError`s and never set a failure status.
  */
 import {
   type DomainError,
@@ -11,9 +11,9 @@ import {
 } from '../../../protocol/runtime/errors.js';
 import { API_BODY_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
-export const FILE_LIMIT = 'the option uploads.sizeMaxBytes says how large a file may be';
+export const FILE_LIMIT = 'a file exceeds the size limit set by the option uploads.sizeMaxBytes';
 export const FORM_FIELDS_MAX = 5000;
-/** Fields of a multipart form, and its files. */
+/** Maximum number of fields, and separately of files, in a multipart form. */
 export const FORM_PARTS_MAX = 1000;
 export const FILES_LIMIT = `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`;
 
@@ -51,12 +51,12 @@ export const apiErrors = defineErrors('api', {
   'bad-key': {
     kind: 'unauthenticated',
     say: 'Provided API key is not valid.',
-    mend: 'Make a new key under User, Preferences, Manage API Key.',
+    mend: 'Create a new key under User > Preferences > Manage API Key.',
   },
   'basic-needed': {
     kind: 'unauthenticated',
     say: 'Authentication failed, bad user name or password.',
-    mend: 'Send e-mail or public name and password by HTTP Basic authentication.',
+    mend: 'Send your e-mail address or public name and your password using HTTP Basic authentication.',
   },
   'admin-needed': {
     kind: 'admin-required',
@@ -70,59 +70,65 @@ export const apiErrors = defineErrors('api', {
     say: 'The {what} "{name}" has not been deleted, so it cannot be {done}.',
     mend: '',
   },
-  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: '' },
+  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: '' },
   'tool-elsewhere': {
     kind: 'not-found',
     say: 'This job used {tool}, which {node} does not have. {where}.',
     mend: 'Ask an administrator to install the tool here, or choose a node that has it as your preferred node.',
   },
-  'no-such': { kind: 'not-found', say: 'There is no {what} "{id}" here.', mend: '' },
-  'no-endpoint': { kind: 'not-found', say: 'There is no {method} {path} on this node.', mend: '' },
+  'no-such': { kind: 'not-found', say: 'There is no {what} "{id}" on this node.', mend: '' },
+  'no-endpoint': { kind: 'not-found', say: 'The endpoint {method} {path} does not exist on this node.', mend: '' },
   'no-impersonation': {
     kind: 'forbidden',
-    say: 'Administrators of this Galaxy may not act as other users.',
-    mend: 'The option allowUserImpersonation allows it.',
+    say: 'User impersonation is disabled on this Galaxy.',
+    mend: 'Enable it with the option allowUserImpersonation.',
   },
   'not-implemented': {
     kind: 'not-implemented',
     say: '{method} {path} is not implemented on this node.',
     mend: '',
   },
-  'too-large': { kind: 'too-large', say: 'The request is larger than this node takes: {limit}.', mend: '' },
+  'too-large': { kind: 'too-large', say: 'The request is too large: {limit}.', mend: '' },
   'cross-site': {
     kind: 'forbidden',
     say: 'The request came from another site and was refused.',
-    mend: 'Open the page on this server again and repeat what you did.',
+    mend: 'Reload the page on this server and try again.',
   },
   'cannot-run-as': {
     kind: 'forbidden',
     say: 'User does not have permissions to run jobs as another user.',
-    mend: 'Only administrators do.',
+    mend: "Use an administrator's API key, or remove run-as from the request.",
   },
   'bad-run-as': { kind: 'bad-request', say: 'There is no user {id} to run as.', mend: '' },
 });
 
-/** What was looked up by its id. Errors: `api/not-found`. */
+/**
+ * Returns the result of a lookup by id.
+ * @throws `api/not-found` if it is undefined
+ */
 export function existing<T>(found: T | undefined, what: string, id: string): T {
   if (found === undefined) throw apiErrors('not-found', { what, id });
   return found;
 }
 
-/** Only what lies in the trash is purged or taken out of it. Errors: `api/not-deleted`. */
-export function requireDeleted(what: string, thing: { name: string; deleted: boolean }, done: string): void {
-  if (!thing.deleted) throw apiErrors('not-deleted', { what, name: thing.name, done });
+/**
+ * Checks that an item is deleted before it is purged or restored. `done` names that action in the message.
+ * @throws `api/not-deleted`
+ */
+export function requireDeleted(what: string, item: { name: string; deleted: boolean }, done: string): void {
+  if (!item.deleted) throw apiErrors('not-deleted', { what, name: item.name, done });
 }
 
 export interface ErrorAnswer {
   status: number;
   body: { err_msg: string; err_code: number; validation_errors?: unknown };
-  /** Seconds; for `Retry-After`. */
+  /** Value of the `Retry-After` header, in seconds. */
   retryAfter?: number;
-  /** Ours to mend: logged with its cause. */
+  /** Whether the error is a server fault, which is logged with its cause. */
   internal: boolean;
 }
 
-/** Galaxy's own numbers (lib/galaxy/exceptions/error_codes.json). Status is the first three digits, but for 403001. */
+/** HTTP status and Galaxy error code for each error kind (lib/galaxy/exceptions/error_codes.json). */
 const GALAXY: Record<ErrorKind, { status: number; code: number; retryAfter?: number }> = {
   'bad-request': { status: 400, code: 400008 },
   'malformed-id': { status: 400, code: 400009 },
@@ -141,12 +147,12 @@ const GALAXY: Record<ErrorKind, { status: number; code: number; retryAfter?: num
   'not-implemented': { status: 501, code: 501001 },
   untrusted: { status: 403, code: 403002 },
   corrupt: { status: 500, code: 500001 },
-  // No Retry-After: whoever repeats it by itself may do it twice.
+  // No Retry-After: the request may have taken effect, so an automatic retry could apply it twice.
   doubtful: { status: 500, code: 500001 },
   internal: { status: 500, code: 500001 },
 };
 
-/** Where Galaxy is finer than our kinds. */
+/** Overrides for errors that have a more specific Galaxy code than their kind. */
 const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/sign-in-needed': { status: 403, code: 403001 },
   'api/missing-parameter': { status: 400, code: 400007 },
@@ -157,8 +163,8 @@ const BY_CODE: Record<string, { status: number; code: number }> = {
   'pages/slug-taken': { status: 400, code: 400006 },
 };
 
-const BODY_LIMIT = `a body has at most ${API_BODY_BYTES_MAX / 2 ** 20} MiB; files are uploaded`;
-/** Codes of fastify and its plugins that are the caller's doing. */
+const BODY_LIMIT = `the body is limited to ${API_BODY_BYTES_MAX / 2 ** 20} MiB; send files as uploads`;
+/** Maps the client-error codes of Fastify and its plugins to API errors. */
 const FASTIFY: Record<string, () => DomainError> = {
   FST_ERR_CTP_BODY_TOO_LARGE: () => apiErrors('too-large', { limit: BODY_LIMIT }),
   FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_LIMIT }),
@@ -187,10 +193,10 @@ export function answerOf(error: unknown): ErrorAnswer {
   return { status: 500, body: { err_msg: INTERNAL, err_code: 500001 }, internal: true };
 }
 
-/** A refusal that another protocol decided on: its status, in Galaxy's shape. */
+/** Builds a Galaxy error body from a status and message chosen by another protocol, such as TUS or HTTP ranges. */
 export function refusalBody(status: number, text: string): ErrorAnswer['body'] {
   const known = Object.values(GALAXY).find((one) => one.status === status);
   return { err_msg: text.trim() || INTERNAL, err_code: known?.code ?? status * 1000 + 1 };
 }
 
-const INTERNAL = 'Something went wrong on this node. Its log has the details.';
+const INTERNAL = "An internal error occurred. The administrator can find the details in this node's log.";

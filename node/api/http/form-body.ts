@@ -1,6 +1,6 @@
 /**
- * A request body that is JSON, a form, or a form with files. Files are streamed to the upload folder while the form is
- * read; whoever asked for them hands them on or gives them back.
+ * Reads a JSON, URL-encoded or multipart request body. Files are streamed to the upload folder, and the caller must
+ * either pass them on or release them.
  */
 
 import type { FastifyRequest } from 'fastify';
@@ -13,14 +13,19 @@ import { JSON_DEPTH_MAX } from './validation.js';
 
 export interface FormBody {
   fields: Record<string, unknown>;
-  /** By field name. */
+  /** The uploaded files, keyed by field name. */
   files: Map<string, UploadedFile>;
 }
 
-/** The plugin would buffer and parse fields before they are counted. `Uploads.receive` limits the size of a file. */
+/**
+ * Multipart options that stream every part, so fields are counted before parsing. `Uploads.receive` limits file size.
+ */
 const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Number.MAX_SAFE_INTEGER } };
 
-/** @param fileKey gives the key of a file in `files`, from the name of its part and its position among the files. */
+/**
+ * Reads the fields and files of a request.
+ * @param fileKey returns a file's key in `files`, from its field name and its position among the files
+ */
 export async function readForm(
   request: FastifyRequest,
   uploads: Pick<Uploads, 'receive'> & Partial<Pick<Uploads, 'sizeMaxBytes'>>,
@@ -62,7 +67,7 @@ export async function readForm(
   return { fields, files };
 }
 
-/** The reader of forms tells of what it cannot read by plain errors, which have nothing but a text. */
+/** Whether the multipart parser rejected the form. Its errors have no code, so the message is matched. */
 function isBrokenForm(error: unknown): error is Error {
   return error instanceof Error && /^Multipart: |^Unsupported content type|end of multipart data$/.test(error.message);
 }
@@ -71,7 +76,7 @@ export async function releaseAll(files: Iterable<UploadedFile>): Promise<void> {
   for (const file of files) await file.release().catch(() => undefined);
 }
 
-/** A field that holds JSON, as forms send it; other values are passed as they are. */
+/** Parses a form field that contains a JSON object or array. Other values are returned unchanged. */
 export function jsonField(value: unknown, name: string): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
   const parsed = parseUserJson(value, name.slice(0, 100), JSON_DEPTH_MAX);

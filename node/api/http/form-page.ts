@@ -1,4 +1,4 @@
-/** Pages with a form that the client opens within its own, and leaves to the server. */
+/** Helpers for server-rendered form pages, which the web client shows in a frame. */
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
@@ -25,7 +25,7 @@ export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
   return reply.type('text/html; charset=utf-8').header('cache-control', 'no-store').send(page);
 }
 
-/** A form sends one as a text, and several as a list. */
+/** Builds an array schema for a repeatable form field, which arrives as a plain value if it occurs only once. */
 export function several<S extends z.ZodType>(one: S, max: number) {
   return z.preprocess((value) => (value === undefined ? [] : [value].flat()), z.array(one).max(max));
 }

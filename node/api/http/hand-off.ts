@@ -1,15 +1,12 @@
 /**
- * After signing in or up on a node of a network the browser passes once through the network's address, which sets a
- * cookie of its own and sends it on to its home.
- *
- * Three steps, so that the network signs in the browser that signed in here, and no other that somebody sent there with a
- * link: the browser goes to the network with this node's signed way back; the network gives it a random value as a cookie
- * and sends it back here with the value's hash; here the hand-off, which waits in a cookie that only this page gets, goes
- * to the network together with the hash. A hand-off in another browser's hands meets no such cookie.
- *
- * The client goes to an absolute `redirect` after sign-in, but passes it through `encodeURI`, which would encode our
- * encoding once more; and after sign-up it takes no redirect at all and loads a page here. For those a cookie says that
- * the next page is to take the way.
+ * Sign-in hand-off: after signing in on a member node, the browser visits the network's address once, which sets its
+ * own cookie and redirects to the home node.
+ * Three steps bind the hand-off to this browser, so that it is useless in any other:
+ * 1. The browser goes to the network with this node's signed return address.
+ * 2. The network sets a random cookie and redirects back with the cookie's hash.
+ * 3. This node reads the hand-off token from a path-scoped cookie and redirects to the network with token and hash.
+ * The client passes `redirect` through `encodeURI` after sign-in, which can double-encode it, and ignores it after
+ * sign-up. In those cases a cookie makes the next page load start the hand-off.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -20,11 +17,11 @@ import { isPageLoad, localTarget } from './moved.js';
 import type { ApiContext, RouteFile } from './route-file.js';
 import { parse } from './validation.js';
 
-/** The hand-off itself. */
+/** Cookie that holds the sign-in hand-off token. */
 const HAND_OFF_COOKIE = 'galaxyhandoff';
-/** That the next page is to take the way. */
+/** Cookie that makes the next page load start the sign-in hand-off. */
 const DUE_COOKIE = 'galaxyhandoffdue';
-/** As long as a hand-off is good. */
+/** Lifetime of the hand-off cookies, equal to that of the token. */
 const HAND_OFF_SECONDS = 60;
 const COOKIE_CHARS_MAX = 3500;
 const TOKEN = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+$/;
@@ -35,22 +32,24 @@ const query = z.object({
   state: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
-type WayDeps = Pick<ApiContext, 'options' | 'clock'> & { server: Pick<ApiContext['server'], 'networkUrl' | 'signer'> };
+type HandOffDeps = Pick<ApiContext, 'options' | 'clock'> & {
+  server: Pick<ApiContext['server'], 'networkUrl' | 'signer'>;
+};
 
 /**
- * Where to send a browser that has signed in, and keeps the hand-off in a cookie; undefined when this node is alone, or is
- * reached under a name that it does not know to be its own: to such an address nobody can be sent back.
- * `plain` when `encodeURI` would leave it as it is.
+ * Stores the hand-off token in a cookie and returns the network URL to redirect the browser to. `plain` is true if
+ * `encodeURI` leaves that URL unchanged. Returns undefined on a standalone node, or if the request used a host name
+ * that is not known to be this node's.
  */
 export function beginHandOff(
   request: FastifyRequest,
   reply: FastifyReply,
-  deps: WayDeps,
+  deps: HandOffDeps,
   handOff: string,
   to: string,
 ): { url: string; plain: boolean } | undefined {
   if (handOff.length > Math.min(COOKIE_CHARS_MAX, TOKEN_CHARS_MAX)) return undefined;
-  const url = wayThroughNetwork(request, deps, to);
+  const url = buildHandOffUrl(request, deps, to);
   if (url === undefined) return undefined;
   reply.setCookie(HAND_OFF_COOKIE, handOff, {
     ...cookieOptions(request, deps.options.publicUrl),
@@ -60,54 +59,54 @@ export function beginHandOff(
   return { url, plain: encodeURI(url) === url };
 }
 
-/** What the client does not take from the answer, the next page that it loads does. */
+/** Defers the sign-in hand-off to the next page load, for cases where the client cannot follow a redirect. */
 export function leaveToNextPage(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
   reply.setCookie(DUE_COOKIE, '1', { ...cookieOptions(request, publicUrl), maxAge: HAND_OFF_SECONDS });
 }
 
 export function forgetHandOff(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {
   const cookie = cookieOptions(request, publicUrl);
-  // Which browsers show on its own path only.
+  // Clear the token cookie unconditionally, because browsers send it only on its own path.
   reply.clearCookie(HAND_OFF_COOKIE, { ...cookie, path: HAND_OFF_PATH });
   if (request.cookies[DUE_COOKIE] !== undefined) reply.clearCookie(DUE_COOKIE, cookie);
 }
 
-/** Before anything asks who calls: the account that signed in may have its home elsewhere. */
-export function installHandOff(app: FastifyInstance, deps: WayDeps): void {
+/** Starts deferred sign-in hand-offs. Install before authentication, because the account may have another home node. */
+export function installHandOff(app: FastifyInstance, deps: HandOffDeps): void {
   app.addHook('onRequest', async (request, reply) => {
     if (request.cookies[DUE_COOKIE] === undefined || !isPageLoad(request) || request.routeOptions.config?.public)
       return;
     reply.clearCookie(DUE_COOKIE, cookieOptions(request, deps.options.publicUrl));
     const path = localTarget(request.url);
-    const url = wayThroughNetwork(request, deps, /^\/(login|register)(\/|\?|$)/.test(path) ? '/' : path);
+    const url = buildHandOffUrl(request, deps, /^\/(login|register)(\/|\?|$)/.test(path) ? '/' : path);
     if (url === undefined) return;
     keepPrivate(reply);
     return reply.redirect(url, 303);
   });
 }
 
-/** Where the network sends the browser back to. */
+/** The route to which the network's address returns the browser during a sign-in hand-off. */
 export const handOffRoutes: RouteFile = (app, { options, identity, server }) => {
   app.get(HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
-    const wish = parse(query, request.query);
-    const to = localTarget(wish.to);
+    const params = parse(query, request.query);
+    const to = localTarget(params.to);
     const network = server.networkUrl?.();
     const handOff = request.cookies[HAND_OFF_COOKIE];
     keepPrivate(reply);
     if (network === undefined) return reply.redirect(to, 303);
-    const isOurs = wish.node === undefined || wish.node === identity.peerId;
+    const isOurs = params.node === undefined || params.node === identity.peerId;
     if (!isOurs || handOff === undefined || !TOKEN.test(handOff)) {
       return reply.redirect(`${network}/network/go?to=${encodeURIComponent(to)}`, 303);
     }
     forgetHandOff(request, reply, options.publicUrl);
-    const asked = new URLSearchParams({ token: handOff, state: wish.state, to });
-    return reply.redirect(`${network}/network/signed-in?${asked}`, 303);
+    const search = new URLSearchParams({ token: handOff, state: params.state, to });
+    return reply.redirect(`${network}/network/signed-in?${search}`, 303);
   });
 };
 
-function wayThroughNetwork(
+function buildHandOffUrl(
   request: FastifyRequest,
-  { options, clock, server }: WayDeps,
+  { options, clock, server }: HandOffDeps,
   to: string,
 ): string | undefined {
   const network = server.networkUrl?.();
@@ -121,8 +120,8 @@ function wayThroughNetwork(
 }
 
 /**
- * This node as the browser reaches it, among the addresses that are surely its own. What a request says of its host is
- * written by who sends it, and must not be signed unseen.
+ * Returns the URL at which the browser reached this node, if it is a known address of the node. The Host header is
+ * client-controlled and must not be signed unchecked.
  */
 export function addressHere(request: FastifyRequest, network: string, publicUrl: string | null): string | undefined {
   const { host, 'x-forwarded-host': forwarded } = request.headers;
@@ -140,7 +139,7 @@ export function addressHere(request: FastifyRequest, network: string, publicUrl:
   return found?.replace(/\/$/, '');
 }
 
-/** A token in an address is for nobody else. */
+/** Stops a URL that contains a token from being cached or leaked through `Referer`. */
 function keepPrivate(reply: FastifyReply): void {
   reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
 }

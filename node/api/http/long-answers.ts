@@ -1,7 +1,7 @@
 /**
- * Sends an answer with a long list in slices (docs/decisions/051-slices.md). A slice is made when the client has taken the one
- * before, so the text is never in memory whole, and the work ends when the client goes. An answer of one slice is sent as any
- * other, with its length.
+ * Streams JSON responses with long lists in chunks (docs/decisions/051-slices.md). Each chunk is serialised when the
+ * client has read the previous one, so the whole text is never in memory and work stops on disconnect. A response that
+ * fits in one chunk is sent normally, with a Content-Length.
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';
@@ -10,23 +10,23 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { isLong, piecesOf } from './long-json.js';
 
-/** So much text costs as much as one more item. */
+/** Number of serialised characters that count as one more unit of work when deciding to yield. */
 const CHARS_PER_STEP = 2048;
 
 export function installLongAnswers(app: FastifyInstance, log: Pick<Logger, 'error'>): void {
   app.addHook('preSerialization', (_request, reply, payload, done) => {
-    if (isLong(payload, 1)) reply.serializer(() => begin(reply, payload as object, log) as string);
+    if (isLong(payload, 1)) reply.serializer(() => serializeInChunks(reply, payload as object, log) as string);
     done(null, payload);
   });
 }
 
-/** Fastify sends a stream that a serializer returns as it sends any other, although its types speak of texts alone. */
-function begin(reply: FastifyReply, answer: object, log: Pick<Logger, 'error'>): string | Readable {
-  // Should the first slice fail, the error is the answer.
+/** Serialises a response to a string, or to a stream if it is long. Fastify accepts a stream despite its types. */
+function serializeInChunks(reply: FastifyReply, response: object, log: Pick<Logger, 'error'>): string | Readable {
+  // Restore the plain serialiser, so that a failure in the first chunk can be sent as an error response.
   reply.serializer(JSON.stringify);
   const route = requestName(reply.request);
   const slices = new Slices(route);
-  const pieces = piecesOf(answer);
+  const pieces = piecesOf(response);
   const nextSlice = () => {
     let text = '';
     for (let piece = pieces.next(); !piece.done; piece = pieces.next()) {
@@ -50,7 +50,7 @@ function begin(reply: FastifyReply, answer: object, log: Pick<Logger, 'error'>):
           if (isLast) stream.push(null);
         })
         .catch((error: Error) => {
-          // The status has been sent. The connection is cut, so that no client takes a part for the whole.
+          // The status was already sent, so abort the connection to stop the client from accepting a partial response.
           log.error({ request: reply.request.id, route, err: error }, 'request failed');
           stream.destroy(error);
         });

@@ -1,6 +1,6 @@
-/** JSON in pieces. Together they are exactly what `JSON.stringify` gives. Pure. */
+/** Incremental JSON serialisation. The concatenated chunks equal the output of `JSON.stringify`. */
 
-/** A list in an answer whose items are shaped only when they are sent. */
+/** A list in a JSON response whose items are serialised lazily, as they are sent. */
 export class LongList<Item, Shaped> implements Iterable<Shaped> {
   constructor(
     private readonly items: Iterable<Item>,
@@ -11,16 +11,16 @@ export class LongList<Item, Shaped> implements Iterable<Shaped> {
     for (const item of this.items) yield this.shape(item);
   }
 
-  /** For one that lies deeper in an answer than `isLong` looks. */
+  /** Serialises all items eagerly. Used when the list is nested deeper than `isLong` searches. */
   toJSON(): Shaped[] {
     return [...this];
   }
 }
 
-/** An array that was shaped already is cut too when it has more items than this. */
+/** Length above which a plain array is also serialised in chunks. */
 const ARRAY_ITEMS_MAX = 1000;
 
-/** Whether it is a long list, or has one in a field at most `depth` objects down. */
+/** Whether the value is a lazy list or a large array, or contains one within `depth` levels of objects. */
 export function isLong(value: unknown, depth: number): boolean {
   if (typeof value !== 'object' || value === null) return false;
   if (Array.isArray(value)) return value.length > ARRAY_ITEMS_MAX;
@@ -30,10 +30,10 @@ export function isLong(value: unknown, depth: number): boolean {
   return false;
 }
 
-/** An element of a collection has its own elements two objects down. */
+/** How deep to search for nested long lists. A collection element has its own elements two objects down. */
 const DEPTH = 2;
 
-/** `value` is long. There is about one piece for each item. */
+/** Serialises a value that contains long lists as JSON fragments, about one per item. */
 export function* piecesOf(value: object): Generator<string, void, undefined> {
   const isList = Array.isArray(value) || value instanceof LongList;
   let before = isList ? '[' : '{';

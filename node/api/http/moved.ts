@@ -1,7 +1,7 @@
 /**
- * What is said to a request for an account that is at home on another node now: a page is sent to the network's address,
- * which leads on; a program, and a page's own calls, get 410 and the address in `X-Galaxy-Moved` (follow.js and scripts go
- * by it). Calls are never redirected: a redirect would lose their bodies and keys.
+ * Responses for an account that has moved to another node. A page load is redirected to the network's address. API
+ * calls get 410 with that address in `X-Galaxy-Moved`, which follow.js and scripts use; they are never redirected,
+ * because a redirect would drop their bodies and keys.
  */
 
 import type { CookieSerializeOptions } from '@fastify/cookie';
@@ -10,15 +10,15 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 
 export const MOVED_HEADER = 'x-galaxy-moved';
-/** `none`: nothing was changed, so the same request may be sent to the account's home. Only the network's address goes by it. */
+/** Header whose value `none` tells the gateway that the request changed nothing and can be resent to the new home. */
 const EFFECT_HEADER = 'x-galaxy-effect';
-/** How often this browser was sent away in the last seconds. */
+/** Short-lived cookie that counts how often the browser was redirected because its account moved. */
 const MOVED_COOKIE = 'galaxymoved';
 const MOVED_COOKIE_SECONDS = 10;
-/** Sent away and back this often: the network's address does not know her, or does not know yet. */
-const CIRCLES_MAX = 3;
+/** Number of redirects that counts as a loop, meaning that the gateway does not know the user or the new home. */
+const REDIRECTS_MAX = 3;
 
-/** A browser wants HTML for a window of its own, not for a frame and not for a script. */
+/** Whether the request is a browser's top-level navigation, rather than a frame or a script's request. */
 export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'method' | 'url' | 'headers'>): boolean {
   const destination = headers['sec-fetch-dest'];
   return (
@@ -29,17 +29,17 @@ export function isPageLoad({ method, url, headers }: Pick<FastifyRequest, 'metho
   );
 }
 
-/** A path on this node, or the start page: what an address asks for must not lead to another site, nor in a circle. */
-export function localTarget(wish: string | null | undefined): string {
-  if (!wish || wish.length > 2048) return '/';
+/** Returns the redirect target if it is a safe local path, or else `/`. Prevents open redirects and redirect loops. */
+export function localTarget(target: string | null | undefined): string {
+  if (!target || target.length > 2048) return '/';
   // Browsers read '//host' and '/\host' as another site, and drop tabs and line breaks while reading.
-  if (!/^\/(?![/\\])[^ \\]*$/.test(wish) || hasControlCharacters(wish)) return '/';
-  return /^\/(galaxy-node|network)(\/|$)/.test(wish) ? '/' : wish;
+  if (!/^\/(?![/\\])[^ \\]*$/.test(target) || hasControlCharacters(target)) return '/';
+  return /^\/(galaxy-node|network)(\/|$)/.test(target) ? '/' : target;
 }
 
 /**
- * Errors that mean that the account is not here any more. The last two are of a change that was under way when it left:
- * nothing of that change was written, but the request may have made others before.
+ * Whether the error means that the account has moved to another node. The `log/` errors reject a write that was in
+ * progress during the move; earlier writes of the same request may have succeeded.
  */
 export function meansMoved(error: unknown): boolean {
   return isDomainError(error) && (error.kind === 'moved' || ['log/not-home', 'log/sealed'].includes(error.code));
@@ -49,14 +49,14 @@ export interface MovedAnswer {
   /** The network's address. */
   network: string;
   message: string;
-  /** Nothing of the request was done. */
+  /** Whether the request changed nothing, and so can safely be repeated. */
   isUntouched: boolean;
   cookie: CookieSerializeOptions;
 }
 
 const homeUrls = new WeakMap<FastifyRequest, string>();
 
-/** Records the public URL of the account's home, which the answer 410 then names. */
+/** Records the public URL of the account's home node, for inclusion in the 410 response. */
 export function noteHome(request: FastifyRequest, url: string): void {
   homeUrls.set(request, url);
 }
@@ -85,9 +85,9 @@ export function answerMoved(
     .send({ err_msg: message + advice, err_code: 410001, moved: { url: go, home } });
 }
 
-/** Whether sending this page away once more would only bring it back. */
+/** Whether this page load is in a redirect loop between this node and the network's address. */
 export function goesInCircles(request: FastifyRequest): boolean {
-  return isPageLoad(request) && timesMoved(request) >= CIRCLES_MAX;
+  return isPageLoad(request) && timesMoved(request) >= REDIRECTS_MAX;
 }
 
 export function forgetMoves(request: FastifyRequest, reply: FastifyReply, cookie: CookieSerializeOptions): void {

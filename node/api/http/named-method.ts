@@ -1,13 +1,13 @@
 /**
- * Some proxies let only GET and POST through. TUS clients behind one name the method they mean in a header, and that of
- * the request says nothing then. Obeyed where it is a part of the protocol: for uploads.
+ * Supports `X-HTTP-Method-Override` on upload routes, as the TUS protocol requires for clients behind proxies that
+ * allow only GET and POST.
  */
 import type { IncomingMessage } from 'node:http';
 import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
 
 const METHODS = new Set(['POST', 'PATCH', 'HEAD', 'DELETE', 'OPTIONS']);
 
-/** Before anything looks at the request: who may call, and which route it is, depends on the method. */
+/** Applies `X-HTTP-Method-Override` to an upload request. Must run before routing and authentication. */
 export function obeyNamedMethod(request: IncomingMessage): void {
   const named = request.headers['x-http-method-override'];
   if (typeof named !== 'string' || !request.url?.startsWith(UPLOAD_PATH)) return;

@@ -1,8 +1,8 @@
-/** What many lists of the API take in their query, checked once. */
+/** Schemas for the query parameters shared by the API's list endpoints. */
 import { z } from 'zod';
 import { flag, texts, whole } from './validation.js';
 
-/** Rows one answer carries at most; more is paged. */
+/** Maximum number of rows in one response. Clients must page for more. */
 const ROWS_MAX = 100_000;
 
 export const paging = {
@@ -16,7 +16,7 @@ export const filters = {
   order: z.string().max(500).optional(),
 };
 
-/** `keys=id,name` and `view=summary|detailed`. */
+/** Query parameters that select response fields: `keys=id,name` and `view=summary|detailed`. */
 export const shape = {
   view: z.string().max(50).optional(),
   keys: z
@@ -28,7 +28,7 @@ export const shape = {
 
 export const purgeFlag = z.object({ purge: flag.optional() });
 
-/** `ids=a,b` as a list. */
+/** Parses a comma-separated query value, such as `ids=a,b`, into an array. */
 export const commaList = z
   .string()
   .max(100_000)

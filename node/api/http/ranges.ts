@@ -1,11 +1,10 @@
-/**
- * What a request wants of a file (RFC 9110, sections 13 and 14): nothing when its copy is good, one range, or all. Several
- * ranges in one request are answered with the whole.
- */
+/** Conditional and range requests (RFC 9110, sections 13 and 14). A request for several ranges gets the whole file. */
 
 export type Range = { start: number; end: number };
 
-/** `end` is exclusive. 'unsatisfiable': answer 416. Undefined: send everything. */
+/**
+ * Parses a Range header; `end` is exclusive. Returns 'unsatisfiable' for a 416, or undefined to send the whole file.
+ */
 export function parseRange(header: string | undefined, size: number): Range | 'unsatisfiable' | undefined {
   if (header === undefined) return undefined;
   const match = /^bytes=(\d*)-(\d*)$/.exec(header.trim());
@@ -21,10 +20,7 @@ export function parseRange(header: string | undefined, size: number): Range | 'u
   return start >= size ? 'unsatisfiable' : { start, end };
 }
 
-/**
- * Whether a caller has what `etag` (a strong one) names. `If-None-Match` may list several, or be `*`; a proxy that
- * compresses makes a tag weak, and for this question that is the same.
- */
+/** Whether `If-None-Match` matches the strong `etag`. Weak tags match too, because compressing proxies weaken tags. */
 export function isKnown(ifNoneMatch: string | undefined, etag: string): boolean {
   if (ifNoneMatch === undefined) return false;
   if (ifNoneMatch.trim() === '*') return true;
@@ -32,10 +28,7 @@ export function isKnown(ifNoneMatch: string | undefined, etag: string): boolean 
   return tags.includes(etag);
 }
 
-/**
- * Whether a range goes with the part that a caller has already. A weak tag or a date does not say that the bytes are the
- * same: a range of another version would be spliced into this one.
- */
+/** Whether `If-Range` allows a partial response. Weak tags and dates do not, as they cannot prove identical content. */
 export function mayContinue(ifRange: string | undefined, etag: string): boolean {
   return ifRange === undefined || ifRange.trim() === etag;
 }

@@ -1,13 +1,17 @@
-/** This Galaxy as the caller names it: for answers to nobody but the caller. */
+/** Derives this server's base URL from request headers. It is client-controlled, so return it only to that client. */
 import type { FastifyRequest } from 'fastify';
 import { cookieOptions } from './auth.js';
 import { apiErrors } from './errors.js';
 
-/** Without a slash at its end. Errors: `api/bad-parameter`. */
+/**
+ * Returns the base URL that the client used, without a trailing slash.
+ * @throws `api/bad-parameter`
+ */
 export function requestAddress(request: FastifyRequest, publicUrl: string | null): string {
   const { host, 'x-forwarded-host': forwarded } = request.headers;
   const named = typeof forwarded === 'string' ? forwarded : host;
   const address = `${cookieOptions(request, publicUrl).secure ? 'https' : 'http'}://${named}`;
-  if (!URL.canParse(address)) throw apiErrors('bad-parameter', { parameter: 'Host', reason: 'is no name of a host' });
+  if (!URL.canParse(address))
+    throw apiErrors('bad-parameter', { parameter: 'Host', reason: 'is not a valid host name' });
   return address;
 }

@@ -1,4 +1,4 @@
-/** Gives every request its caller's share of the node and the limits of its body, so that no route has to ask for them. */
+/** Applies per-caller fair scheduling and body limits to every request. */
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { clientOf } from '../../../protocol/runtime/addresses.js';
@@ -10,14 +10,14 @@ import { isNobody } from './auth.js';
 const requestShares = new WeakMap<FastifyRequest, Share>();
 const openResponses = new WeakMap<Socket, Set<() => void>>();
 
-/** Call it after `installAuth`, and before routes are added. */
+/** Installs per-caller fair scheduling of requests. Call after `installAuth` and before adding routes. */
 export function installShares(app: FastifyInstance, clock: Clock): void {
   const shares = new Shares({ clock });
   const handlerResults = new WeakMap<FastifyRequest, Promise<unknown>>();
   app.addHook('onRequest', (request, { raw }, done) => {
     const share = shares.open(callerName(request));
     requestShares.set(request, share);
-    // A handler goes on when its client disconnects, so it keeps its slots until it has finished.
+    // A handler keeps running after its client disconnects, so it holds its slots until it finishes.
     const close = () => void Promise.resolve(handlerResults.get(request)).then(share.close, share.close);
     whenClosed(request.raw.socket, raw, close);
     done();
@@ -31,12 +31,12 @@ export function installShares(app: FastifyInstance, clock: Clock): void {
     };
   });
   app.addHook('preValidation', async (request) => {
-    // Health checks and static files never wait. The parser of a body has already taken the turn.
+    // Health checks and static files never queue. A request with a body has already queued in the body parser.
     if (request.body === undefined && !request.routeOptions.config?.public) await shareOf(request).turn();
   });
 }
 
-/** A pipelined response that is still queued emits no `close` when its socket closes, so both are watched. */
+/** Calls `close` when the response or its socket closes. A queued pipelined response emits no `close` of its own. */
 function whenClosed(socket: Socket, response: FastifyReply['raw'], close: () => void): void {
   if (response.destroyed || socket.destroyed) {
     close();
@@ -68,7 +68,7 @@ export function bodyBudget({ caller }: FastifyRequest): Budget {
   return new Budget(caller && isNobody(caller) ? 'anonymous' : 'request', 'The body of the request');
 }
 
-/** Visitors share by address, because a new visitor's session costs nothing. */
+/** Returns the caller's fair-share key. Anonymous users are keyed by IP address, because new sessions cost nothing. */
 function callerName(request: FastifyRequest): string {
   const { caller } = request;
   return isNobody(caller) ? `address ${clientOf(request.clientAddress)}` : (caller.account ?? caller.via);

@@ -1,21 +1,21 @@
-/** Tells the node when requests begin and end, so that it moves nobody in the middle of her work. */
+/** Reports when requests start and finish, so that the node does not move an account while its user is active. */
 import type { RouteFile } from './route-file.js';
 
 export interface Asking {
   account: string | undefined;
-  /** From an open page, and not from a program. */
+  /** Whether the request comes from a browser session rather than a script. */
   isPage: boolean;
-  /** Anything but a page's GET, which an open page sends by itself. */
+  /** Whether the request counts as user activity. A browser's GET does not, because open pages poll automatically. */
   isWork: boolean;
 }
 
-/** What it returns is called once, when the request is answered or broken off. */
-export type OnRequest = (asking: Asking) => () => void;
+/** Called when a request starts. The returned function is called once, when the request finishes or is aborted. */
+export type OnRequest = (info: Asking) => () => void;
 
 export function requestsUnderWay(onRequest: OnRequest): RouteFile {
   return (app) => {
     app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
-      // Its sender may have gone while it was found out who calls; then no `close` follows.
+      // If the client disconnected during authentication, no `close` event will follow.
       if (caller === undefined || raw.destroyed) return done();
       const isPage = caller.via === 'session';
       raw.once('close', onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' }));

@@ -1,7 +1,4 @@
-/**
- * What a route file is and what it gets. Apart from the server that registers route files and from the list that names
- * them, because both need it, and every route file does.
- */
+/** Types shared by the API server, the route list and the route modules. */
 
 import type { FastifyInstance } from 'fastify';
 import type { MonitorDoor } from '../../../protocol/ops/monitor/monitor.js';
@@ -14,33 +11,34 @@ import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
 
 export interface ApiServerOptions extends AuthOptions {
-  /** HOST:PORT. */
+  /** Address to listen on, as HOST:PORT. */
   listen: string;
+  /** Limits on the server's open connections. */
   room?: RoomLimits;
   /**
-   * The network's address, without a slash at its end, once this node belongs to one: browsers pass through it after
-   * sign-in, and the pages of an account that moved go there.
+   * Returns the network's URL without a trailing slash, or undefined on a standalone node. Browsers are redirected
+   * there after sign-in and when their account moves.
    */
   networkUrl?: () => string | undefined;
-  /** Whether a browser that is sent to `networkUrl` would get no answer. */
+  /** Whether a browser redirected to `networkUrl` would get no response. */
   isNetworkUrlDown?: () => Promise<boolean>;
-  /** Once this node belongs to a network. */
+  /** Returns the services for proxying requests to other nodes. Undefined on a standalone node. */
   detour?: () => DetourLine | undefined;
-  /** This node's key, which says where browsers reach it. */
+  /** This node's key, used to sign its return address in the sign-in hand-off. */
   signer?: Signer;
-  /** Requests wait until it resolves: this node listens before everything behind the API is up. */
+  /** Resolves when startup is complete. Requests wait for it, because the server listens before all services are up. */
   opening?: Promise<void>;
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: MonitorDoor | undefined;
-  /** Without it, responses do not wait for a second holder. */
+  /** Delays responses until their writes are replicated to a second holder. If omitted, responses do not wait. */
   secondHolder?: Pick<SecondHolder, 'mark' | 'wait' | 'noteUpload'> | undefined;
-  /** Once this node belongs to a network. */
+  /** Explains errors for ids whose data is still only on an unreachable node. Undefined on a standalone node. */
   waitingIds?: () => Pick<WaitingIds, 'explain'> | undefined;
-  /** Further route files: those of other issues, and tests. */
+  /** Additional route modules to register besides `ROUTE_FILES`. */
   routes?: readonly RouteFile[];
 }
 
-/** What route files get. */
+/** The dependencies and server options passed to each route module. */
 export interface ApiContext extends ApiDeps {
   server: ApiServerOptions;
 }

@@ -1,6 +1,7 @@
 /**
- * A hosted user may ask for a tool that only her own node has. `seekTools` runs before the request changes anything, and
- * throws `homes/moved` if her account has returned there. The network's address then repeats the request at that node.
+ * Handles a hosted user's request for a tool that only the user's own node has. `seekTools` runs before the request
+ * changes anything, and throws `homes/moved` if the account has returned to that node. The gateway then repeats the
+ * request there.
  */
 import type { FastifyRequest } from 'fastify';
 import type { Need } from '../../../protocol/account/needs.js';
@@ -25,7 +26,7 @@ export async function seekTools(
     const version = named && named !== 'latest' ? named : undefined;
     const tool = deps.toolbox.tool(id, version);
     if (tool !== undefined && deps.toolbox.lacks?.(tool) === undefined) return [];
-    // A Tool Shed address also matches a wrapper from a folder, which is advertised by its short id.
+    // Also search by short id, because a node that loads the same wrapper from a folder advertises it that way.
     const address = toolAddress(id);
     return [{ id, version: version ?? '' }, ...(address ? [address] : [])].map((one) => ({ kind: 'tool', ...one }));
   });
@@ -39,7 +40,7 @@ export async function whereToolIs(
   signal: AbortSignal,
 ): Promise<string> {
   const names = (await deps.namesOfNodesWith?.([need], signal)) ?? [];
-  if (names.length === 0) return 'No other node that is online is known to have it';
+  if (names.length === 0) return 'No other online node is known to have this tool';
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
   return `It is installed at ${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }

@@ -1,4 +1,4 @@
-/** What a list of pages, visualisations or workflows holds: one's own, what is published, what others share with her. */
+/** Lists and searches shareable items (pages, visualisations, workflows): own, published and shared with the caller. */
 import {
   type AccountView,
   lastChange,
@@ -19,19 +19,22 @@ export interface ShownQuery {
   user_id?: string | undefined;
 }
 
-/** Each of their owners with the ids of hers; undefined: all. Errors: `api/admin-needed`. */
+/**
+ * Returns the items visible to the caller, grouped by owner. `ids` is undefined if all of an owner's items are.
+ * @throws `api/admin-needed`
+ */
 export async function shownTo<K extends ShownKind>(
   caller: Caller,
-  things: ShownThings<K>,
+  items: ShownThings<K>,
   { show_own, show_published, show_shared, user_id: user }: ShownQuery,
 ): Promise<{ view: AccountView; ids: ReadonlySet<string> | undefined }[]> {
   if (user !== undefined && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const own = caller.view && (show_own || (!show_published && !show_shared)) ? [caller.view] : [];
   const isPart = own.length > 0;
   const others: Owned<K>[] = [
-    ...(show_published ? await things.published(caller, { isPart }) : []),
+    ...(show_published ? await items.published(caller, { isPart }) : []),
     ...(show_shared && caller.account !== undefined
-      ? await things.sharedWith(caller.account, { isPart: isPart || show_published })
+      ? await items.sharedWith(caller.account, { isPart: isPart || show_published })
       : []),
   ];
   const found = new Map<string, { view: AccountView; ids: Set<string> }>();
@@ -45,7 +48,7 @@ export async function shownTo<K extends ShownKind>(
   return user === undefined ? all : all.filter(({ view }) => view.account === user);
 }
 
-interface Searched {
+interface SearchableFields {
   title: string;
   slug?: string | null | undefined;
   tags?: readonly string[] | undefined;
@@ -59,12 +62,12 @@ interface Searched {
   };
 }
 
-/** What a search looks at. */
+/** Extracts the searchable fields of a page, visualisation or workflow. */
 export function searched(
   view: AccountView,
   record: PageRecord | VisualizationRecord | WorkflowRecord,
   caller: Caller,
-): Searched {
+): SearchableFields {
   const { slug, tags, published, importable, deleted, sharedWith } = record;
   return {
     title: 'title' in record ? record.title : record.name,
@@ -76,19 +79,19 @@ export function searched(
   };
 }
 
-interface Revised {
+interface RevisionedItem {
   record: PageRecord | VisualizationRecord;
-  /** Oldest first; at least one. */
+  /** The item's revisions, oldest first. Never empty. */
   revisions: readonly Pick<PageRecord, 'writtenAt' | 'applied'>[];
 }
-interface Listed<T extends Revised> {
+interface ListedItem<T extends RevisionedItem> {
   view: AccountView;
   one: T;
 }
 
 const ORDERS: Record<
   'create_time' | 'title' | 'update_time' | 'username',
-  (a: Listed<Revised>, b: Listed<Revised>) => number
+  (a: ListedItem<RevisionedItem>, b: ListedItem<RevisionedItem>) => number
 > = {
   create_time: (a, b) => a.one.record.createdAt - b.one.record.createdAt,
   title: (a, b) => a.one.record.title.localeCompare(b.one.record.title),
@@ -96,22 +99,24 @@ const ORDERS: Record<
   username: (a, b) => ownerOf(a.view).localeCompare(ownerOf(b.view)),
 };
 
-/** Pages or visualisations that a query wants, in its order. Who shows a part of them summarises that part alone. */
-export function selected<T extends Revised>(
-  all: readonly Listed<T>[],
+/**
+ * Filters and sorts pages or visualisations by a list query. Callers serialise only the page of results they return.
+ */
+export function selected<T extends RevisionedItem>(
+  all: readonly ListedItem<T>[],
   caller: Caller,
   query: { deleted: boolean; search?: string | null | undefined; sort_by: keyof typeof ORDERS; sort_desc: boolean },
-): Listed<T>[] {
-  const isSought = searchFor(query.search);
+): ListedItem<T>[] {
+  const matchesSearch = searchFor(query.search);
   const found = all.filter(
     ({ view, one: { record } }) =>
-      (record.deleted ?? false) === query.deleted && isSought(searched(view, record, caller)),
+      (record.deleted ?? false) === query.deleted && matchesSearch(searched(view, record, caller)),
   );
   found.sort(ORDERS[query.sort_by]);
   return query.sort_desc ? found.reverse() : found;
 }
 
-function changedAt({ record, revisions }: Revised): number {
+function changedAt({ record, revisions }: RevisionedItem): number {
   return lastChange(record, ...revisions.slice(-1));
 }
 
@@ -122,8 +127,8 @@ function ownerOf(view: AccountView): string {
 const WORD = /(?:([a-z_]+):)?(?:'([^']*)'|(\S+))/gi;
 const SHORT: Record<string, string> = { n: 'name', s: 'slug', t: 'tag', u: 'user' };
 
-/** Galaxy's searches: words that stand anywhere, and `title:`, `slug:`, `tag:`, `user:`, `is:` for one field. Pure. */
-export function searchFor(search: string | null | undefined): (one: Searched) => boolean {
+/** Compiles Galaxy's search syntax into a predicate: free words, plus `title:`, `slug:`, `tag:`, `user:` and `is:`. */
+export function searchFor(search: string | null | undefined): (one: SearchableFields) => boolean {
   const wanted = [...(search ?? '').toLowerCase().matchAll(WORD)].map(([whole, key = '', quoted, bare = '']) => ({
     whole,
     field: SHORT[key] ?? key,

@@ -1,19 +1,21 @@
 /**
- * A request may take as long as its body goes on coming: a large form over a slow line takes hours. Only one whose sender
- * has fallen silent is ended. Node's own `requestTimeout` counts the whole request, so it is off; what is watched here is
- * the connection's `timeout`, which comes after a time without a byte in either direction.
+ * Idle timeout for request bodies. A large form on a slow connection can take hours, so Node's `requestTimeout` is
+ * disabled. A request is aborted only when the socket's `timeout` fires because the client has stopped sending.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 export const BODY_SILENCE_MS = 120_000;
 
-/** Call it when a request comes. A server ends every connection at its `timeout` unless somebody listens. */
+/**
+ * Closes the connection if the client stalls while sending the body. Overrides Node's default of closing on any
+ * timeout.
+ */
 export function endWhenSilent(request: IncomingMessage, response: ServerResponse): void {
   response.on('timeout', (socket: Socket) => {
-    // What came and is not read yet is our turn: a disk may be slow, and an answer may take its time.
-    const isOurTurn = request.complete || request.readableLength >= request.readableHighWaterMark;
-    if (isOurTurn) socket.setTimeout(socket.timeout ?? 0);
+    // If the body is complete or unread data is buffered, the delay is the server's, so extend the timeout.
+    const isServerBusy = request.complete || request.readableLength >= request.readableHighWaterMark;
+    if (isServerBusy) socket.setTimeout(socket.timeout ?? 0);
     else socket.destroy();
   });
 }

@@ -1,4 +1,4 @@
-/** Tags as they come in, each in the one form that is kept: `a, b` are two, and none is there twice. */
+/** Schema that normalises incoming tags: splits them on commas and semicolons, and removes duplicates. */
 import { z } from 'zod';
 import { tagText } from '../../data/datasets/tag-text.js';
 
@@ -9,7 +9,7 @@ export const tagTexts = z
   .array(z.string().max(TAG_CHARS_MAX))
   .max(TAGS_MAX)
   .transform((tags, context) => {
-    const kept = [...new Set(tags.flatMap((text) => text.split(/[,;]/)).map(tagText))].filter((tag) => tag !== '');
-    if (kept.length > TAGS_MAX) context.addIssue({ code: 'custom', message: `must have at most ${TAGS_MAX} items` });
-    return kept;
+    const unique = [...new Set(tags.flatMap((text) => text.split(/[,;]/)).map(tagText))].filter((tag) => tag !== '');
+    if (unique.length > TAGS_MAX) context.addIssue({ code: 'custom', message: `must have at most ${TAGS_MAX} items` });
+    return unique;
   });

@@ -1,4 +1,4 @@
-/** A text as a JSON answer. Fastify sends a bare string as it is, and Galaxy's clients parse every answer as JSON. */
+/** Sends a string as JSON. Fastify would send it unquoted, but Galaxy's clients parse every response as JSON. */
 import type { FastifyReply } from 'fastify';
 
 export function sendText(reply: FastifyReply, text: string): FastifyReply {

@@ -1,14 +1,15 @@
 /**
- * Requests for a WebSocket go through the same routes and hooks as any other, so that who calls is decided in one place.
- *
- * A server that listens for upgrades gets all of them, and some programs offer HTTP/2 with every request. Those are given back
- * to the server without their offer, and answered as if nobody listened.
+ * Passes WebSocket upgrades through the normal routes and hooks, so that they are authenticated like any request.
+ * An `upgrade` listener receives all upgrade requests, and some clients offer HTTP/2 on every request. Those are handed
+ * back to the server without the Upgrade header.
  */
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyInstance } from 'fastify';
 
-/** Tells of a request whether it asks for a WebSocket: then its socket is the route's to keep. */
+/**
+ * Routes WebSocket upgrades below the path `under`. Returns a predicate for such requests, whose route owns the socket.
+ */
 export function routeWebSockets(app: FastifyInstance, under: string): (request: IncomingMessage) => boolean {
   const upgrades = new WeakSet<IncomingMessage>();
   const sockets = new Set<Socket>();
@@ -26,7 +27,7 @@ export function routeWebSockets(app: FastifyInstance, under: string): (request: 
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.assignSocket(socket);
-    // The server has let go of the socket, and passes on no events of it.
+    // After an upgrade the HTTP server no longer forwards the socket's events, so forward `drain` manually.
     socket.on('drain', () => response.emit('drain'));
     response.once('finish', () => socket.end(() => socket.destroy()));
     app.routing(request, response);

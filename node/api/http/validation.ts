@@ -1,51 +1,54 @@
-/** What comes in, checked once at the edge. The message names the parameter, as Galaxy's do. */
+/** Validates request input with zod. As in Galaxy, error messages name the invalid parameter. */
 import { z } from 'zod';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { check, type Problem } from '../../../protocol/runtime/text/schema-words.js';
 import { apiErrors } from './errors.js';
 
-/** The value as the schema has it, or `api/bad-parameter` naming what is wrong. */
+/**
+ * Validates and converts request input with a schema.
+ * @throws `api/bad-parameter`, `api/malformed-id`
+ */
 export function parse<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
   const { data, problem } = check(schema, value ?? {});
   if (problem === undefined) return data;
-  throw refusal(problem, value, problem.path || 'The request');
+  throw toValidationError(problem, value, problem.path || 'The request');
 }
 
-/** As `parse`, for the items of a long list that is called `name`. Others have their turn in between. */
+/** Validates each item of the long list parameter `name`, yielding to the event loop between batches. */
 export async function parseEach<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
   const slices = new Slices('checking a request');
   const items: z.output<S>[] = [];
-  // Reading the JSON of a long list has used this turn up.
+  // Parsing the JSON of a long list has already blocked the event loop, so yield first.
   if (slices.isDue(list.length)) await slices.pause();
   await slices.each(list, (item) => {
     const { data, problem } = check(schema, item);
     if (problem !== undefined)
-      throw refusal(problem, item, [name, items.length, ...problem.keys].map(String).join('.'));
+      throw toValidationError(problem, item, [name, items.length, ...problem.keys].map(String).join('.'));
     items.push(data);
   });
   return items;
 }
 
-function refusal({ keys, reason }: Problem, value: unknown, parameter: string): Error {
+function toValidationError({ keys, reason }: Problem, value: unknown, parameter: string): Error {
   const given = valueAt(value, keys);
-  if (reason === MALFORMED_ID && typeof given === 'string') return apiErrors('malformed-id', { id: shown(given) });
+  if (reason === MALFORMED_ID && typeof given === 'string') return apiErrors('malformed-id', { id: truncate(given) });
   return apiErrors('bad-parameter', { parameter, reason });
 }
 
 const MALFORMED_ID = 'malformed-id';
 
-/** An entity id inside a body or query; through `parse` it fails as `api/malformed-id`. */
+/** Schema for an entity id in a body or query. `parse` reports a mismatch as `api/malformed-id`. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/, MALFORMED_ID);
 
-/** The id in a path: `entityIdParam(request.params)`, or another parameter's by name. */
+/** Returns the validated entity id in the path parameter `name`. */
 export function entityIdParam(params: unknown, name = 'id'): string {
   const id = (params as Record<string, unknown> | undefined)?.[name];
-  if (typeof id !== 'string' || !/^[0-9a-f]{16}$/.test(id)) throw apiErrors('malformed-id', { id: shown(id) });
+  if (typeof id !== 'string' || !/^[0-9a-f]{16}$/.test(id)) throw apiErrors('malformed-id', { id: truncate(id) });
   return id;
 }
 
-/** Galaxy reads booleans in queries and forms generously: true, True, 1, yes, on. */
+/** Schema for a boolean in a query or form. Like Galaxy, it accepts true, True, 1, yes, on and similar values. */
 export const flag = z.union([z.boolean(), z.string(), z.number()]).transform((value, context) => {
   const text = String(value).toLowerCase();
   if (['true', '1', 'yes', 'on', 't', 'y'].includes(text)) return true;
@@ -54,24 +57,24 @@ export const flag = z.union([z.boolean(), z.string(), z.number()]).transform((va
   return z.NEVER;
 });
 
-/** A whole number in a query. */
-export function whole(bounds: { min: number; max: number }) {
-  return z.coerce.number().int().min(bounds.min).max(bounds.max);
+/** Builds a schema for an integer query parameter within the given limits. */
+export function whole(limits: { min: number; max: number }) {
+  return z.coerce.number().int().min(limits.min).max(limits.max);
 }
 
-/** `?q=a&q=b` and `?q=a` alike. */
+/** Schema for a repeatable query parameter: both `?q=a` and `?q=a&q=b` parse to an array. */
 export const texts = z
   .union([z.string(), z.array(z.string()).max(100)])
   .transform((value) => (typeof value === 'string' ? [value] : value));
 
-/** Less than an entry of the log may be: there is something around it. */
+/** Maximum nesting depth of JSON in a request. Lower than a log entry's limit, because the entry adds levels. */
 export const JSON_DEPTH_MAX = 64;
 
-/** A field that clients send either as a value or as a string that holds its JSON, as a form requires. */
+/** Wraps a schema so that it also accepts the value as a JSON string, as forms send it. */
 export function jsonText<S extends z.ZodType>(schema: S) {
   return z.preprocess((value) => {
     if (typeof value !== 'string') return value;
-    const parsed = parseNestedJson(value, 'A text of JSON in the request', JSON_DEPTH_MAX);
+    const parsed = parseNestedJson(value, 'A JSON string in the request', JSON_DEPTH_MAX);
     return parsed === undefined ? value : parsed;
   }, schema);
 }
@@ -82,6 +85,6 @@ function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
   return at;
 }
 
-function shown(value: unknown): string {
+function truncate(value: unknown): string {
   return String(value).slice(0, 64);
 }

@@ -12,7 +12,7 @@ import { galaxyTime } from '../serializers/time.js';
 const listQuery = z.object({ running: flag.optional(), job_id: entityId.optional() });
 
 export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
-  const named = (request: FastifyRequest) => {
+  const requireEntryPoint = (request: FastifyRequest) => {
     const { account, view } = requireHistory(request);
     const id = entityIdParam(request.params);
     const entry = interactive?.open(view).find((one) => one.id === id);
@@ -22,36 +22,36 @@ export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) =>
 
   app.get('/api/entry_points', async (request) => {
     const { view } = request.caller;
-    // The client asks on every page, also for who has not signed in.
+    // The client requests this list on every page, even when the user is not signed in.
     if (interactive === undefined || view === undefined) return [];
     const { running = false, job_id: job } = parse(listQuery, request.query);
     if (running === (job !== undefined)) {
       throw apiErrors('bad-parameter', {
-        parameter: 'One of job_id and running=true',
-        reason: 'is needed, and not both',
+        parameter: 'Exactly one of job_id and running=true',
+        reason: 'is required',
       });
     }
     const record = job === undefined ? undefined : view.get('job', job);
     if (job !== undefined && record === undefined) throw apiErrors('not-found', { what: 'job', id: job });
     const entries = record === undefined ? interactive.open(view) : interactive.of(record);
-    return Promise.all(entries.map((entry) => shown(interactive, entry)));
+    return Promise.all(entries.map((entry) => serializeEntryPoint(interactive, entry)));
   });
 
   app.get('/api/entry_points/:id/access', async (request) => {
-    const { entry, tools } = named(request);
+    const { entry, tools } = requireEntryPoint(request);
     return { target: await tools.target(entry) };
   });
 
   app.delete('/api/entry_points/:id', async (request, reply) => {
-    const { account, entry, tools } = named(request);
+    const { account, entry, tools } = requireEntryPoint(request);
     await tools.finish(account, entry);
     return reply.type('application/json').send('null');
   });
 };
 
-async function shown(tools: InteractiveTools, entry: Entry) {
+async function serializeEntryPoint(tools: InteractiveTools, entry: Entry) {
   const { id, job, point, record } = entry;
-  // Why it is not active is said to who asks for access.
+  // Report only that the entry point is inactive. The /access route gives the reason.
   const target = await tools.target(entry).catch(() => undefined);
   const startedAt = Object.values(record.attempts).at(-1)?.startedAt;
   return {

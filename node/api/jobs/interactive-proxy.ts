@@ -1,4 +1,6 @@
-/** /interactivetool/…: hands the requests and WebSockets of its owner to an interactive tool, streamed in both directions. */
+/**
+ * Streaming reverse proxy for /interactivetool/…: forwards the owner's requests and WebSockets to an interactive tool.
+ */
 import { type IncomingMessage, type OutgoingHttpHeaders, request as send } from 'node:http';
 import type { Socket } from 'node:net';
 import { pipeline } from 'node:stream';
@@ -11,8 +13,8 @@ import type { ApiDeps } from '../http/context.js';
 import { requestAddress } from '../http/request-address.js';
 import { routeWebSockets } from '../http/upgrades.js';
 
-/** In both directions. A WebSocket may be silent for as long as its tool runs. */
-const SILENCE_MS = 10 * 60_000;
+/** Idle timeout for proxied HTTP connections. WebSockets have no idle timeout. */
+const IDLE_TIMEOUT_MS = 10 * 60_000;
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'];
 const WEB_SOCKET = { connection: 'Upgrade', upgrade: 'websocket' };
 
@@ -20,32 +22,39 @@ type ProxyDeps = AuthDeps & Pick<ApiDeps, 'interactive'> & { server: AuthOptions
 
 export function interactiveProxyRoutes(app: FastifyInstance, deps: ProxyDeps): void {
   const { interactive, options } = deps;
-  const asksForSocket = interactive === undefined ? () => false : routeWebSockets(app, PATH_ROOT);
+  const isWebSocketRequest = interactive === undefined ? () => false : routeWebSockets(app, PATH_ROOT);
   const serve = async (request: FastifyRequest, reply: FastifyReply) => {
     const address = readAddress(request.url);
     if (interactive === undefined || address === undefined) throw interactiveErrors('unknown');
     const { view } = requireOwner(request);
-    const isWebSocket = asksForSocket(request.raw);
-    // It begins as a GET, and then does whatever a page of any site tells it.
+    const isWebSocket = isWebSocketRequest(request.raw);
+    // A WebSocket handshake is a GET, which skips the CSRF check, so check its origin explicitly.
     if (isWebSocket && request.caller.via === 'session') refuseForeign(request, deps, deps.server);
     const entry = interactive.at(view, address);
     const prefix = prefixOf(address);
-    // Relative links need the slash.
+    // Redirect to add the trailing slash, which the tool's relative links need.
     if (!address.rest.startsWith('/')) return reply.redirect(`${prefix}/${address.rest}`, 307);
     const way = { prefix, point: entry.point, origin: requestAddress(request, options.publicUrl) };
     const path = pathForTool(address.rest, way);
     const socket = await interactive.connect(entry);
-    await exchange(request, reply, { socket, way, path, isWebSocket }).catch((cause: unknown) => {
+    await proxyToTool(request, reply, { socket, way, path, isWebSocket }).catch((cause: unknown) => {
       socket.destroy();
-      throw interactiveErrors('not-ready', { reason: 'it took the request and gave no answer in HTTP' }, { cause });
+      throw interactiveErrors(
+        'not-ready',
+        { reason: 'it accepted the connection but sent no HTTP response' },
+        { cause },
+      );
     });
     return reply;
   };
-  // As a hook it comes before the body is read, which is the tool's alone.
+  // Proxy in the `onRequest` hook, so that the body reaches the tool without being parsed.
   app.route({ method: METHODS, url: `${PATH_ROOT}*`, onRequest: serve, handler: async () => {} });
 }
 
-/** The tool's pages act with the session that opens them, and that of an administrator who acts as her leads back to his own. */
+/**
+ * Returns the caller, rejecting impersonation. A tool's pages run with the browser's session, and an impersonated
+ * session can be switched back to the administrator's account.
+ */
 function requireOwner(request: FastifyRequest) {
   const owner = requireAccount(request);
   const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
@@ -53,44 +62,44 @@ function requireOwner(request: FastifyRequest) {
   return owner;
 }
 
-/** Resolves when the head of an answer is passed on; until then the reply is still the node's to give. */
-function exchange(
+/** Proxies one request to the tool. Resolves once response headers are forwarded; until then an error can be sent. */
+function proxyToTool(
   { raw }: FastifyRequest,
   reply: FastifyReply,
   { socket, way, path, isWebSocket }: { socket: Socket; way: Way; path: string; isWebSocket: boolean },
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (raw.socket.destroyed) throw new Error('the client went away');
+    if (raw.socket.destroyed) throw new Error('the client disconnected');
     const headers = { ...headersForTool(raw.headers, way), ...(isWebSocket ? WEB_SOCKET : {}) };
-    const asked = send({ createConnection: () => socket, method: raw.method, path, headers });
-    const headersOf = (answer: IncomingMessage): OutgoingHttpHeaders => ({
-      ...headersForBrowser(answer.headers, way),
+    const upstream = send({ createConnection: () => socket, method: raw.method, path, headers });
+    const headersOf = (response: IncomingMessage): OutgoingHttpHeaders => ({
+      ...headersForBrowser(response.headers, way),
       'x-galaxy-node': reply.getHeader('x-galaxy-node') ?? '',
     });
-    socket.setTimeout(SILENCE_MS, () => socket.destroy());
+    socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());
     reply.raw.once('close', () => socket.destroy());
-    asked.on('error', reject).once('close', () => reject(new Error('the connection was closed')));
-    asked.once('response', (answer) => {
-      const { statusCode = 0 } = answer;
+    upstream.on('error', reject).once('close', () => reject(new Error('the connection was closed')));
+    upstream.once('response', (response) => {
+      const { statusCode = 0 } = response;
       try {
-        if (statusCode < 200) throw new Error(`it answered with ${statusCode}`);
-        reply.raw.writeHead(statusCode, headersOf(answer));
+        if (statusCode < 200) throw new Error(`the tool responded with the unexpected status ${statusCode}`);
+        reply.raw.writeHead(statusCode, headersOf(response));
       } catch (error) {
         return reject(error);
       }
       reply.hijack().raw.flushHeaders();
-      pipeline(answer, reply.raw, () => socket.destroy());
+      pipeline(response, reply.raw, () => socket.destroy());
       resolve();
     });
-    if (!isWebSocket) return void raw.pipe(asked);
-    asked.once('upgrade', (answer, _socket, head) => {
+    if (!isWebSocket) return void raw.pipe(upstream);
+    upstream.once('upgrade', (response, _socket, head) => {
       reply.hijack();
-      raw.socket.write(switching({ ...headersOf(answer), ...WEB_SOCKET }));
+      raw.socket.write(switching({ ...headersOf(response), ...WEB_SOCKET }));
       if (head.length > 0) socket.unshift(head);
       join(raw.socket, socket);
       resolve();
     });
-    asked.end();
+    upstream.end();
   });
 }
 
@@ -99,7 +108,7 @@ function switching(headers: OutgoingHttpHeaders): Buffer {
   return Buffer.from(`HTTP/1.1 101 Switching Protocols\r\n${lines.join('')}\r\n`, 'latin1');
 }
 
-/** A WebSocket is never half open: when one side has ended and its last bytes are out, both are closed. */
+/** Pipes two sockets together, and closes both once either has ended and been flushed. */
 function join(browser: Socket, tool: Socket): void {
   const close = () => {
     browser.destroy();

@@ -1,4 +1,4 @@
-/** GET /api/jobs: one's own jobs, and for an administrator everybody's at home here. */
+/** GET /api/jobs: lists the caller's jobs or, for an administrator, the jobs of all users whose home is this node. */
 
 import { z } from 'zod';
 import { type AccountView, lastChange } from '../../../protocol/account/records.js';
@@ -40,7 +40,7 @@ const listQuery = z.object({
 type ListQuery = z.output<typeof listQuery>;
 
 const JOBS_DEFAULT = 500;
-/** No job with an outcome is in one of these. */
+/** The states of jobs that have not finished. */
 const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
 const DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -54,7 +54,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     const offset = query.offset ?? 0;
     const orderBy = query.order_by ?? 'update_time';
     const from = timeBound('date_range_min', query.date_range_min, 0);
-    // A day given as the end means all of it, unless it has a time.
+    // An end date without a time includes that whole day.
     const to = timeBound('date_range_max', query.date_range_max, DAY_MS - 1);
     const ofRecords = newestFirst(orderBy);
     const order = (a: JobFacts, b: JobFacts) => ofRecords(a.record, b.record);
@@ -66,14 +66,15 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
       if (oldest === undefined) return from ?? 0;
       return orderBy === 'update_time' ? lastChange(oldest) : oldest.createdAt;
     };
-    for await (const view of viewsAsked(accounts, caller, query.user_id, { ...soughtBy(query), changedSince })) {
+    for await (const view of viewsAsked(accounts, caller, query.user_id, { ...toAccountFilter(query), changedSince })) {
       const email = view.get('account', view.account)?.email;
       const wanted = {
         states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
         tools: query.tool_id?.flatMap((id) => [id, shortToolId(id)]),
         toolsLike: query.tool_id_like,
         history: query.history_id,
-        among: invoked(invocations, view, query) ?? together(view, query.implicit_collection_jobs_id),
+        among:
+          getInvocationJobIds(invocations, view, query) ?? getImplicitJobIds(view, query.implicit_collection_jobs_id),
         words: query.search,
         email: query.user_details || isFull ? email : undefined,
         from,
@@ -85,7 +86,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
       const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
       await slices.each(records, (record) => found.push({ view, record, local: jobs.local(record.id) }));
       if (records.length === 0 || found.length < offset + limit) continue;
-      // What cannot come onto the page any more must not keep its account in memory.
+      // Drop jobs that can no longer reach the page, so that their account views can be freed.
       found = (await slices.sorted(found, order)).slice(0, offset + limit);
     }
     return new LongList(page(await slices.sorted(found, order), offset, limit), (facts) => ({
@@ -97,7 +98,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
   });
 };
 
-function soughtBy(query: ListQuery): Sought {
+function toAccountFilter(query: ListQuery): Sought {
   const areOpen = query.state?.every((state) => OPEN_STATES.has(state)) ?? false;
   return {
     ownerOf: query.history_id ?? query.invocation_id ?? query.implicit_collection_jobs_id,
@@ -106,21 +107,24 @@ function soughtBy(query: ListQuery): Sought {
   };
 }
 
-/** Errors: `api/admin-needed`. */
+/**
+ * Rejects admin-only query options for other callers.
+ * @throws `api/admin-needed`
+ */
 function requireRights({ admin, account }: Caller, query: ListQuery): void {
   const isForAdmins = query.view === 'admin_job_list' || query.user_details || (query.user_id ?? account) !== account;
   if (isForAdmins && !admin) throw apiErrors('admin-needed');
 }
 
-/** The jobs of an implicit collection, which are known by its id. */
-function together(view: AccountView, id: string | undefined): Set<string> | undefined {
+/** Returns the ids of the jobs that produce the implicit collection `id`. */
+function getImplicitJobIds(view: AccountView, id: string | undefined): Set<string> | undefined {
   if (id === undefined) return undefined;
   const record = view.get('collection', id);
   return record?.implicit ? jobsMaking(view, record) : new Set();
 }
 
-/** Those of an invocation, or of all of a workflow, with those of their subworkflows. */
-function invoked(invocations: Invocations, view: AccountView, query: ListQuery): Set<string> | undefined {
+/** Returns the job ids of the queried invocation, or of all invocations of the workflow, including subworkflows. */
+function getInvocationJobIds(invocations: Invocations, view: AccountView, query: ListQuery): Set<string> | undefined {
   const { invocation_id: invocation, workflow_id: workflow } = query;
   if (invocation === undefined && workflow === undefined) return undefined;
   const records = invocations

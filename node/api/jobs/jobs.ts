@@ -1,4 +1,4 @@
-/** /api/jobs */
+/** Routes for inspecting, searching, cancelling and rerunning jobs: /api/jobs. */
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -43,7 +43,7 @@ const consoleQuery = z.object({
   stderr_position: count,
   stderr_length: count,
 });
-/** One answer holds at most so many characters of a log. */
+/** Maximum number of characters of stdout or stderr in one response. */
 const PART_MAX = 2 ** 20;
 const searchBody = z.object({
   tool_id: z.string().max(1000),
@@ -54,7 +54,7 @@ const searchInputs = z.record(z.string(), z.json());
 const cancelBody = z.object({ message: z.string().max(1024).nullish() });
 
 const reportBody = z.object({ message: z.string().max(16_384).nullish(), dataset_id: entityId.nullish() });
-const REPORT_LIFE_MS = 7 * 24 * 3_600_000;
+const REPORT_LIFETIME_MS = 7 * 24 * 3_600_000;
 
 const SEARCH_HITS_MAX = 100;
 
@@ -80,7 +80,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
     return { view, record, local: jobs.local(id) };
   };
-  /** Any job that the caller may look at, though it may be another's. */
+  /** Loads the job in the request path if the caller may read it, including another user's job. */
   const facts = async (request: FastifyRequest): Promise<JobFacts> => {
     const id = entityIdParam(request.params);
     const view = await histories.items.jobHolder(requireSomebody(request), id);
@@ -88,7 +88,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const found = factsOf(view, id);
     return { ...found, record: await histories.items.shownJob(request.caller, view, found.record) };
   };
-  /** Only a job that the caller may change: her own, any for an administrator. */
+  /** Loads the job in the request path if the caller owns it or is an administrator. */
   const changeable = async (request: FastifyRequest): Promise<JobFacts> => {
     const found = await facts(request);
     const { account, admin } = request.caller;
@@ -96,7 +96,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     return found;
   };
 
-  /** A running job's output can quote its inputs, so only a reader of all of them follows it. */
+  /** Reads a running job's output. Empty unless the caller may read all inputs, because the output can quote them. */
   const liveLog = async (
     { caller }: FastifyRequest,
     { view, record }: Pick<JobFacts, 'view' | 'record'>,
@@ -133,7 +133,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     };
     const { account, admin } = request.caller;
     if (admin) return { ...shown, command_line: found.record.outcome?.commandLine ?? null };
-    // Paths and addresses are nobody else's.
+    // Hide the command line and the owner's e-mail address from other users.
     return found.view.account === account ? shown : { ...shown, command_line: null, user_email: null };
   });
 
@@ -202,7 +202,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       const position = query[`${log}_position`];
       const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
       if (outcome === undefined) return liveLog(request, found, log, range);
-      // Who has not followed the run gets what the job's details have.
+      // Without a position, return the excerpt that the job details show.
       if (position === undefined) return log === 'stdout' ? outcome.stdout : shownStderr(outcome);
       const blob = outcome[`${log}Blob`];
       if (blob === undefined) return outcome[log].slice(position, position + range.length);
@@ -212,7 +212,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     return { state: stateOf(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
   });
 
-  // Whole, where the job's details have the beginning.
+  // These routes return the complete output; the job details contain only its beginning.
   for (const name of ['stdout', 'stderr'] as const) {
     app.get(`/api/jobs/:id/${name}`, async (request, reply) => {
       const { view, record } = await facts(request);
@@ -220,7 +220,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       if (blob !== undefined) await datasets.bring(view.account, blob, `${name} of the job`, closedSignal(reply));
       reply.type('text/plain; charset=utf-8');
       if (blob !== undefined) {
-        // Caddy 2.6 hides a break in a response without a length.
+        // Send Content-Length, because Caddy 2.6 hides a truncated response that has none.
         const size = deps.blobs.size(blob);
         if (size !== undefined) reply.header('content-length', size);
         return reply.send(Readable.from(deps.blobs.read(blob)));
@@ -242,16 +242,16 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     if (tool.action === 'internal') {
       throw apiErrors('bad-parameter', {
         parameter: 'An upload',
-        reason: 'cannot be run again; send the files once more',
+        reason: 'cannot be rerun; upload the files again instead',
       });
     }
-    const { history_id: asked } = parse(rerunQuery, request.query);
-    // An administrator sees the owner's form. Any other reader runs the job on her own copies.
-    const view = request.caller.admin && asked === undefined ? owner : requireHistory(request).view;
+    const { history_id: requested } = parse(rerunQuery, request.query);
+    // An administrator sees the owner's form. Other readers rerun the job on their own copies of the inputs.
+    const view = request.caller.admin && requested === undefined ? owner : requireHistory(request).view;
     const isOwn = view.account === owner.account;
     const id =
-      asked !== undefined
-        ? histories.own(view, asked).id
+      requested !== undefined
+        ? histories.own(view, requested).id
         : isOwn
           ? rerunHistory(view, record, histories.pickCurrent(view)?.id)
           : (await histories.current(view.account)).id;
@@ -288,7 +288,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       url: siteUrl(),
     });
     const replyTo = view.get('account', view.account)?.email;
-    const until = clock.now() + REPORT_LIFE_MS;
+    const until = clock.now() + REPORT_LIFETIME_MS;
     await mail.send({ id: `report-${record.id}`, to, until, ...(replyTo ? { replyTo } : {}), ...report });
     return { messages: [['Your error report has been sent', 'success']] };
   });

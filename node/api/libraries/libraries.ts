@@ -1,4 +1,4 @@
-/** /api/libraries: the libraries themselves, and who may do what in them. */
+/** Routes for data libraries and their permissions: /api/libraries. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -55,10 +55,10 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
 
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
-    const said = parse(storeBody, request.body);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
-    const made = await libraries.importStore(caller.account, store, said.discarded_data ?? undefined);
-    return made.map((owned) => summary(caller, owned));
+    const body = parse(storeBody, request.body);
+    const store = await storeNamed(deps, caller, body, closedSignal(reply), shareOf(request));
+    const imported = await libraries.importStore(caller.account, store, body.discarded_data ?? undefined);
+    return imported.map((owned) => summary(caller, owned));
   });
 
   app.get('/api/libraries/:id', async (request) => summary(request.caller, await one(request)));
@@ -98,9 +98,9 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
     const caller = requireCaller(request);
     const owned = await one(request);
     const { action, ...roles } = givenRoles(accounts, owned.view, caller, request.query, request.body);
-    const wish = action === 'remove_restrictions' ? { access: [] } : roles;
-    const changed = await libraries.setPermissions(caller, owned, wish);
-    // Scripts of an older form name no action, and are answered with the library.
+    const update = action === 'remove_restrictions' ? { access: [] } : roles;
+    const changed = await libraries.setPermissions(caller, owned, update);
+    // Legacy requests have no `action`, and expect the library as the response.
     return action === undefined ? libraryLegacy(changed) : permissions(changed);
   });
 };

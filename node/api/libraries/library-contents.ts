@@ -1,4 +1,4 @@
-/** /api/libraries/{id}/contents: everything in a library, however deep, and what is put into it. */
+/** Routes that list a library's contents recursively and add to them: /api/libraries/{id}/contents. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
@@ -47,7 +47,7 @@ const creation = z.object({
 });
 const deletion = z.object({ purged: flag.nullish(), purge: flag.nullish() });
 
-/** More than this is read folder by folder. */
+/** Maximum number of items in a recursive listing. Larger libraries must be listed folder by folder. */
 const ITEMS_MAX = 100_000;
 
 export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
@@ -77,7 +77,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/libraries/:library/contents', async (request) => {
     const sender = requireCaller(request);
-    // Galaxy goes by `folder_id` alone, so scripts also put the folder's id into the path.
+    // Galaxy uses only `folder_id`, so some scripts put the folder's id in the path instead of the library's.
     const named = folderIdIn((request.params as { library: string }).library);
     const { library, view } = await libraries.folder(sender, named).catch(() => libraries.get(sender, named));
     // The master key acts as the curator, which it may do only in its own institution.
@@ -89,9 +89,9 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
       const folder = folderIdIn(body.folder_id);
       if (body.create_type === 'folder') {
         const given = { name: body.name ?? '', description: body.description ?? undefined };
-        const made = (await libraries.createFolder(caller, folder, given)).folder;
-        const id = folderId(made.id);
-        return [{ id, name: made.name, url: url(library.id, id) }];
+        const created = (await libraries.createFolder(caller, folder, given)).folder;
+        const id = folderId(created.id);
+        return [{ id, name: created.name, url: url(library.id, id) }];
       }
       if (body.create_type === 'collection') {
         const place = await libraries.target(caller, folder);
@@ -130,7 +130,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     const facts = datasets.facts(place.view, place.dataset);
     const shown = shownDataset(place, facts, classNameOf(deps, facts));
     if (!request.caller?.admin) return shown;
-    // An administrator names a file of the server by its path, and reads it back.
+    // For a linked file, show administrators its path on the server.
     const job = place.view.get('job', place.dataset.job ?? '');
     const isHere = job !== undefined && uploadNode(job) === deps.identity.peerId;
     const linked = isHere ? linkedBy(job, place.dataset.output ?? '') : undefined;

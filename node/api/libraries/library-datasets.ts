@@ -1,4 +1,4 @@
-/** /api/libraries/datasets/{id}: one dataset of a library, as its page in the client shows and changes it. */
+/** Routes for reading and editing one library dataset: /api/libraries/datasets/{id}. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -44,10 +44,10 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     const place = await one(request);
     const editor = datasetEditor(deps, caller, place);
     const { misc_info: info, file_ext: extension, genome_build: genomeBuild, ...rest } = parse(change, request.body);
-    const said = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
+    const changes = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
     const { account } = place.view;
     if (extension === 'auto') await editor.detectDatatype(account, place.dataset.id);
-    const fields = Object.fromEntries(said.filter(([name, value]) => name !== 'extension' || value !== 'auto'));
+    const fields = Object.fromEntries(changes.filter(([name, value]) => name !== 'extension' || value !== 'auto'));
     return page(caller, place, await editor.update(account, place.dataset.id, fields as DatasetChange));
   });
 
@@ -83,17 +83,25 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     libraries.require(caller, place.view, place.dataset, 'manage', 'change the permissions');
     const given = givenRoles(accounts, place.view, caller, request.query, request.body);
     if (given.action === undefined) throw apiErrors('bad-parameter', { parameter: 'action', reason: 'is missing' });
-    const wishes = {
+    const permissionsByAction = {
       remove_restrictions: { access: [] },
       make_private: { access: [caller.account ?? place.view.account] },
       set_permissions: { access: given.access, modify: given.modify, manage: given.manage },
     };
-    await deps.histories.sharing.setPermissions(caller, place.view, place.dataset.id, wishes[given.action]);
+    await deps.histories.sharing.setPermissions(
+      caller,
+      place.view,
+      place.dataset.id,
+      permissionsByAction[given.action],
+    );
     return permissions(place, datasets.get(place.view, place.dataset.id));
   });
 };
 
-/** The service with which the caller changes this dataset. Errors: `libraries/not-allowed`. */
+/**
+ * Returns a dataset service that edits this library dataset on the caller's behalf.
+ * @throws `libraries/not-allowed`
+ */
 export function datasetEditor(
   { libraries, datasets }: Pick<ApiDeps, 'libraries' | 'datasets'>,
   caller: Caller,
@@ -103,7 +111,10 @@ export function datasetEditor(
   return datasets.through(libraries.writer.editing(place.view, caller.account));
 }
 
-/** Errors: `libraries/not-allowed`. */
+/**
+ * Checks that the caller may modify the library dataset.
+ * @throws `libraries/not-allowed`
+ */
 export function requireModify(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {
   libraries.require(caller, view, dataset, 'modify', 'change this dataset');
 }

@@ -1,4 +1,6 @@
-/** /api/libraries/datasets/download: datasets and folders of a library, one as it is or all as an archive. */
+/**
+ * Route that downloads one library dataset, or several datasets and folders as a zip: /api/libraries/datasets/download.
+ */
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
@@ -16,7 +18,7 @@ const ids = texts
 const query = z.object({
   ld_ids: ids.optional(),
   'ld_ids[]': ids.optional(),
-  /** BioBlend encodes the brackets twice. */
+  /** Alias of `ld_ids[]`, because BioBlend URL-encodes the brackets twice. */
   'ld_ids%5B%5D': ids.optional(),
   folder_ids: ids.optional(),
   'folder_ids[]': ids.optional(),
@@ -28,20 +30,21 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
 
   app.get('/api/libraries/datasets/download/:format', async (request, reply) => {
     const { caller } = request;
-    const wish = parse(format, request.params);
-    const said = parse(query, request.query);
+    const params = parse(format, request.params);
+    const selection = parse(query, request.query);
     const found: { view: AccountView; dataset: DatasetRecord; folders: string[] }[] = [];
-    for (const id of said.ld_ids ?? said['ld_ids[]'] ?? said['ld_ids%5B%5D'] ?? []) {
+    for (const id of selection.ld_ids ?? selection['ld_ids[]'] ?? selection['ld_ids%5B%5D'] ?? []) {
       const { view, dataset } = await libraries.dataset(caller, parse(entityId, id));
       found.push({ view, dataset, folders: [] });
     }
-    for (const id of said.folder_ids ?? said['folder_ids[]'] ?? []) {
+    for (const id of selection.folder_ids ?? selection['folder_ids[]'] ?? []) {
       const place = await libraries.folder(caller, folderIdIn(id));
       for (const one of libraries.readableIn(caller, place)) found.push({ view: place.view, ...one });
     }
     const [first] = found;
-    if (first === undefined) throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'names no dataset' });
-    if (wish.format === 'uncompressed') {
+    if (first === undefined)
+      throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'must name at least one dataset' });
+    if (params.format === 'uncompressed') {
       if (found.length > 1) {
         throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip for several datasets' });
       }

@@ -1,4 +1,4 @@
-/** /api/folders: the folders of libraries, and what is directly in them. */
+/** Routes for library folders and their direct contents: /api/folders. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { datasetsIn } from '../../data/collections/places.js';
@@ -43,7 +43,10 @@ export const copyBody = z.object({
   ldda_message: z.string().max(4096).nullish(),
 });
 
-/** 16 digits, with or without the "F" before them. Errors: `api/malformed-id`. */
+/**
+ * Parses a library folder id: 16 hex digits with an optional "F" prefix.
+ * @throws `api/malformed-id`
+ */
 export function folderIdIn(given: unknown): string {
   if (typeof given === 'string' && /^F?[0-9a-f]{16}$/.test(given)) return given.slice(-16);
   throw apiErrors('malformed-id', { id: String(given).slice(0, 64) });
@@ -75,8 +78,8 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
       handler: async (request) => {
         const caller = requireCaller(request);
         const { name, description } = parse(change, request.body);
-        const wish = { name: name ?? undefined, description: description ?? undefined };
-        return details(await libraries.updateFolder(caller, await one(request), wish));
+        const update = { name: name ?? undefined, description: description ?? undefined };
+        return details(await libraries.updateFolder(caller, await one(request), update));
       },
     });
   }
@@ -155,7 +158,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   });
 };
 
-/** Undefined: the request names nothing of a history. */
+/** Copies a history dataset or collection into a library folder. Returns undefined if the request names neither. */
 export async function copyIntoLibrary(
   {
     libraries,
@@ -173,10 +176,10 @@ export async function copyIntoLibrary(
   const place = await libraries.target(caller, folder);
   const sources: CopySource[] = [];
   const uploaded = (view: CopySource['view'], job: string | undefined) =>
-    jobs && clock && uploadEnd({ jobs, clock }, view, job);
+    jobs && clock && waitForUpload({ jobs, clock }, view, job);
   if (dataset) {
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
-    // Only a copy within one account can follow a job that is still running.
+    // A copy receives a running job's output only within one account. Otherwise wait for the upload to finish.
     const followsJob =
       view.account === place.view.account && view.account === libraries.writer.logFor(place.view, place.adder);
     if (!followsJob) await uploaded(view, view.get('dataset', dataset)?.job);
@@ -201,7 +204,7 @@ export async function copyIntoLibrary(
 }
 
 /** Resolves when the upload has ended, or after `UPLOAD_WAIT_MS`. Other jobs are not waited for. */
-async function uploadEnd(
+async function waitForUpload(
   { jobs, clock }: Pick<ApiDeps, 'jobs' | 'clock'>,
   view: CopySource['view'],
   id = '',

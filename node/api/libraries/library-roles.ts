@@ -1,4 +1,4 @@
-/** Which roles may do what with a library, a folder or a dataset in one: as requests say it, and as answers do. */
+/** Parses and serialises the role permissions of libraries, library folders and library datasets. */
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { nameOfRole, roleList } from '../histories/sharing.js';
@@ -27,7 +27,10 @@ export interface GivenRoles {
   manage: string[];
 }
 
-/** What is not named is given to nobody, as in Galaxy. Errors: `api/bad-parameter` for a role that is none. */
+/**
+ * Parses the role lists of a library permissions request. As in Galaxy, an omitted list is treated as empty.
+ * @throws `api/bad-parameter` for an unknown role
+ */
 export function givenRoles(
   accounts: ApiDeps['accounts'],
   view: AccountView,
@@ -45,13 +48,16 @@ export function givenRoles(
   for (const role of Object.values(roles).flat()) {
     const isKnown = caller.admin || role === view.account || role === caller.account;
     if (!isKnown && !accounts.roles.get(role, view.account) && !view.get('role', role)) {
-      throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+      throw apiErrors('bad-parameter', {
+        parameter: `The role ${role}`,
+        reason: 'is not one of the roles that you can select',
+      });
     }
   }
   return { action: given.action ?? undefined, ...roles };
 }
 
-/** As Galaxy lists them: [name, id]. */
+/** Serialises role ids as Galaxy's [name, id] pairs. */
 export function namedRoles(
   accounts: ApiDeps['accounts'],
   view: AccountView,
@@ -67,7 +73,7 @@ const scopeQuery = z.object({
   q: z.string().max(255).optional(),
 });
 
-/** A page of those that can be chosen; undefined when those that are set were asked for. */
+/** Returns a page of selectable roles if the query has `scope=available`, or else undefined. */
 export function availableRoles(accounts: ApiDeps['accounts'], caller: Caller, query: unknown) {
   const { scope, page = 1, page_limit: limit = 10, q = '' } = parse(scopeQuery, query);
   if (scope !== 'available') return undefined;

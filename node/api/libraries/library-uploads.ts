@@ -1,7 +1,6 @@
 /**
- * Uploads into libraries, of two kinds that histories do not have: `tools/fetch` with a library as its destination, and
- * files that lie on this machine. Of these only what is in a file source can be taken, which every user may read anyway;
- * any path at all would let an administrator of the API read what belongs to the machine's.
+ * Library-specific uploads: `tools/fetch` with a library destination, and imports of files on the server. Server files
+ * must be in a configured file source, because arbitrary paths would let a Galaxy administrator read the host's files.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
@@ -15,7 +14,7 @@ import type { LibraryDestination } from '../uploads/fetch-request.js';
 import { fileAt, filesIn, placeOfPath, type ServerFile, tooManyFiles } from '../uploads/server-files.js';
 import { folderIdIn } from './library-folders.js';
 
-/** `folders`: of each item, the names of those around it. A library that is named is made. */
+/** Prepares a fetch job into a library, creating the library if requested. `folders` has each item's folder path. */
 export async function intoLibrary(
   { libraries, accounts }: Pick<ApiDeps, 'libraries' | 'accounts'>,
   caller: Caller & { account: string },
@@ -26,7 +25,7 @@ export async function intoLibrary(
   let target: string;
   if (destination.type === 'library') {
     if (!caller.admin) throw apiErrors('admin-needed');
-    // Nothing is begun that would be refused for want of room.
+    // Check the quota first, so that no library is created for an upload that would be rejected.
     await accounts.usage.requireRoom(caller.account);
     const { name, description, synopsis } = destination;
     const texts = { description: description ?? undefined, synopsis: synopsis ?? undefined };
@@ -39,7 +38,7 @@ export async function intoLibrary(
   return { owner, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed } };
 }
 
-interface Wish {
+interface ServerImportRequest {
   upload_option?: string | null | undefined;
   filesystem_paths?: string | null | undefined;
   server_dir?: string | null | undefined;
@@ -47,30 +46,30 @@ interface Wish {
 }
 
 /**
- * Undefined: the request asks for none. Errors: `api/admin-needed`, `uploads/bad-request`, `uploads/not-offered`, and
- * those of file sources.
+ * Lists the server files that a library upload names. Returns undefined for other kinds of upload.
+ * @throws `api/admin-needed`, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
 export async function serverFiles(
   { options, clock }: Pick<ApiDeps, 'options' | 'clock'>,
   { admin }: Pick<Caller, 'admin'>,
-  wish: Wish,
+  request: ServerImportRequest,
 ): Promise<ServerFile[] | undefined> {
-  const isFolder = wish.upload_option === 'upload_directory';
-  if (!isFolder && wish.upload_option !== 'upload_paths') return undefined;
+  const isFolder = request.upload_option === 'upload_directory';
+  if (!isFolder && request.upload_option !== 'upload_paths') return undefined;
   if (!admin) throw apiErrors('admin-needed');
-  const lines = (isFolder ? [wish.server_dir ?? ''] : (wish.filesystem_paths ?? '').split(/\r\n|\n|\r/))
+  const lines = (isFolder ? [request.server_dir ?? ''] : (request.filesystem_paths ?? '').split(/\r\n|\n|\r/))
     .map((line) => line.trim())
     .filter((line) => line !== '');
-  if (lines.length === 0) throw uploadErrors('bad-request', { reason: 'it names no file of the server' });
+  if (lines.length === 0) throw uploadErrors('bad-request', { reason: 'no server path was given' });
   if (lines.length > FETCH_ITEMS_MAX) throw tooManyFiles();
-  // A source elsewhere has no path on this machine.
+  // Use only local folder sources, because remote sources have no path on this machine.
   const sources: readonly FileSource[] = options['uploads.fileSources'];
   const folders = sources.filter((source): source is FolderSource => 'folder' in source);
   const found: ServerFile[] = [];
   for (const line of lines) {
     const place = isFolder ? sourcePlace(folders, `gxfiles://${line.replace(/^\/+/, '')}`) : placeOfPath(folders, line);
     const isWhole = (await entryAt(place)).isFolder;
-    found.push(...(isWhole ? await filesIn({ clock }, place, wish.preserve_dirs ?? false) : [fileAt(place)]));
+    found.push(...(isWhole ? await filesIn({ clock }, place, request.preserve_dirs ?? false) : [fileAt(place)]));
     if (found.length > FETCH_ITEMS_MAX) throw tooManyFiles();
   }
   if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });

@@ -1,6 +1,6 @@
 /**
- * An invocation as a BioCompute Object (IEEE 2791-2020): which tools ran, with what parameters, on what, for people who
- * have to judge an analysis. Of a step that ran over a collection the first job stands for all.
+ * Serialises an invocation as a BioCompute Object (IEEE 2791-2020), which documents tools, parameters and data for
+ * reviewers. A step that was mapped over a collection is represented by its first job.
  */
 import { createHash } from 'node:crypto';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -15,28 +15,28 @@ import { jobParams, toolOf } from './job.js';
 const SPECIFICATION = 'https://w3id.org/ieee/ieee-2791-schema/2791object.json';
 
 export interface BiocomputeDeps {
-  /** Where people reach this Galaxy. */
+  /** The public base URL of this Galaxy. */
   site: string;
   toolbox: Pick<Toolbox, 'tool'>;
   datatypes: Pick<Datatypes, 'get'>;
 }
 
-interface Ran {
+interface ExecutedStep {
   job: JobRecord;
-  /** As the workflow names it. */
+  /** The tool id as written in the workflow. */
   tool: string;
   outputs: InvocationInput[];
 }
 
 export function biocomputeObject(invocation: Invocation, { site, toolbox, datatypes }: BiocomputeDeps): JsonObject {
   const { view, record, definition } = invocation;
-  const ran = withInner(invocation).flatMap(ranIn);
-  const things = (given: readonly InvocationInput[]) => given.flatMap((one) => thingOf(view, one, site) ?? []);
+  const executed = withInner(invocation).flatMap(listExecutedSteps);
+  const toUris = (given: readonly InvocationInput[]) => given.flatMap((one) => toUriObject(view, one, site) ?? []);
   const typeOf = (extension: string | undefined) => datatypes.get(extension ?? '')?.mimetype ?? 'text/plain';
   const marked = definition.steps.flatMap((step, index) =>
     step.outputs.flatMap(({ output }) => {
-      const made = outputOf(invocation, index, output);
-      return made.is === 'known' ? [made.value] : [];
+      const result = outputOf(invocation, index, output);
+      return result.is === 'known' ? [result.value] : [];
     }),
   );
   const at = (time: number) => new Date(time).toISOString();
@@ -54,7 +54,7 @@ export function biocomputeObject(invocation: Invocation, { site, toolbox, dataty
     description_domain: {
       keywords: definition.tags,
       platform: ['Galaxy'],
-      pipeline_steps: ran.map(({ job, outputs }, index) => {
+      pipeline_steps: executed.map(({ job, outputs }, index) => {
         const tool = toolOf(toolbox, job);
         return {
           step_number: index + 1,
@@ -62,25 +62,25 @@ export function biocomputeObject(invocation: Invocation, { site, toolbox, dataty
           description: tool?.description ?? '',
           version: job.toolVersion,
           prerequisite: [],
-          input_list: things(Object.values(job.inputs).flat()),
-          output_list: things(outputs),
+          input_list: toUris(Object.values(job.inputs).flat()),
+          output_list: toUris(outputs),
         };
       }),
     },
     execution_domain: {
       script: [{ uri: { uri: `${site}/api/workflows/${record.version}/download` } }],
       script_driver: 'Galaxy',
-      software_prerequisites: prerequisites(ran),
+      software_prerequisites: prerequisites(executed),
       external_data_endpoints: [],
       environment_variables: {},
     },
-    parametric_domain: ran.flatMap(({ job }, index) =>
+    parametric_domain: executed.flatMap(({ job }, index) =>
       Object.entries(jobParams(job.params)).map(([param, value]) => ({ param, value, step: String(index + 1) })),
     ),
     io_domain: {
-      input_subdomain: things(Object.values(record.inputs)).map((uri) => ({ uri })),
+      input_subdomain: toUris(Object.values(record.inputs)).map((uri) => ({ uri })),
       output_subdomain: marked.flatMap((one) =>
-        things([one]).map((uri) => ({
+        toUris([one]).map((uri) => ({
           mediatype: typeOf(one.kind === 'dataset' ? view.get('dataset', one.id)?.extension : undefined),
           uri,
         })),
@@ -96,7 +96,7 @@ export function biocomputeObject(invocation: Invocation, { site, toolbox, dataty
   };
 }
 
-function ranIn(invocation: Invocation): Ran[] {
+function listExecutedSteps(invocation: Invocation): ExecutedStep[] {
   return invocation.definition.steps.flatMap(({ tool }, index) => {
     const [first = ''] = jobsIn(invocation, index);
     const job = invocation.view.get('job', first);
@@ -106,24 +106,24 @@ function ranIn(invocation: Invocation): Ran[] {
   });
 }
 
-/** Each tool once; one of a Tool Shed by its address there. */
-function prerequisites(ran: readonly Ran[]): JsonObject[] {
+/** Lists each tool version once. Tool Shed tools are identified by their Tool Shed URL. */
+function prerequisites(executed: readonly ExecutedStep[]): JsonObject[] {
   const known = new Map<string, JsonObject>();
-  for (const { job, tool } of ran) {
+  for (const { job, tool } of executed) {
     const uri = toolAddress(tool) ? `https://${tool}` : `gxstocktools://${encodeURIComponent(job.tool)}`;
     known.set(`${job.tool} ${job.toolVersion}`, { name: job.tool, version: job.toolVersion, uri: { uri } });
   }
   return [...known.values()];
 }
 
-function thingOf(view: AccountView, thing: InvocationInput, site: string): JsonObject | undefined {
-  if (thing.kind === 'value') return undefined;
-  const filename = view.get(thing.kind, thing.id)?.name ?? '';
-  const path = thing.kind === 'dataset' ? `datasets/${thing.id}/display` : `dataset_collections/${thing.id}/download`;
+function toUriObject(view: AccountView, item: InvocationInput, site: string): JsonObject | undefined {
+  if (item.kind === 'value') return undefined;
+  const filename = view.get(item.kind, item.id)?.name ?? '';
+  const path = item.kind === 'dataset' ? `datasets/${item.id}/display` : `dataset_collections/${item.id}/download`;
   return { filename, uri: `${site}/api/${path}` };
 }
 
-/** As Galaxy counts them: the first is 0. */
+/** Returns the invoked workflow's version number, counted from 0 as in Galaxy. */
 function versionNumber(view: AccountView, { record }: Invocation): string {
   const number = versionsOf(view, record.workflow).findIndex(({ id }) => id === record.version);
   return `${Math.max(0, number)}.0`;

@@ -1,4 +1,4 @@
-/** Collections as Galaxy's clients read them. */
+/** Serialises dataset collections for Galaxy's API. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { creationTime } from '../../../protocol/account/records.js';
@@ -19,7 +19,7 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
   const url = `/api/histories/${record.history}/contents/dataset_collections/${facts.id}`;
   return {
     id: facts.id,
-    // One collection, one place in a history: nothing here shares a collection under two ids.
+    // Unlike in Galaxy, a collection and its history association are one record, so they share an id.
     collection_id: facts.id,
     model_class: 'HistoryDatasetCollectionAssociation',
     history_content_type: 'dataset_collection',
@@ -48,7 +48,7 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
   };
 }
 
-/** The jobs of an implicit collection are known by the id of the collection; `GET /api/jobs` takes it. */
+/** Identifies the jobs behind a collection. An implicit collection's own id names its job group in `GET /api/jobs`. */
 function jobSource({ record }: CollectionFacts): Pick<HDCASummary, 'job_source_id' | 'job_source_type'> {
   if (record.implicit) return { job_source_id: record.id, job_source_type: 'ImplicitCollectionJobs' };
   return { job_source_id: record.job ?? null, job_source_type: record.job === undefined ? null : 'Job' };
@@ -58,7 +58,7 @@ function jobStateSummary({ jobs }: CollectionFacts): JobStateSummary {
   const summary: JobStateSummary = { ...NO_JOBS };
   for (const [state, count] of Object.entries(jobs)) {
     summary.all_jobs += count;
-    // Galaxy has no count for jobs that somebody stopped: they ended, and what they left is kept.
+    // Galaxy has no counter for stopped jobs. They count as ok, because their outputs are retained.
     const key = state === 'stopped' ? 'ok' : state;
     if (key in summary) summary[key as keyof JobStateSummary] += count;
   }
@@ -82,7 +82,7 @@ const NO_JOBS: JobStateSummary = {
   waiting: 0,
 };
 
-/** `state` is in none of Galaxy's types: planemo reads it to know whether an upload went well. */
+/** Serialises a collection with its elements. The extra `state` field is for planemo, which checks uploads with it. */
 export function collectionDetailed(
   facts: CollectionFacts,
   elements: readonly ElementFacts[],
@@ -97,7 +97,7 @@ export function collectionDetailed(
   };
 }
 
-/** `outer`: the collection of the history that it is in. */
+/** Serialises a collection element. `outer` is the id of the top-level collection in the history. */
 export function collectionElement(element: ElementFacts, outer: string, sheet?: SampleSheet): Element {
   const { dataset, collection } = element;
   return {

@@ -1,4 +1,4 @@
-/** The smaller answers about one dataset: where it is stored, what it was copied from, its extra files. */
+/** Serialises a dataset's storage details, hashes, sources, copy chain and extra files. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { HASH_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -12,7 +12,7 @@ type ChainEntry = components['schemas']['DatasetInheritanceChainEntry'];
 
 const CHAIN_MAX = 100;
 
-const UNCOUNTED = { name: 'this Galaxy', description: 'The copies of this dataset were not counted.' };
+const UNCOUNTED = { name: 'this Galaxy', description: 'No information about copies of this dataset is available.' };
 
 export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED, hasQuota = false): StorageDetails {
   const linked = facts.content?.linked;
@@ -54,7 +54,7 @@ function storageOfLink({ nodeName, uri }: LinkedFile) {
   return {
     object_store_id: 'linked',
     name: `A folder at ${nodeName}`,
-    description: `The file ${uri} was linked, not copied: there is no other copy, and it can be used at ${nodeName} alone.`,
+    description: `The file ${uri} was linked, not copied. It has no other copy and can be used only at ${nodeName}.`,
   };
 }
 

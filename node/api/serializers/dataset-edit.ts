@@ -24,7 +24,7 @@ export interface DatasetForms {
   message: string | null;
   status: string;
   attribute_inputs: Input[];
-  /** What needs the bytes: no tab "Datatypes", and no "Auto-detect". */
+  /** Hides the "Datatypes" tab and "Auto-detect", which need the dataset's content. */
   metadata_disable: boolean;
   datatype_inputs: Input[];
   datatype_disable: boolean;
@@ -34,10 +34,10 @@ export interface DatasetForms {
   permission_disable: boolean;
 }
 
-export const NO_CONVERSION = 'Converting a dataset to another datatype is not offered on this node yet.';
-/** Columns that one list offers. */
+export const NO_CONVERSION = 'This page cannot convert a dataset to another datatype.';
+/** Maximum number of options in a column selector. */
 const COLUMNS_OFFERED_MAX = 250;
-/** Offered when nobody knows how many there are. */
+/** Number of columns to offer when the dataset's column count is unknown. */
 const COLUMNS_UNKNOWN = 12;
 
 export function datasetForms(
@@ -74,7 +74,7 @@ export function datasetForms(
         label: 'New Type',
         options: datatypes.all().map(({ extension }) => [extension, extension]),
         value: facts.extension,
-        help: 'The datatype is changed, and what is in the dataset is not. Use this if its type was guessed wrongly.',
+        help: "Changes the datatype without converting the dataset's content. Use this if the type was detected incorrectly.",
       },
     ],
     datatype_disable: !isReady,
@@ -85,12 +85,12 @@ export function datasetForms(
   };
 }
 
-/** Galaxy's client says the label when it wants to know why something is disabled. */
+/** Builds a hidden input whose label Galaxy's client shows as the reason why a form is disabled. */
 function notOffered(name: string, label: string): Input {
   return { type: 'hidden', name, label };
 }
 
-/** One that is not in the list is offered all the same, or saving would change it. */
+/** Builds the genome build selector. An unlisted current value is added, so that saving does not change it. */
 function chosenBuild(value: string, builds: readonly Option[]): Pick<Input, 'value' | 'options'> {
   const known = builds.some(([, build]) => build === value);
   return { value, options: known ? [...builds] : [[value, value], ...builds] };

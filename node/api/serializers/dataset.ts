@@ -1,4 +1,4 @@
-/** Datasets as Galaxy's clients read them. */
+/** Serialises datasets for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
@@ -15,7 +15,7 @@ import { galaxyTime } from './time.js';
 export type HDASummary = components['schemas']['HDASummary'];
 export type HDADetailed = components['schemas']['HDADetailed'];
 
-/** `metadata_columns` and the like: which there are depends on the datatype. */
+/** Datatype-specific metadata fields, such as `metadata_columns`. */
 type MetadataFields = { [field: `metadata_${string}`]: JsonValue };
 
 export function datasetUrl(facts: DatasetFacts): string {
@@ -26,7 +26,7 @@ export function datasetSummary(facts: DatasetFacts): HDASummary {
   const { record } = facts;
   return {
     id: facts.id,
-    // One dataset, one association: nothing here shares a dataset under two ids.
+    // Unlike in Galaxy, a dataset and its history association are one record, so they share an id.
     dataset_id: facts.id,
     hid: facts.hid,
     name: inertText(record.name),
@@ -49,7 +49,7 @@ export function datasetSummary(facts: DatasetFacts): HDASummary {
   };
 }
 
-/** In a shared history, to whom the dataset itself is closed: that it is there, and nothing of what it holds. */
+/** Serialises a dataset in a shared history that the caller may not read, revealing nothing about its content. */
 export function datasetClosed(facts: DatasetFacts) {
   const { id, hid, name, history_id, history_content_type, state, deleted, visible } = datasetSummary(facts);
   return { accessible: false, id, hid, name, history_id, history_content_type, state, deleted, visible };
@@ -63,7 +63,7 @@ export function datasetDetailed(
   const { record, content } = facts;
   const url = datasetUrl(facts);
   const validation = content?.validation?.extension === facts.extension ? content.validation : undefined;
-  // V8 takes six times as long for a literal that begins with a spread and adds this many fields.
+  // Use `Object.assign`: V8 is six times slower for a literal that starts with a spread and adds this many fields.
   return Object.assign(datasetSummary(facts), metadataFields(facts), {
     type: 'file',
     api_type: 'file',
@@ -89,7 +89,7 @@ export function datasetDetailed(
         file_type: path,
         download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
       })),
-    misc_blurb: inertText(facts.staysAt ? `stays at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts))),
+    misc_blurb: inertText(facts.staysAt ? `stored only at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts))),
     misc_info: inertText(facts.info),
     peek: content ? peekHtml(facts.purged ? '' : content.peek, facts) : null,
     permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
@@ -102,9 +102,9 @@ export function datasetDetailed(
   } satisfies Partial<HDADetailed>);
 }
 
-/** As `POST /api/tools` answers: with the name the tool gives it. */
-export function namedOutput<T extends object>(answer: T, outputName: string): T & { output_name: string } {
-  return { ...answer, output_name: outputName };
+/** Adds the tool's output name to a serialised output, as in the response of `POST /api/tools`. */
+export function namedOutput<T extends object>(output: T, outputName: string): T & { output_name: string } {
+  return { ...output, output_name: outputName };
 }
 
 function metadataFields(facts: DatasetFacts): MetadataFields {
@@ -117,7 +117,7 @@ function blurbOf(facts: DatasetFacts): string | null {
   return facts.state === 'queued' || facts.state === 'running' ? facts.state : null;
 }
 
-/** Galaxy's client sets it as HTML: every character of the dataset is escaped. */
+/** Renders a dataset's peek as an HTML table. All content is escaped, because the client inserts it as HTML. */
 export function peekHtml(peek: string, facts: Pick<DatasetFacts, 'metadata'>): string {
   const lines = peek.split('\n');
   if (lines.at(-1) === '') lines.pop();

@@ -1,4 +1,4 @@
-/** What of a history can become a workflow, as Galaxy's clients read it. */
+/** Serialises the jobs and inputs of a history that can be extracted into a workflow. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { Origin } from '../../workflows/extractable.js';
@@ -15,7 +15,9 @@ export function extractionJob({ is, job, mapped, items }: Origin, toolbox: Pick<
     tool_id: job?.tool ?? null,
     tool_name: tool?.name ?? job?.tool ?? null,
     tool_version: job?.toolVersion ?? null,
-    tool_version_warning: isOther ? `version ${job?.toolVersion} ran, and version ${tool.version} is installed` : null,
+    tool_version_warning: isOther
+      ? `the job used version ${job?.toolVersion}, but version ${tool.version} is installed`
+      : null,
     invalid: job && !tool ? 'tool_missing_or_inaccessible' : null,
     checked: items.some(({ deleted }) => !deleted),
     implicit_collection_jobs_id: mapped?.collection ?? null,

@@ -1,6 +1,6 @@
 /**
- * One history as an answer. `state_ids` names every dataset, so it is made only where it is asked for, and from pieces of JSON
- * that are kept while their datasets stay as they are.
+ * Serialises one history to JSON bytes. `state_ids` lists every dataset, so it is built only on request, from JSON
+ * fragments that are cached until their datasets change.
  */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import { DATASET_STATES } from '../../data/datasets/facts.js';
@@ -8,13 +8,13 @@ import type { HistoryStats } from '../../data/histories/stats.js';
 import { historySummary, historyWithoutIds } from './history.js';
 import { chooseKeys, type Wanted } from './keys.js';
 
-/** `usual`: the view when nothing is said. */
-export function wantsIds({ view, keys }: Wanted, usual: 'summary' | 'detailed'): boolean {
-  const named = view ?? (keys === undefined ? usual : 'summary');
+/** Whether the requested fields include `state_ids`. `usual` is the default view. */
+export function wantsIds({ view, keys }: Wanted, defaultView: 'summary' | 'detailed'): boolean {
+  const named = view ?? (keys === undefined ? defaultView : 'summary');
   return named !== 'summary' || (keys?.includes('state_ids') ?? false);
 }
 
-/** `owner` is the value of the field of that name, which is left out when undefined. */
+/** Serialises a history with the requested fields. The `owner` field is omitted if undefined. */
 export function historyJson(
   view: AccountView,
   record: HistoryRecord,
@@ -39,14 +39,14 @@ export function historyJson(
   return Buffer.concat([...pieces, Buffer.from(`${text}}}`)]);
 }
 
-const known = new WeakMap<readonly string[], Buffer>();
+const fragmentCache = new WeakMap<readonly string[], Buffer>();
 
-/** Each id with a comma before it. */
+/** Encodes ids as a cached JSON fragment, with a comma before each id. */
 function encoded(ids: readonly string[]): Buffer {
-  let bytes = known.get(ids);
+  let bytes = fragmentCache.get(ids);
   if (bytes === undefined) {
     bytes = Buffer.from(`,${JSON.stringify(ids).slice(1, -1)}`);
-    known.set(ids, bytes);
+    fragmentCache.set(ids, bytes);
   }
   return bytes;
 }

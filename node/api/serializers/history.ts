@@ -1,4 +1,4 @@
-/** Histories as Galaxy's clients read them. */
+/** Serialises histories for Galaxy's API. */
 import { createHash } from 'node:crypto';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
@@ -17,7 +17,7 @@ export type HistorySummary = components['schemas']['HistorySummary'];
 export type HistoryDetailed = components['schemas']['HistoryDetailed'];
 export type SharingStatus = components['schemas']['ShareHistoryWithStatus'];
 
-/** What the client reads beyond the documented shape. */
+/** Undocumented history fields that Galaxy's client reads. */
 interface ClientHistory {
   nice_size: string;
   hid_counter: number;
@@ -50,7 +50,7 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
   };
 }
 
-/** `reader` is the account that asks. */
+/** Serialises a history in full, including `state_ids`. `reader` is the requesting account. */
 export function historyDetailed(
   view: AccountView,
   record: HistoryRecord,
@@ -68,7 +68,7 @@ export function historyWithoutIds(
   stats: HistoryStats,
 ): Omit<HistoryDetailed, 'state_ids'> & ClientHistory {
   const owner = view.get('account', view.account);
-  // The client takes a history without an owner for the visitor's own.
+  // The client treats a history without an owner as the anonymous user's own.
   const username = owner?.username || null;
   const slug = record.slug ?? null;
   return {
@@ -94,7 +94,7 @@ export function historyWithoutIds(
   };
 }
 
-/** Who reads a history, a page, a visualisation or a workflow, as its owner sees it. */
+/** Serialises the sharing settings of a history, page, visualisation or workflow for its owner. */
 export function sharingStatus(view: AccountView, kind: ShownKind, id: string): SharingStatus {
   const record = view.get(kind, id) as Records[ShownKind];
   const owner = view.get('account', view.account);
@@ -113,7 +113,7 @@ export function sharingStatus(view: AccountView, kind: ShownKind, id: string): S
   };
 }
 
-/** For the little picture beside a name; MD5 is what the picture services take. */
+/** Returns the MD5 hash of an e-mail address, which avatar services use. */
 export function emailHash(email: string | undefined): string {
   return createHash('md5')
     .update((email ?? '').trim().toLowerCase())

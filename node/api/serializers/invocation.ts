@@ -1,4 +1,4 @@
-/** Invocations of workflows as Galaxy's clients read them. */
+/** Serialises workflow invocations for Galaxy's API. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
@@ -44,12 +44,12 @@ export interface StepJobs {
 
 type Jobs = Pick<JobService, 'local'>;
 
-/** `isNew`: nothing of it has been looked at yet. */
+/** Returns an invocation's API state. `isNew` means that scheduling has not started. */
 export function invocationState({ ended }: InvocationRecord, isNew = false): InvocationSummary['state'] {
   return ended?.state ?? (isNew ? 'new' : 'ready');
 }
 
-/** `newest`: of the view's workflows, for who makes many of one view. */
+/** Serialises an invocation summary. Pass `newest`, the latest version of each workflow, to reuse it across calls. */
 export function invocationSummary(
   view: AccountView,
   record: InvocationRecord,
@@ -58,7 +58,7 @@ export function invocationSummary(
   return {
     id: record.id,
     model_class: 'WorkflowInvocation',
-    workflow_id: workflowRun(view, record, newest),
+    workflow_id: getInvokedWorkflowId(view, record, newest),
     history_id: record.history,
     uuid: uuidOf(record.id),
     state: invocationState(record, isNew),
@@ -100,10 +100,14 @@ export function invocationDetails(
 }
 
 /**
- * The workflow's id; that of the version that was run, when there is a newer one; the UUID of a workflow within another:
- * clients show what they find by it.
+ * Returns the id by which clients fetch the invoked workflow: the UUID for a subworkflow, the version id if a newer
+ * version exists, or else the workflow id.
  */
-function workflowRun(view: AccountView, record: InvocationRecord, newest: ReadonlyMap<string, string>): string {
+function getInvokedWorkflowId(
+  view: AccountView,
+  record: InvocationRecord,
+  newest: ReadonlyMap<string, string>,
+): string {
   const { workflow, version, parent } = record;
   if (view.get('workflow', workflow) === undefined) return workflow;
   const inner = parent && invocationOf(view, record, definitionOf)?.definition.uuid;
@@ -111,7 +115,7 @@ function workflowRun(view: AccountView, record: InvocationRecord, newest: Readon
   return (newest.get(workflow) ?? version) > version ? version : workflow;
 }
 
-/** What the workflow's author has marked as its outputs, as far as it is there. */
+/** Serialises the workflow's marked outputs that are available so far. */
 function markedOutputs(invocation: Invocation) {
   const { record, definition } = invocation;
   const outputs: InvocationDetails['outputs'] = {};
@@ -119,19 +123,19 @@ function markedOutputs(invocation: Invocation) {
   const values: { [label: string]: JsonValue } = {};
   for (const [index, step] of definition.steps.entries()) {
     for (const { output, label } of step.outputs) {
-      const made = outputOf(invocation, index, output);
-      if (made.is !== 'known') continue;
+      const produced = outputOf(invocation, index, output);
+      if (produced.is !== 'known') continue;
       const name = label ?? output;
       const place = { workflow_step_id: workflowStepId(record, index) };
-      if (made.value.kind === 'value') values[name] = made.value.value;
-      else if (made.value.kind === 'dataset') outputs[name] = { id: made.value.id, src: 'hda', ...place };
-      else collections[name] = { id: made.value.id, src: 'hdca', ...place };
+      if (produced.value.kind === 'value') values[name] = produced.value.value;
+      else if (produced.value.kind === 'dataset') outputs[name] = { id: produced.value.id, src: 'hda', ...place };
+      else collections[name] = { id: produced.value.id, src: 'hdca', ...place };
     }
   }
   return { outputs, output_collections: collections, output_values: values };
 }
 
-/** Those that have been scheduled, and pauses that wait for a person. */
+/** Serialises the steps that have been scheduled, including pause steps that await review. */
 export function stepsOf(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
   return invocation.definition.steps.flatMap((_, index) => invocationStep(invocation, index, jobs, withJobs) ?? []);
 }
@@ -154,16 +158,16 @@ export function invocationStep(
   const { view, record, definition } = invocation;
   const step = definition.steps[index];
   if (step === undefined) return undefined;
-  const made = step.type === 'tool' ? outputsOf(invocation, index) : inputOutputs(invocation, index);
+  const produced = step.type === 'tool' ? outputsOf(invocation, index) : inputOutputs(invocation, index);
   const inner = step.type === 'subworkflow' ? innerOf(invocation, index) : undefined;
-  if ((step.type === 'tool' && made === undefined) || (step.type === 'subworkflow' && inner === undefined)) {
+  if ((step.type === 'tool' && produced === undefined) || (step.type === 'subworkflow' && inner === undefined)) {
     return undefined;
   }
   if (step.type === 'pause' && !isReached(invocation, index)) return undefined;
   const implicit = progressOf(record, index)?.implicit;
   const ids = jobsIn(invocation, index);
   const first = view.get('job', ids[0] ?? '');
-  const found = [...(made ?? [])];
+  const found = [...(produced ?? [])];
   const isOpen = step.type === 'pause' && record.reviews[index] === undefined;
   return {
     model_class: 'WorkflowInvocationStep',
@@ -205,7 +209,7 @@ function inputOutputs(invocation: Invocation, index: number): Map<string, Invoca
   return new Map(given?.is === 'known' ? [['output', given.value]] : []);
 }
 
-/** What it waits for is there. */
+/** Whether all inputs of the step have been resolved. */
 function isReached(invocation: Invocation, index: number): boolean {
   const connections = invocation.definition.steps[index]?.connections ?? [];
   return connections.every(({ from }) => outputOf(invocation, from.step, from.output).is !== 'open');
@@ -213,8 +217,8 @@ function isReached(invocation: Invocation, index: number): boolean {
 
 function implicitJobs(invocation: Invocation, index: number): string | undefined {
   const [name] = progressOf(invocation.record, index)?.implicit ?? [];
-  const around = name === undefined ? undefined : outputsOf(invocation, index)?.get(name);
-  return around && around.kind !== 'value' ? around.id : undefined;
+  const implicitOutput = name === undefined ? undefined : outputsOf(invocation, index)?.get(name);
+  return implicitOutput && implicitOutput.kind !== 'value' ? implicitOutput.id : undefined;
 }
 
 function workflowStepId({ version }: InvocationRecord, index: number): string {
@@ -231,16 +235,18 @@ export function invocationJobs(invocation: Invocation, jobs: Jobs): Schemas['Inv
   return { id: invocation.record.id, model: 'WorkflowInvocation', populated_state: 'ok', states };
 }
 
-/** For each step that has jobs. */
+/** Returns the job state counts of each step that has jobs, including steps of subworkflows. */
 export function stepJobs(invocation: Invocation, jobs: Jobs): StepJobs[] {
   return withInner(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index): StepJobs[] => {
       const ids = jobsIn(one, index);
       const [first] = ids;
       if (first === undefined) return [];
-      const around = implicitJobs(one, index);
+      const implicitOutput = implicitJobs(one, index);
       const states = statesOf(one, ids, jobs);
-      const [id, model] = around ? ([around, 'ImplicitCollectionJobs'] as const) : ([first, 'Job'] as const);
+      const [id, model] = implicitOutput
+        ? ([implicitOutput, 'ImplicitCollectionJobs'] as const)
+        : ([first, 'Job'] as const);
       return [{ id, model, populated_state: 'ok', states }];
     }),
   );
@@ -257,7 +263,7 @@ function statesOf({ view }: Invocation, ids: readonly string[], jobs: Jobs): Job
   return states;
 }
 
-/** Another run fetches the default data again, and may not set it as a parameter. */
+/** Returns the invocation's parameters without fetched default data, which a rerun must fetch again itself. */
 function withoutDefaultData(
   { parameters = {}, fetched = [], inputs }: InvocationRecord,
   definition: Invocation['definition'],
@@ -283,7 +289,9 @@ function withoutDefaultData(
   );
 }
 
-/** The request that would run it again. The client fills its form by these names: the label, else the number of the step. */
+/**
+ * Builds the request that reruns an invocation. Inputs are keyed by label or step index, as the client's form expects.
+ */
 export function invocationRequest({ view, record, definition }: Invocation): Schemas['WorkflowInvocationRequestModel'] {
   const inputs: { [name: string]: unknown } = {};
   for (const [index, step] of definition.steps.entries()) {
@@ -292,7 +300,7 @@ export function invocationRequest({ view, record, definition }: Invocation): Sch
     inputs[step.label ?? index] = given.kind === 'value' ? given.value : { src: srcOf(given), id: given.id };
   }
   return {
-    workflow_id: workflowRun(view, record, newestVersions(view)),
+    workflow_id: getInvokedWorkflowId(view, record, newestVersions(view)),
     history_id: record.history,
     instance: true,
     inputs,

@@ -3,13 +3,13 @@ import type { ItemFacts } from '../../data/datasets/facts.js';
 import { itemSummary } from './collection.js';
 import { chooseKeys, type Wanted } from './keys.js';
 
-/** A dataset's `size` belongs to no view, so it is sent only when `keys` names it. */
+/** Selects the requested fields of a history item. A dataset's `size` is in no view, so `keys` must name it. */
 export function chooseItemKeys<D extends object>(
   item: ItemFacts,
   detailed: () => D,
   wanted: Wanted,
-  usual: 'summary' | 'detailed',
+  defaultView: 'summary' | 'detailed',
 ) {
-  const chosen = chooseKeys(itemSummary(item), detailed, wanted, usual);
+  const chosen = chooseKeys(itemSummary(item), detailed, wanted, defaultView);
   return item.kind === 'dataset' && wanted.keys?.includes('size') ? { ...chosen, size: item.size } : chosen;
 }

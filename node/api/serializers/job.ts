@@ -1,4 +1,4 @@
-/** Jobs as Galaxy's clients read them. */
+/** Serialises jobs for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -27,13 +27,13 @@ export interface JobFacts {
   local: LocalJobState | undefined;
 }
 
-/** In Galaxy a job whose inputs are not ready is new, and its client draws a step of "waiting" jobs as a finished one. */
+/** Returns a job's API state. `waiting` is reported as `new`, as in Galaxy, whose client would draw it as finished. */
 export function stateOf({ record, local }: Pick<JobFacts, 'record' | 'local'>): JobState {
   const state = jobState(record, local);
   return state === 'waiting' ? 'new' : state;
 }
 
-/** The tool that ran; where that version is not installed any more, the newest. */
+/** Returns the tool version that ran the job, or the newest version if that one is no longer installed. */
 export function toolOf(
   toolbox: Pick<Toolbox, 'tool'>,
   { tool, toolVersion }: Pick<JobRecord, 'tool' | 'toolVersion'>,
@@ -57,7 +57,7 @@ export function jobSummary(facts: JobFacts): JobSummary & { tool_version: string
   };
 }
 
-/** A row of the administrator's list. */
+/** Serialises a job as a row of the administrator's job list. */
 export function adminJob(facts: JobFacts) {
   const { outcome, attempts } = facts.record;
   return {
@@ -94,7 +94,7 @@ export function jobFull(facts: JobFacts): ShowFullJob {
   const waiting = outcome === undefined ? facts.local?.reason : undefined;
   return {
     ...jobDetails(facts),
-    // Always texts: scripts search in them without asking whether the job has said anything yet.
+    // The output fields are always strings, because scripts search them without checking for null.
     stdout: outcome?.stdout ?? '',
     stderr: shownStderr(outcome),
     tool_stdout: outcome?.stdout ?? '',
@@ -114,7 +114,7 @@ export function jobFull(facts: JobFacts): ShowFullJob {
   };
 }
 
-/** Beyond Galaxy's fields, for a job that has not begun to run. */
+/** Returns the non-Galaxy `waiting` field (reason, queue position, expected start) for a job that has not started. */
 export function waitingOf({ record, local }: JobFacts, prospect: Prospect | undefined) {
   if (record.outcome !== undefined || local === undefined || local.state === 'running') return {};
   const waitMs = prospect?.waitMs;
@@ -122,17 +122,17 @@ export function waitingOf({ record, local }: JobFacts, prospect: Prospect | unde
   return { waiting: { reason: local.reason, position: prospect?.position ?? null, expected_start_seconds: seconds } };
 }
 
-/** What the node says of the end stands before what the tool said, as Galaxy's users see it. */
+/** Returns stderr as Galaxy displays it: the node's message about the job, followed by the tool's stderr. */
 export function shownStderr(outcome: JobRecord['outcome']): string {
   return [outcome?.message ?? '', outcome?.stderr ?? ''].filter((text) => text !== '').join('\n');
 }
 
-/** Galaxy shows each parameter as JSON text. */
+/** Encodes each job parameter as a JSON string, as Galaxy does. */
 export function jobParams(state: JsonObject): Record<string, string> {
   return Object.fromEntries(Object.entries(state).map(([name, value]) => [name, JSON.stringify(value)]));
 }
 
-/** An input with several datasets appears as `input1`, `input2`, … as Galaxy numbers them. */
+/** Serialises a job's inputs. As in Galaxy, an input with several datasets appears as `input1`, `input2`, … */
 export function jobInputs(view: AccountView, record: JobRecord): Record<string, DatasetRef> {
   const inputs: Record<string, DatasetRef> = {};
   for (const { name, ref } of inputList(view, record)) inputs[name] = ref;
@@ -177,7 +177,7 @@ type ShownParameter = Pick<ToolParameter, 'name' | 'type'> &
     inputs?: readonly ShownParameter[] | undefined;
   };
 
-/** The sections and repeats that a state shows by its shape, for a node that lacks the tool. */
+/** Infers sections and repeats from the structure of a tool state, for when the tool is not installed. */
 function groupsOf(state: JsonObject): ShownParameter[] {
   return Object.entries(state).flatMap(([name, value]) => {
     const groups = [value]
@@ -239,7 +239,7 @@ function datasetParameter(view: Pick<AccountView, 'get'>, id: string) {
   return { src: 'hda' as const, id, hid: dataset ? hidOf(dataset) : null, name: dataset?.name ?? '(not available)' };
 }
 
-/** `{src: 'hda', id}`, `{values: […]}` and lists of them. */
+/** Extracts dataset ids from a parameter value: `{src: 'hda', id}`, `{values: […]}` or a list of these. */
 function datasetsIn(value: JsonValue): string[] {
   if (Array.isArray(value)) return value.flatMap(datasetsIn);
   if (!isObject(value)) return [];
@@ -254,15 +254,15 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 const METRIC_TITLES: Record<string, string> = {
   galaxy_slots: 'Cores Allocated',
   galaxy_memory_mb: 'Memory Allocated (MB)',
-  node: 'Ran At',
+  node: 'Ran on Node',
   environment: 'Environment',
   runner: 'Batch System',
-  external_id: 'Job in the Batch System',
+  external_id: 'Batch System Job ID',
 };
 
 /**
- * The start, the end and the runtime are listed twice, as in version 0.1.0: formatted for people, then as plain numbers
- * under their own names. `distinct` leaves out the second form, for tables and sums.
+ * Serialises a job's metrics. As in version 0.1.0, start, end and runtime appear twice: formatted and as plain numbers.
+ * `distinct` omits the second form, for tables and sums.
  */
 export function jobMetrics(record: JobRecord, { distinct = false } = {}): components['schemas']['JobMetricCollection'] {
   const { outcome } = record;

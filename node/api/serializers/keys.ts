@@ -1,6 +1,6 @@
 /**
- * Which part of an answer a client wants, as Galaxy reads `view` and `keys`: a view is a set of keys, `keys` adds to the
- * view that was asked for, and alone is all there is.
+ * Selects response fields as Galaxy does. `view` names a set of fields and `keys` adds to it; without `view`, only the
+ * `keys` are returned.
  */
 
 export interface Wanted {
@@ -8,15 +8,15 @@ export interface Wanted {
   keys?: readonly string[] | undefined;
 }
 
-/** `usual`: which of the two when nothing is said. */
+/** Returns the fields selected by `view` and `keys`. `usual` is the view to use if neither is given. */
 export function chooseKeys<S extends object, D extends object>(
   summary: S,
   detailed: () => D,
   wanted: Wanted,
-  usual: 'summary' | 'detailed',
+  defaultView: 'summary' | 'detailed',
 ): S | D | Partial<S & D> {
   const { view, keys } = wanted;
-  const named = view ?? (keys === undefined ? usual : undefined);
+  const named = view ?? (keys === undefined ? defaultView : undefined);
   const base = named === undefined ? {} : named === 'summary' ? summary : detailed();
   if (keys === undefined) return base as S | D;
   const sources = [base === summary || named === undefined ? detailed() : base, summary] as Record<string, unknown>[];

@@ -1,4 +1,4 @@
-/** Data libraries as Galaxy's clients read them. Ids of folders begin with "F". */
+/** Serialises data libraries for Galaxy's API. Folder ids have the prefix "F". */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { creationTime, isPurged, lastChange } from '../../../protocol/account/records.js';
 import { inTime } from '../../../protocol/runtime/text/amounts.js';
@@ -11,7 +11,7 @@ import { galaxyTime, niceSize } from './time.js';
 type Schemas = components['schemas'];
 export type FolderItem = Schemas['FileLibraryFolderItem'] | Schemas['FolderLibraryFolderItem'];
 
-/** What the reader may do with it. */
+/** The caller's permissions on a library, folder or library dataset. */
 export interface Can {
   add: boolean;
   modify: boolean;
@@ -85,7 +85,7 @@ export function fileItem(facts: DatasetFacts, reader: string | undefined, can: C
   return {
     type: 'file',
     id,
-    // One dataset, one association: nothing here keeps versions of one.
+    // Library datasets have no versions here, so a dataset and its association share an id.
     ldda_id: id,
     name: inertText(record.name),
     message: inertText(record.message || facts.info || null),
@@ -104,7 +104,7 @@ export function fileItem(facts: DatasetFacts, reader: string | undefined, can: C
   };
 }
 
-/** What every answer about one dataset says. */
+/** Returns the fields common to all responses about a library dataset. */
 function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, className: string) {
   const { record, content } = facts;
   const metadata = Object.entries(facts.metadata).map(([name, value]) => [`metadata_${name}`, value] as const);
@@ -119,7 +119,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, 
     created_from_basename: content?.createdFrom ?? null,
     data_type: className,
     date_uploaded: galaxyTime(record.createdAt),
-    // Where the node keeps its bytes is nobody's business.
+    // Never reveal where the node stores the file.
     file_name: '',
     file_ext: facts.extension,
     genome_build: facts.genomeBuild,
@@ -133,7 +133,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, 
   };
 }
 
-/** `tags` is one text here: scripts compare it. */
+/** Serialises a library dataset. `tags` is one comma-separated string, which scripts rely on. */
 export function shownDataset(place: LibraryDataset, facts: DatasetFacts, className: string) {
   return {
     ...common(place, facts, className),

@@ -1,4 +1,4 @@
-/** A collection with its elements, which are looked at only when they are sent. The JSON is that of `collectionDetailed`. */
+/** Serialises a collection like `collectionDetailed`, but loads its elements lazily as they are sent. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Collections, ElementFacts } from '../../data/collections/collections.js';

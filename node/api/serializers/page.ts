@@ -1,4 +1,4 @@
-/** Pages as Galaxy's clients read them. */
+/** Serialises pages for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
@@ -77,13 +77,15 @@ export function revisionDetails(revision: PageRevisionRecord): RevisionDetails {
   };
 }
 
-/** The client puts a page of HTML into its own: what could run, or look like a form of the site, is taken out on every way there. */
+/**
+ * Returns a revision's content. HTML is stripped of scripts and forms, because the client embeds it in its own page.
+ */
 function shownText({ format, text = [] }: PageRevisionRecord): string {
   const whole = text.join('');
   return format === 'html' ? sanitized(whole) : whole;
 }
 
-/** The parser searches all open elements for each end tag, so a deeply nested page is shown as its source instead. */
+/** Sanitises HTML. A deeply nested page is shown as source, because the parser scans all open elements per end tag. */
 function sanitized(html: string): string {
   let depth = 0;
   const onOpenTag = () => {
@@ -104,7 +106,7 @@ const ALLOWED: sanitizeHtml.IOptions = {
     img: ['src', 'alt', 'title', 'width', 'height'],
     td: ['colspan', 'rowspan'],
     th: ['colspan', 'rowspan'],
-    // Places of datasets and histories in a page.
+    // These attributes mark datasets and histories that are embedded in the page.
     div: ['id', 'class'],
     span: ['id', 'class'],
   },

@@ -1,4 +1,4 @@
-/** Visualisations as Galaxy's client reads them. */
+/** Serialises visualisation plugins for Galaxy's client. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Plugin } from '../../data/visualizations/plugin-xml.js';
@@ -8,7 +8,7 @@ export type PluginAnswer = components['schemas']['VisualizationPluginResponse'] 
   settings: JsonObject[] | null;
 };
 
-/** Where its files are; the client puts its own root before it. */
+/** Returns the path of a plugin's static files, relative to the client's root. */
 export function pluginFiles(name: string): string {
   return `static/plugins/visualizations/${name}/static`;
 }
@@ -17,7 +17,7 @@ export function pluginAnswer(plugin: Plugin, logo: string | null): PluginAnswer 
   const { name } = plugin;
   return {
     name,
-    // The client sorts by it.
+    // The client sorts plugins by the `html` field.
     html: plugin.title,
     description: plugin.description,
     data_sources: plugin.dataSources.map(({ modelClass, tests }) => ({

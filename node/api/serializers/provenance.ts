@@ -1,11 +1,11 @@
-/** Where a dataset comes from: its job, that job's inputs, and so on. */
+/** Serialises a dataset's provenance: its job and, recursively, that job's inputs. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { makerOf } from '../../data/provenance/lineage.js';
 import { jobParams, shownStderr } from './job.js';
 
-/** Datasets followed in one answer: a long chain is asked for in parts. */
+/** Maximum depth of provenance in one response. Clients must request a longer chain in parts. */
 const DEPTH_MAX = 50;
 const STEPS_MAX = 1000;
 

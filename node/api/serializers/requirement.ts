@@ -1,16 +1,16 @@
-/** What a tool needs, and where it comes from here, in Galaxy's words. */
+/** Serialises a tool's requirements and their resolution status in Galaxy's format. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isContainer } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedPackage, Tool } from '../../toolbox/tool.js';
 
-/** Its packages; images are told as containers. */
+/** Serialises a tool's package requirements, excluding containers. */
 export function toolRequirements(tool: Tool): JsonObject[] {
   return tool.requirements
     .filter(({ type }) => !isContainer(type))
     .map(({ name, version, type }) => ({ name, version: version ?? null, type, specs: [] }));
 }
 
-/** Nothing was found, and nothing was named that could be. */
+/** Galaxy's `NullDependency` status, which means that no package or container was resolved. */
 export const NO_PACKAGE: JsonObject = {
   model_class: 'NullDependency',
   dependency_type: null,

@@ -3,10 +3,10 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { LACKING_SECTION } from '../../toolbox/requirements/requirement-shown.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 
-/** The section is hidden from people. Programs still find it in the panel, as in version 0.1.0. */
+/** Id of the panel section with test tools. It is hidden in the web client but listed for scripts, as in 0.1.0. */
 const TEST_SECTION = 'test';
 
-/** `GET /api/tools` : sections with their tools in them. */
+/** Serialises the panel sections with their tools, for `GET /api/tools`. */
 export function sectionsWithTools(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject[] {
   return visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => ({
     ...sectionHead(id, name),
@@ -34,7 +34,7 @@ interface ShownSection {
   tools: Tool[];
 }
 
-/** What can run stands in its section, and what lacks a program here after all of them. */
+/** Returns the panel's sections. Tools with missing dependencies are moved to a separate section at the end. */
 function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: boolean): ShownSection[] {
   const lacking: Tool[] = [];
   const sections = toolbox
@@ -49,12 +49,12 @@ function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: bool
   return [...sections, { ...LACKING_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
 }
 
-/** Data managers are shown only to those who may run them. */
+/** Whether a tool appears in listings. Hidden tools never do, and data managers only for administrators. */
 export function isListed({ hidden, dataManager }: Tool, isAdmin: boolean): boolean {
   return !hidden && (isAdmin || dataManager === undefined);
 }
 
-/** Tools of hidden sections: scripts are told of them, and people are not. */
+/** Returns the ids of tools in hidden sections, which are listed for scripts but not in the web client. */
 export function testToolIds(toolbox: Toolbox): Set<string> {
   return new Set(toolbox.sections().flatMap(({ hidden, tools }) => (hidden ? tools : [])));
 }

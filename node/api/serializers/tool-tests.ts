@@ -1,4 +1,4 @@
-/** A wrapper's tests as Galaxy tells them, for programs that run them from outside. */
+/** Serialises a tool's test cases in Galaxy's format, for external test runners. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Tool, ToolParameter } from '../../toolbox/tool.js';
 import type {
@@ -47,7 +47,7 @@ export function toolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | 'inputs'>,
   };
 }
 
-/** Always a list but for what is structured: so many values a parameter was given. */
+/** Serialises a test input as a list of values, unless it is a collection or structured JSON. */
 function inputValue(input: TestInput): JsonValue {
   if (input.collection) return collectionOf(input.collection);
   if (input.json !== undefined) return input.json;
@@ -66,7 +66,7 @@ function collectionOf({ type, name, elements }: TestCollection): JsonObject {
   };
 }
 
-/** Parameters that take datasets: their values name files. */
+/** Returns the names of the dataset parameters, whose test values are file names. */
 function dataNames(parameters: readonly ToolParameter[]): string[] {
   return parameters.flatMap(({ name, type, inputs = [], cases = [] }) => [
     ...(type === 'data' ? [name] : []),

@@ -1,4 +1,4 @@
-/** Users as Galaxy's clients read them. */
+/** Serialises users for Galaxy's API. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountRecord, type AccountView, creationTime, isVisitor } from '../../../protocol/account/records.js';
@@ -17,7 +17,7 @@ export const ANONYMOUS_USER: AnonymousUser = {
   quota_percent: null,
 };
 
-/** Who calls, as the client starts with it: a user, or what somebody who has not signed up keeps here. */
+/** Serialises the current user for the client. An anonymous user has only disk usage fields. */
 export function currentUser(view: AccountView | undefined, accounts: Accounts): DetailedUser | AnonymousUser {
   const record = view?.get('account', view.account);
   if (view === undefined || record === undefined) return ANONYMOUS_USER;
@@ -48,7 +48,7 @@ export function detailedUser(record: AccountRecord, view: AccountView, accounts:
   };
 }
 
-/** Bytes used of those allowed. */
+/** Returns the user's quota fields, including the percentage that `used` bytes represent. */
 export function quotaOf(accounts: Pick<Accounts, 'usage'>, view: AccountView, used: number) {
   const limit = accounts.usage.limitOf(view);
   if (limit === undefined) return { quota: 'unlimited', quota_bytes: null, quota_percent: null };
@@ -70,7 +70,7 @@ export function plainUser(record: AccountRecord): PlainUser {
   };
 }
 
-/** A removed preference is null in the log and absent to the client. */
+/** Returns the preferences to send to the client, omitting removed (null) and reserved ones. */
 function shownPreferences(record: AccountRecord): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(record.preferences).filter(

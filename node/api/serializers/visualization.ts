@@ -1,4 +1,4 @@
-/** Saved visualisations as Galaxy's client reads them. */
+/** Serialises saved visualisations for Galaxy's client. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   type AccountView,

@@ -1,4 +1,4 @@
-/** `download?style=run` and `style=preview`: the form that starts a workflow, and what pages show of one. */
+/** Serialises workflows for the run form (`download?style=run`) and for previews (`style=preview`). */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -13,7 +13,10 @@ import { isDataDefault } from '../../workflows/step-defaults.js';
 import { missingTools, type StepModel, type StepModelDeps, stepModel } from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
-/** Errors: `workflows/cannot-run`. */
+/**
+ * Builds the run form of a workflow.
+ * @throws `workflows/cannot-run`, `workflows/tools-missing`
+ */
 export function runnableWorkflow(
   view: AccountView,
   { record, versions }: Workflow,
@@ -36,7 +39,7 @@ export function runnableWorkflow(
       : step.annotation;
     const choices = step.state.restrictOnConnections ? connectedChoices(definition, index, fieldsOf) : undefined;
     const inputs = isInput(step.type)
-      ? runInput(definition, index, deps, formatsAsked(steps, models, index), choices)
+      ? runInput(definition, index, deps, getAcceptedFormats(steps, models, index), choices)
       : runtimeFields(step, fieldsOf);
     return {
       ...(step.type === 'tool' ? model.form : { inputs }),
@@ -76,8 +79,8 @@ export function runnableWorkflow(
   };
 }
 
-/** What the steps that an input goes to take. */
-function formatsAsked(steps: readonly WorkflowStep[], models: readonly StepModel[], index: number): string[] {
+/** Returns the datatypes accepted by the steps that are connected to a workflow input. */
+function getAcceptedFormats(steps: readonly WorkflowStep[], models: readonly StepModel[], index: number): string[] {
   const found = steps.flatMap(({ connections }, to) =>
     connections
       .filter(({ from }) => from.step === index)
@@ -96,7 +99,7 @@ function shownAction({ type, output, arguments: given }: PostJobAction): JsonObj
   };
 }
 
-/** `${name}` in what is done with outputs: whoever starts the workflow is asked for it. */
+/** Returns the `${name}` placeholders in a step's post-job actions, which the run form prompts for. */
 export function replacementsIn({ actions, subworkflow }: WorkflowStep): string[] {
   const own = actions.flatMap(({ arguments: given }) =>
     Object.values(given).flatMap((value) =>

@@ -1,4 +1,4 @@
-/** Workflows as Galaxy's clients read them: in lists, whole, and for the editor. */
+/** Serialises workflows for Galaxy's API: summaries, details and the editor format. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -53,7 +53,7 @@ export function changedAt({ record, versions }: Workflow): number {
   return lastChange(record, ...versions.slice(-1));
 }
 
-/** An address in a registry is kept as `trs:SERVER:TOOL:VERSION`, and a link as it is. Readers never get a link's credentials. */
+/** Converts a stored import source (`trs:SERVER:TOOL:VERSION` or a URL) to `source_metadata`, without credentials. */
 function sourceOf(source: string | undefined): { [key: string]: string } | null {
   if (source === undefined) return null;
   const parts = /^trs:([^:]*):(.*):([^:]*)$/.exec(source);
@@ -129,12 +129,12 @@ function stepDetails(step: WorkflowStep, id: number): JsonObject {
   };
 }
 
-/** A workflow in a workflow is called as the version that it was taken from, or by its own UUID. */
+/** Returns a subworkflow step's content id: the id of the version that it was copied from, or else its UUID. */
 export function contentId({ subworkflow, rest }: WorkflowStep): string {
   return typeof rest.workflow_id === 'string' ? rest.workflow_id : (subworkflow?.uuid ?? '');
 }
 
-/** `download?style=editor`: what the client's editor opens. */
+/** Serialises a workflow for the client's editor (`download?style=editor`). */
 export function editorWorkflow(
   { version, definition }: { version: number; definition: WorkflowDefinition },
   deps: StepModelDeps,

@@ -1,6 +1,6 @@
 /**
- * Two kinds of what is not here. Lists of things that this node does not have: empty, which is the truth. And resources
- * of Galaxy that are not built: 501 in Galaxy's shape, so that a client can tell "not here" from "no such thing".
+ * Stubs for Galaxy features that this node lacks. Some list endpoints return empty lists. Other unimplemented resources
+ * return 501, so that clients can tell "not implemented" from "not found".
  */
 import type { FastifyInstance } from 'fastify';
 
@@ -16,7 +16,7 @@ export const EMPTY_LISTS: readonly string[] = [
   '/api/sanitize_allow',
 ];
 
-/** First parts of the paths of Galaxy's API, 25.1 (its OpenAPI document). */
+/** The top-level resource names in Galaxy 25.1's OpenAPI document. */
 const RESOURCES = new Set(
   `annotations authenticate chat cloud configuration container_resolvers dataset_collections datasets datatypes
   dependency_resolvers display_applications drs_download dynamic_tools entry_points events exports file_source_instances
@@ -35,8 +35,8 @@ export function absentRoutes(app: FastifyInstance): void {
 }
 
 /**
- * Whether Galaxy has such a resource and this node has nothing of it. What is unknown below a resource that is here is as
- * likely a mistake of the caller's as a call that is not built.
+ * Whether the path is under a Galaxy resource for which this node has no routes at all. An unknown path under an
+ * implemented resource may be the caller's mistake, so it does not count.
  */
 export function isAbsentResource(path: string, served: ReadonlySet<string>): boolean {
   return isGalaxyResource(path) && !served.has(resourceOf(path) ?? '');
@@ -46,7 +46,7 @@ export function isGalaxyResource(path: string): boolean {
   return RESOURCES.has(resourceOf(path) ?? '');
 }
 
-/** `histories` of `/api/histories/…`. */
+/** Returns the resource name in an API path, such as `histories` for `/api/histories/…`. */
 export function resourceOf(path: string): string | undefined {
   return /^\/api\/([a-z_]+)/.exec(path)?.[1];
 }

@@ -1,4 +1,4 @@
-/** What Galaxy's page gives its client to start with: the user, the configuration, the token of forms. */
+/** Builds the bootstrap data for Galaxy's web client: the user, the configuration and the CSRF token. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { csrfTokenFor } from '../http/auth.js';
@@ -8,11 +8,11 @@ import { currentUser } from '../serializers/user.js';
 import { configurationOf } from './configuration.js';
 
 export interface ClientBoot {
-  /** She gets the sign-in page and nothing else. */
+  /** Whether the caller may see only the sign-in page. */
   mustSignIn: boolean;
   /** The `options` of the client's `config.set`. */
   options: object;
-  /** For follow.js; absent on a node that is alone. */
+  /** Network details for follow.js, which moves open pages to the user's home. Absent on a standalone node. */
   network?: {
     url: string;
     account: string | null;
@@ -41,7 +41,7 @@ export function createClientBoot(
       entrances: detour?.entrances(),
       notice:
         home &&
-        `${deps.identity.name} stands in for ${home}, which does not answer. What you do here is kept. Earlier jobs, and perhaps your last changes, wait until ${home} or the network's coordinator is back.`,
+        `${home} is not responding, so ${deps.identity.name} is serving you temporarily. Your work here is saved. Earlier jobs, and possibly your latest changes, are on hold until ${home} or the network's coordinator is back.`,
     };
     return {
       mustSignIn: via === 'anonymous' && !request.session?.visitor,

@@ -1,6 +1,6 @@
 /**
- * /api/configuration: what the client shows and hides. Galaxy calls this object a bag of optional things, and so do the
- * generated types; each line here was seen to be read by the client, or by BioBlend.
+ * Routes for /api/configuration, which controls what the client shows. Galaxy does not type this object, so it lists
+ * the fields that the client or BioBlend is known to read.
  */
 
 import type { FastifyInstance } from 'fastify';
@@ -17,14 +17,14 @@ import { entityIdParam } from '../http/validation.js';
 import { fileSourcesOf } from '../uploads/allowed-sources.js';
 import { OWN_ACCOUNT_PATH } from '../users/impersonation.js';
 
-/** As TUS sends it, piece by piece; small enough to pass any proxy, large enough to be quick. */
+/** Size of a TUS upload chunk: small enough for any proxy, and large enough to be fast. */
 const UPLOAD_CHUNK_BYTES = 10 * 2 ** 20;
-/** Colours of the bar at the top, to choose from. The first is what everybody has who did not: the client's own. */
+/** Selectable masthead colour themes. `default` uses the client's own colours. */
 const THEMES = {
   default: {},
-  forest: bar('#1e4d3a', '#f4f7f2', '#2f6b52'),
-  plum: bar('#4a2a5e', '#faf5ff', '#6a3f86'),
-  contrast: bar('#000000', '#ffffff', '#5c5c00'),
+  forest: mastheadTheme('#1e4d3a', '#f4f7f2', '#2f6b52'),
+  plum: mastheadTheme('#4a2a5e', '#faf5ff', '#6a3f86'),
+  contrast: mastheadTheme('#000000', '#ffffff', '#5c5c00'),
 };
 const SOURCE_URL = 'https://galaxyproject.org/';
 
@@ -40,7 +40,7 @@ export function configurationRoutes(
 
   app.get('/api/configuration/decode/:id', async (request) => {
     requireAdmin(request);
-    // An id has no other form here. The client shows it; BioBlend hands it back.
+    // Ids are not encoded on this node, so decoding returns the id unchanged.
     return { decoded_id: entityIdParam(request.params) };
   });
   app.get('/api/configuration/encode/:id', async (request) => {
@@ -72,7 +72,7 @@ function lineages(tools: readonly Tool[]) {
   }));
 }
 
-function bar(color: string, text: string, chosen: string): Record<string, string> {
+function mastheadTheme(color: string, text: string, chosen: string): Record<string, string> {
   return {
     '--masthead-color': color,
     '--masthead-text-color': text,
@@ -138,7 +138,7 @@ export function configurationOf(
     toolbox_auto_sort: true,
     inactivity_box_content: '',
     message_box_visible: caller.isActing ?? false,
-    message_box_content: caller.isActing ? wayBack(caller) : null,
+    message_box_content: caller.isActing ? impersonationBanner(caller) : null,
     message_box_class: caller.isActing ? 'warning' : 'info',
 
     wiki_url: SOURCE_URL,
@@ -194,8 +194,8 @@ export function configurationOf(
   };
 }
 
-/** The client takes it as HTML. */
-function wayBack({ account, view }: Pick<Caller, 'account' | 'view'>): string {
+/** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
+function impersonationBanner({ account, view }: Pick<Caller, 'account' | 'view'>): string {
   const email = view?.get('account', account ?? '')?.email ?? '';
-  return `You act as ${escapeHtml(email)}. <a href="${OWN_ACCOUNT_PATH}">Go back to your own account</a>`;
+  return `You are impersonating ${escapeHtml(email)}. <a href="${OWN_ACCOUNT_PATH}">Go back to your own account</a>`;
 }

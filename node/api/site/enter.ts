@@ -1,11 +1,8 @@
 /**
- * The way in for a browser that the network sends here. It comes twice: first without a ticket, to get a nonce as a
- * cookie, and goes to the network with its hash; then with a ticket that is good in this browser only. So an address with
- * a ticket that somebody saw or was sent opens nothing.
- *
- * The same behind the network's own address, for a node that browsers do not reach: cookies are the network host's then.
- * The nonce is kept for some minutes rather than made anew each time, or two tabs that come at once would spoil each
- * other's.
+ * Signs in a browser that the network redirects to this node. The first visit sets a nonce cookie and sends its hash to
+ * the network. The second carries a ticket bound to that nonce, so a leaked ticket URL is useless.
+ * The flow also works through the network's gateway, where the cookies belong to the network's host. The nonce is
+ * reused for a few minutes, so that concurrent tabs do not invalidate each other's tickets.
  */
 
 import { z } from 'zod';
@@ -37,63 +34,63 @@ const query = z.object({
 export interface EnterDeps {
   tickets: Pick<Tickets, 'accept'>;
   homes: HomeGate;
-  /** How long an account that is on its way here is waited for. */
+  /** How long to wait for an account that is moving to this node. */
   arrivalWaitMs?: number;
 }
 
 export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }: EnterDeps): RouteFile {
   return (app, { accounts, audit, identity, options, random, clock, log, server }) => {
     app.get(ENTER_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
-      const wish = parse(query, request.query);
-      const to = localTarget(wish.to);
+      const params = parse(query, request.query);
+      const to = localTarget(params.to);
       const network = server.networkUrl?.();
       reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
       if (network === undefined) return reply.redirect(to, 303);
-      const again = `${network}/network/go?to=${encodeURIComponent(to)}`;
-      if (wish.node !== undefined && wish.node !== identity.peerId) return reply.redirect(again, 303);
+      const retryUrl = `${network}/network/go?to=${encodeURIComponent(to)}`;
+      if (params.node !== undefined && params.node !== identity.peerId) return reply.redirect(retryUrl, 303);
       const cookie = cookieOptions(request, options.publicUrl);
       const known = request.cookies[NONCE_COOKIE];
 
-      if (wish.ticket === undefined) {
+      if (params.ticket === undefined) {
         const nonce = known !== undefined && /^[0-9a-f]{32}$/.test(known) ? known : randomHex(random, 16);
         reply.setCookie(NONCE_COOKIE, nonce, { ...cookie, path: ENTER_PATH, maxAge: NONCE_SECONDS });
-        const asked = new URLSearchParams({ node: identity.peerId, nonce: nonceHash(nonce), to });
-        return reply.redirect(`${network}/network/ticket?${asked}`, 303);
+        const search = new URLSearchParams({ node: identity.peerId, nonce: nonceHash(nonce), to });
+        return reply.redirect(`${network}/network/ticket?${search}`, 303);
       }
 
       let ticket: Ticket;
       try {
-        ticket = await tickets.accept(wish.ticket, known);
+        ticket = await tickets.accept(params.ticket, known);
       } catch (error) {
         if (!isDomainError(error, 'trust/ticket-refused')) throw error;
-        // The address was loaded once more, with the back button or from the browser's memory.
+        // A signed-in browser may have reloaded the URL, with the back button or from its history.
         const session = accounts.sessions.open(request.cookies[SESSION_COOKIE] ?? '');
         if (session !== undefined && homes.status(session.account).at === 'here') return reply.redirect(to, 303);
-        log.info({ request: request.id, reason: describeError(error) }, 'a ticket was refused');
+        log.info({ request: request.id, reason: describeError(error) }, 'rejected a sign-in ticket');
         return reply
           .code(403)
           .type('text/html; charset=utf-8')
           .send(
             entryPage({
-              title: 'This way in is not open any more',
-              text: [error.message, 'Each one works once, for a minute, in one browser, and needs cookies.'],
-              link: { url: again, text: 'Go to your Galaxy again' },
+              title: 'This sign-in link is no longer valid',
+              text: [error.message, 'A sign-in link works once, for one minute, in one browser, and requires cookies.'],
+              link: { url: retryUrl, text: 'Return to Galaxy' },
               request: request.id,
             }),
           );
       }
       const { account, byPassword } = ticket;
       if (!(await awaitArrival({ homes, clock }, account, arrivalWaitMs))) {
-        // The ticket is spent; whoever is the home then, the network knows.
+        // The ticket is used up, so retry through the network, which knows the current home node.
         return reply
           .code(503)
           .header('retry-after', String(RETRY_SECONDS))
           .type('text/html; charset=utf-8')
           .send(
             entryPage({
-              title: 'Your Galaxy is on its way',
-              text: ['Your histories are just arriving on this node. This page goes on by itself.'],
-              link: { url: again, text: 'Try again now' },
+              title: 'Your account is moving to this node',
+              text: ['Your histories are being transferred. This page will continue automatically.'],
+              link: { url: retryUrl, text: 'Try again now' },
               retrySeconds: RETRY_SECONDS,
             }),
           );
@@ -101,7 +98,7 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
       if (byPassword && !accounts.admission.allowsPassword(account)) {
         const { code, message, mend } = accountErrors('provider-only');
         await audit?.record({ type: 'sign-in-failed', owner: account, via: 'network', details: { reason: code } });
-        const link = { url: `${network}/network/signed-out?to=/`, text: 'Go to the sign-in' };
+        const link = { url: `${network}/network/signed-out?to=/`, text: 'Go to the sign-in page' };
         const page = entryPage({ title: 'You are not signed in', text: [message, mend], link });
         return reply.code(403).type('text/html; charset=utf-8').send(page);
       }

@@ -1,7 +1,7 @@
 /**
- * The hooks by which a node proxies requests for accounts that are served elsewhere (docs/ENTRANCES.md). An entrance does so
- * for every user, any node for its own institution's scripts, and every node for everybody while the coordinator is away.
- * Here the account is only named. The node that serves it checks the credentials.
+ * Hooks that proxy requests for accounts served by other nodes (docs/ENTRANCES.md). An entrance proxies for all users,
+ * any node for its own institution's scripts, and every node for all users while the coordinator is down.
+ * These hooks only identify the account; the serving node checks the credentials.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Whom } from '../../../protocol/calls/detour.js';
@@ -22,21 +22,21 @@ import { isPageLoad, localTarget } from '../http/moved.js';
 import type { ApiContext } from '../http/route-file.js';
 
 const PAGE_RETRY_SECONDS = 5;
-const KEEP_NOTHING = new KeptShare({ eachMax: 0, allMax: 0 });
+const NO_BUFFERING = new KeptShare({ eachMax: 0, allMax: 0 });
 
-/** Install it before authentication. */
+/** Installs the hooks that proxy requests to an account's home node. Call before `installAuth`. */
 export function installDetours(app: FastifyInstance, context: ApiContext): void {
   const share = new KeptShare();
 
   app.addHook('onRequest', async (request, reply) => {
-    const detour = detourFor(request, context);
+    const detour = getProxyServices(request, context);
     if (detour === undefined) return;
     const body = new SentBody(request.raw, share);
     try {
       if ((await route({ context, detour, request, reply, body })) && !reply.sent) return reply;
     } catch (error) {
       if (!isDomainError(error) || error.kind !== 'unavailable' || !isPageLoad(request)) throw error;
-      return tellToWait(request, reply, describeError(error));
+      return sendRetryPage(request, reply, describeError(error));
     } finally {
       body.release();
     }
@@ -44,37 +44,37 @@ export function installDetours(app: FastifyInstance, context: ApiContext): void 
 
   // A sign-in form names its account in the body, which has been read by now.
   app.addHook('preHandler', async (request, reply) => {
-    const detour = request.routeOptions.url === '/user/login' ? detourFor(request, context) : undefined;
-    const whom = detour?.guide.isNeeded ? loginIn(request.body) : undefined;
-    if (detour === undefined || whom === undefined) return;
+    const detour = request.routeOptions.url === '/user/login' ? getProxyServices(request, context) : undefined;
+    const user = detour?.guide.isNeeded ? loginIn(request.body) : undefined;
+    if (detour === undefined || user === undefined) return;
     request.raw.headers['content-type'] = 'application/json';
     const body = bodyFromText(request, JSON.stringify(request.body));
-    await sendToHome({ context, detour, request, reply, body }, whom, isAlwaysProxied(request, context));
+    await sendToHome({ context, detour, request, reply, body }, user, isAlwaysProxied(request, context));
   });
 }
 
 /**
- * Proxies a request whose account left this node while the request was being served. The caller has made sure that it changed
- * nothing. Resolves with false if this node neither proxies nor redirects it.
+ * Proxies a request whose account moved away while it was being served. The caller must have checked that the request
+ * changed nothing. Returns false if the request was neither proxied nor redirected.
  */
 export async function followAccount(context: ApiContext, request: FastifyRequest, reply: FastifyReply) {
-  const detour = detourFor(request, context);
+  const detour = getProxyServices(request, context);
   if (detour === undefined || !isAlwaysProxied(request, context)) return false;
-  const whom = whose(request, context);
-  if (whom === undefined || administersHere(request, context, whom)) return false;
+  const user = whose(request, context);
+  if (user === undefined || administersHere(request, context, user)) return false;
   const text = keptBodyOf(request);
-  const streamed = request.raw.readableDidRead ? CONSUMED_BODY : new SentBody(request.raw, KEEP_NOTHING);
+  const streamed = request.raw.readableDidRead ? CONSUMED_BODY : new SentBody(request.raw, NO_BUFFERING);
   const body = text === undefined ? streamed : bodyFromText(request, text);
   const exchange = { context, detour, request, reply, body };
-  if (await sendToHome(exchange, whom, true, { prefersRelay: true })) return true;
-  return 'account' in whom && redirectChunk(exchange, whom.account);
+  if (await sendToHome(exchange, user, true, { prefersRelay: true })) return true;
+  return 'account' in user && redirectChunk(exchange, user.account);
 }
 
-function detourFor(request: FastifyRequest, context: ApiContext): DetourLine | undefined {
+function getProxyServices(request: FastifyRequest, context: ApiContext): DetourLine | undefined {
   return isUnderToolsName(request, context) ? undefined : context.server.detour?.();
 }
 
-/** Resolves with true when the request is answered. */
+/** Forwards the request if another node should serve it. Returns whether a response was sent. */
 async function route(exchange: Exchange): Promise<boolean> {
   const { context, detour, request } = exchange;
   const peer = tunnelPeerOf(request.raw);
@@ -84,29 +84,31 @@ async function route(exchange: Exchange): Promise<boolean> {
   }
   const { routes, guide } = detour;
   if (peer !== undefined && routes !== undefined && peer !== routes.coordinator) {
-    // The proxy then tries the coordinator, whose member list is the newest.
+    // After this rejection the proxying node tries the coordinator, which has the newest member list.
     if (!(await routes.accepts(peer, whose(request, context)))) throw homeErrors('moved');
   }
   if (request.routeOptions.config?.public) return false;
   const isAlways = isAlwaysProxied(request, context);
-  const whom = isAlways || guide.isNeeded ? whose(request, context) : undefined;
-  if (whom === undefined || administersHere(request, context, whom)) return false;
-  return sendToHome(exchange, whom, isAlways);
+  const user = isAlways || guide.isNeeded ? whose(request, context) : undefined;
+  if (user === undefined || administersHere(request, context, user)) return false;
+  return sendToHome(exchange, user, isAlways);
 }
 
-function administersHere(request: FastifyRequest, { accounts }: ApiContext, whom: Whom): boolean {
-  return 'account' in whom && accounts.isAdmin(whom.account) && isAdministration(request);
+function administersHere(request: FastifyRequest, { accounts }: ApiContext, user: Whom): boolean {
+  return 'account' in user && accounts.isAdmin(user.account) && isAdministration(request);
 }
 
-/** A page at a node's own address is told that the account has moved, so that the browser goes to its home. */
+/**
+ * Whether to proxy the request even while the coordinator is up. Browsers at a node's own URL are redirected instead.
+ */
 function isAlwaysProxied(request: FastifyRequest, context: ApiContext): boolean {
   return isDirect(request) && (isScript(request) || isUnderNetworkName(request, context));
 }
 
-function tellToWait(request: FastifyRequest, reply: FastifyReply, why: string): FastifyReply {
+function sendRetryPage(request: FastifyRequest, reply: FastifyReply, why: string): FastifyReply {
   const page = entryPage({
     title: 'Your Galaxy cannot be reached at the moment',
-    text: [why, 'This page tries again by itself.'],
+    text: [why, 'This page will retry automatically.'],
     link: { url: localTarget(request.url), text: 'Try again now' },
     retrySeconds: PAGE_RETRY_SECONDS,
     request: request.id,

@@ -1,12 +1,12 @@
-/** /healthz, /readyz and /metrics on the node's usual port, and the counting and watching of all other requests. */
+/** Serves /healthz, /readyz and /metrics on the node's main port, and collects metrics for all other requests. */
 import type { FastifyInstance } from 'fastify';
 import { loopHooks } from '../../../protocol/ops/monitor/loop-hooks.js';
 import { MONITOR_PATHS, type MonitorDoor } from '../../../protocol/ops/monitor/monitor.js';
 
-/** Call it before any other hook is added, or requests that such a hook refuses would not be counted. */
+/** Installs the monitoring routes and hooks. Call before adding other hooks, so that rejected requests are counted. */
 export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void {
   for (const path of MONITOR_PATHS) {
-    // A public route waits neither for the node's opening nor for an account.
+    // Public routes wait neither for startup nor for authentication.
     app.all(path, { config: { public: true } }, async (request, reply) => {
       const { status, headers, body } = await monitor.answer(path, request.raw);
       return reply.code(status).headers(headers).send(body);
@@ -18,7 +18,7 @@ export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void
   if (countRequest === undefined) return;
   app.addHook('onRequest', (request, reply, done) => {
     const route = request.routeOptions.url ?? 'unrouted';
-    // The 503 of a probe is no failed request.
+    // Do not count probes, whose 503 responses are not failed requests.
     if (!MONITOR_PATHS.includes(route)) countRequest(route, request.method, reply.raw);
     done();
   });

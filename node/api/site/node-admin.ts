@@ -1,4 +1,4 @@
-/** /api/node/admin: what the page /node shows to an administrator, and the switches that it has. */
+/** Routes behind the administrator's view of the /node page and its settings: /api/node/admin. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { OptionSet } from '../../../protocol/runtime/config/live-options.js';
@@ -11,13 +11,13 @@ import { parse } from '../http/validation.js';
 
 export interface NodeAdminDeps {
   overview: Pick<Overview, 'report'>;
-  /** What `galaxy-node can-stop` says. */
+  /** Returns the result of `galaxy-node can-stop`. */
   canStop: (signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
   users: () => Promise<UserSummary[]>;
   /** The result of `galaxy-node workflow missing`. */
   missingTools?: () => Promise<unknown>;
-  /** Checks the value, keeps it in the configuration file and applies it. */
+  /** Validates an option's value, saves it in the configuration file and applies it. */
   setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<Pick<OptionSet, 'overruledBy'>>;
 }
 
@@ -37,7 +37,7 @@ export function nodeAdminRoutes({
   clock,
 }: NodeAdminDeps): RouteFile {
   return (app) => {
-    const answers = {
+    const handlers = {
       '/api/node/admin': async () => overview.report(),
       '/api/node/admin/can-stop': () => within(clock, CAN_STOP_MS, undefined, canStop),
       '/api/node/admin/users': async () => {
@@ -46,11 +46,11 @@ export function nodeAdminRoutes({
       },
       ...(missingTools && { '/api/node/admin/missing-tools': missingTools }),
     };
-    for (const [path, answer] of Object.entries(answers)) {
+    for (const [path, handler] of Object.entries(handlers)) {
       app.get(path, async (request, reply) => {
         requireAdmin(request);
         reply.header('cache-control', 'no-store');
-        return answer();
+        return handler();
       });
     }
 

@@ -1,4 +1,4 @@
-/** What this node is doing and how safe one's data is: for everybody who has signed in, and for the page /node. */
+/** Routes that report the node's status and the replication state of a user's datasets, for the /node page. */
 import { z } from 'zod';
 import type { NodeStatus } from '../../status/node-status.js';
 import { requireAccount, requireCaller } from '../http/auth.js';

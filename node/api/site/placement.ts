@@ -1,4 +1,4 @@
-/** Where a user's data may be. She can read it; an administrator of her institution makes her account local-only. */
+/** Routes for data placement rules. Users can read their own; their administrators can make an account local-only. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { isPurged } from '../../../protocol/account/records.js';
@@ -37,8 +37,8 @@ export function placementRoutes(users: UserPlacement): RouteFile {
 }
 
 /**
- * The coordinator and other members can read what they proxy. A user whose rules forbid one of them is sent to the node's own
- * address, and what she shares is withheld from readers who come that way.
+ * Enforces placement rules on proxied requests, because a proxy can read the traffic. Users whose rules forbid the
+ * proxy are sent to the node's own URL, and their shared data is withheld from readers who use that proxy.
  */
 export function refuseOutsideProxies(policy: PlacementPolicy): RouteFile {
   return (app, { options }) => {

@@ -1,4 +1,6 @@
-/** A user chooses the node at which her account is at home whenever that is well. It moves when she is not at work. */
+/**
+ * Routes for choosing a preferred home node. The account moves there when that node is healthy and the user is idle.
+ */
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccounts } from '../../network/neighbours.js';

@@ -1,6 +1,6 @@
 /**
- * Proves to the coordinator that this URL leads to this node: it signs the nonce it is asked with. For everybody, because
- * the coordinator fetches it as a browser would; a signature of this kind is good for nothing else.
+ * Proves to the coordinator that a URL reaches this node, by signing a nonce. The route is unauthenticated, because the
+ * coordinator fetches it as a browser would. The signature is valid for no other purpose.
  */
 import { z } from 'zod';
 import { REACHABILITY_KIND, REACHABILITY_PATH } from '../../../protocol/calls/join.js';
@@ -13,7 +13,7 @@ import { parse } from '../http/validation.js';
 const reachabilityErrors = defineErrors('reachability', {
   'too-many': {
     kind: 'too-many',
-    say: 'This node was asked for its signature too often.',
+    say: 'This node has received too many reachability checks.',
     mend: 'Try again in a minute.',
   },
 });
@@ -21,8 +21,8 @@ const reachabilityErrors = defineErrors('reachability', {
 const query = z.object({ nonce: z.string().regex(/^[A-Za-z0-9_-]{8,128}$/, 'must be 8 to 128 letters and digits') });
 const MINUTE_MS = 60_000;
 /**
- * For all callers together, and far above what a coordinator asks: behind a proxy all come from one address, and a low
- * number would let any of them keep the coordinator from getting its answer.
+ * Rate limit shared by all callers, since behind a proxy they have one address. It is high so that other callers cannot
+ * easily block the coordinator's check.
  */
 const SIGNED_PER_MINUTE_MAX = 3000;
 

@@ -1,4 +1,4 @@
-/** /api/tours: interactive tours through the client's pages. Everybody may take them. */
+/** Routes for the client's interactive tours, which need no sign-in: /api/tours. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** GET /api/version: asked before anything else by the client and by BioBlend. */
+/** GET /api/version, the first request that the client and BioBlend make. */
 import type { FastifyInstance } from 'fastify';
 import { GALAXY_VERSION } from '../../version.js';
 

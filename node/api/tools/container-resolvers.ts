@@ -1,8 +1,7 @@
 /**
- * /api/container_resolvers: which container a tool would run in, for the administrator's page "Manage dependencies" and
- * BioBlend. A node takes the image that the wrapper names, one that the configuration has for its packages, or that of
- * BioContainers; where Galaxy would build or fetch an image for the asking, nothing is done: that happens when a job
- * needs it.
+ * Routes that report which container a tool would use (/api/container_resolvers), for the "Manage dependencies" page
+ * and BioBlend. The image comes from the wrapper, the configuration or BioContainers. Unlike in Galaxy, the install
+ * routes fetch nothing; images are fetched when a job needs them.
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -40,7 +39,7 @@ const query = z.object({
   index: whole({ min: 0, max: 1000 }).optional(),
 });
 
-type Wanted = z.output<typeof query>;
+type ResolveQuery = z.output<typeof query>;
 
 export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { toolbox, options }) => {
   const images = options['tools.container']?.images ?? {};
@@ -49,7 +48,7 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
     return chosen?.from === from ? [{ type, identifier: chosen.image }] : [];
   };
   const resolvers: Resolver[] = [
-    { type: 'explicit', model: 'ExplicitContainerResolver', images: named },
+    { type: 'explicit', model: 'ExplicitContainerResolver', images: explicitImages },
     { type: 'explicit_singularity', model: 'ExplicitSingularityContainerResolver', images: forSingularity },
     {
       type: 'mapping',
@@ -68,24 +67,24 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
     { type: 'mulled', model: 'MulledDockerContainerResolver', images: ofPackages('registry', 'docker') },
   ];
 
-  const resolve = (tool: Tool, wanted: Wanted): JsonObject => ({
+  const resolve = (tool: Tool, wanted: ResolveQuery): JsonObject => ({
     tool_id: tool.id,
     status: statusOf(tool, resolvers, wanted),
     requirements: toolRequirements(tool),
   });
 
-  const one = (wanted: Wanted): JsonObject => {
+  const one = (wanted: ResolveQuery): JsonObject => {
     if (wanted.tool_id === undefined) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
     const tool = toolbox.tool(wanted.tool_id);
     if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id: wanted.tool_id });
     return resolve(tool, wanted);
   };
 
-  const all = (wanted: Wanted): JsonObject[] => {
+  const all = (wanted: ResolveQuery): JsonObject[] => {
     const ids =
       wanted.tool_ids ?? wanted['tool_ids[]'] ?? (wanted.tool_id === undefined ? undefined : [wanted.tool_id]);
-    const asked = newest(toolbox.tools()).filter(({ id }) => ids === undefined || ids.includes(id));
-    return asked.map((tool) => resolve(tool, wanted));
+    const requested = newest(toolbox.tools()).filter(({ id }) => ids === undefined || ids.includes(id));
+    return requested.map((tool) => resolve(tool, wanted));
   };
 
   const at = (index: number): Resolver => {
@@ -96,37 +95,37 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
 
   app.get('/api/container_resolvers', async (request) => {
     requireAdmin(request);
-    return resolvers.map(shown);
+    return resolvers.map(serializeResolver);
   });
 
   app.get('/api/container_resolvers/:index', async (request) => {
     requireAdmin(request);
-    return shown(at(parse(query, request.params).index ?? 0));
+    return serializeResolver(at(parse(query, request.params).index ?? 0));
   });
 
-  for (const [name, answer] of Object.entries({ resolve: one, toolbox: all })) {
+  for (const [name, respond] of Object.entries({ resolve: one, toolbox: all })) {
     for (const place of ['', '/:index']) {
       app.get(`/api/container_resolvers${place}/${name}`, async (request) => {
         requireAdmin(request);
         const wanted = parse(query, { ...(request.query as object), ...(request.params as object) });
         if (wanted.index !== undefined) at(wanted.index);
-        return answer(wanted);
+        return respond(wanted);
       });
       app.post(`/api/container_resolvers${place}/${name}/install`, async (request) => {
         requireAdmin(request);
         const wanted = parse(query, { ...(request.body as object | null), ...(request.params as object) });
         if (wanted.index !== undefined) at(wanted.index);
-        return answer(wanted);
+        return respond(wanted);
       });
     }
   }
 };
 
-function statusOf(tool: Tool, resolvers: readonly Resolver[], wanted: Wanted): JsonObject {
+function statusOf(tool: Tool, resolvers: readonly Resolver[], wanted: ResolveQuery): JsonObject {
   for (const [index, resolver] of resolvers.entries()) {
     if (wanted.index !== undefined && wanted.index !== index) continue;
     if (wanted.resolver_type !== undefined && wanted.resolver_type !== resolver.type) continue;
-    // Asked about its packages alone, what the wrapper says of images does not count.
+    // With `requirements_only`, ignore the images that the wrapper names explicitly.
     if (wanted.requirements_only && resolver.type.startsWith('explicit')) continue;
     const fits = ({ type }: Image) => wanted.container_type === undefined || wanted.container_type === type;
     const image = resolver.images(tool).find(fits);
@@ -145,11 +144,11 @@ function containerStatus({ type, identifier }: Image, resolver: Resolver): JsonO
     cacheable: false,
     environment_path: identifier,
     container_description: { identifier, type, resolve_dependencies: false, shell: '/bin/sh' },
-    container_resolver: shown(resolver),
+    container_resolver: serializeResolver(resolver),
   };
 }
 
-function shown({ type, model }: Resolver): JsonObject {
+function serializeResolver({ type, model }: Resolver): JsonObject {
   return {
     model_class: model,
     resolver_type: type,
@@ -158,13 +157,13 @@ function shown({ type, model }: Resolver): JsonObject {
   };
 }
 
-function named(tool: Tool): Image[] {
+function explicitImages(tool: Tool): Image[] {
   return containersOf(tool).map(({ type, image }) => ({ type, identifier: image }));
 }
 
-/** It runs Docker's images too. */
+/** Returns the tool's explicit images in Singularity form. Docker images get a `docker://` prefix. */
 function forSingularity(tool: Tool): Image[] {
-  return named(tool).map(({ type, identifier }) => ({
+  return explicitImages(tool).map(({ type, identifier }) => ({
     type: 'singularity',
     identifier: type === 'docker' ? `docker://${identifier}` : identifier,
   }));

@@ -20,14 +20,14 @@ const createBody = z.object({
 export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools }) => {
   const idIn = (request: FastifyRequest) => parse(params, request.params).id;
 
-  app.get('/api/dynamic_tools', async () => dynamicTools.list().map(answer));
+  app.get('/api/dynamic_tools', async () => dynamicTools.list().map(serializeTool));
 
-  app.get('/api/dynamic_tools/:id', async (request) => answer(dynamicTools.get(idIn(request))));
+  app.get('/api/dynamic_tools/:id', async (request) => serializeTool(dynamicTools.get(idIn(request))));
 
   app.post('/api/dynamic_tools', async (request) => {
     requireAdmin(request);
     const { representation, uuid, active, hidden } = parse(createBody, request.body);
-    return answer(
+    return serializeTool(
       await dynamicTools.create({
         representation: representation as JsonObject,
         uuid: uuid ?? undefined,
@@ -39,11 +39,11 @@ export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools })
 
   app.delete('/api/dynamic_tools/:id', async (request) => {
     requireAdmin(request);
-    return answer(await dynamicTools.deactivate(idIn(request)));
+    return serializeTool(await dynamicTools.deactivate(idIn(request)));
   });
 };
 
-function answer(tool: DynamicTool) {
+function serializeTool(tool: DynamicTool) {
   const { id, uuid, active, hidden, createdAt, representation } = tool;
   const text = (value: unknown) => (typeof value === 'string' || typeof value === 'number' ? String(value) : null);
   return {

@@ -10,7 +10,7 @@ import { apiErrors } from '../http/errors.js';
 import { seekTools } from '../http/seek-tools.js';
 import { entityId, parse } from '../http/validation.js';
 
-/** `latest`, or a version that is gone, is answered with the newest, as in Galaxy. */
+/** Finds a tool by id and version. As in Galaxy, `latest` or an unknown version resolves to the newest. */
 export function findTool(
   { toolbox, userTools }: Pick<ApiDeps, 'toolbox' | 'userTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
@@ -25,7 +25,10 @@ export function findTool(
   return tool;
 }
 
-/** As `findTool`, for a tool that the caller is about to run. Error: `homes/moved`, if only her own node has it. */
+/**
+ * Like `findTool`, for a tool that the caller is about to run.
+ * @throws `homes/moved` if only the user's own node has the tool
+ */
 export async function findToolToRun(
   deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'seekTools'>,
   { caller }: Pick<FastifyRequest, 'caller'>,
@@ -38,7 +41,7 @@ export async function findToolToRun(
   return findTool(deps, { caller }, id, version);
 }
 
-/** Undefined: nothing ran, and `reply` has said what is wrong with which parameter. */
+/** Submits a tool run. If parameters are invalid, sends a 400 response with the errors and returns undefined. */
 export async function runTool(
   reply: FastifyReply,
   deps: Pick<ApiDeps, 'toolbox' | 'jobs' | 'datatypes' | 'blobs' | 'tables' | 'notices' | 'mail' | 'collections'>,

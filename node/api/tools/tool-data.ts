@@ -1,6 +1,6 @@
 /**
- * /api/tool_data: the data tables of this node. Everybody may know which there are; what is in them is the admin's, but for
- * the sequences of genomes, which every user's genome browser reads.
+ * Routes for tool data tables: /api/tool_data. Anyone may list the names. Only administrators may read the contents,
+ * except for the genome tables, which users' genome browsers need.
  */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -38,17 +38,17 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
   const fieldOf = async (params: unknown): Promise<TableField> => {
     const { field: value } = parse(fieldParams, params);
     const field = await tableField(tableOf(params), value);
-    if (field === undefined) throw apiErrors('no-such', { what: 'line of that table', id: value });
+    if (field === undefined) throw apiErrors('no-such', { what: 'data table entry', id: value });
     return field;
   };
 
   app.get('/api/tool_data', async () => tables.names().map((name) => ({ name, model_class: MODEL })));
 
-  // Files are read again whenever they changed, so there is nothing more to do for a reload.
+  // Table files are re-read whenever they change, so a reload is the same as a read.
   for (const path of ['/api/tool_data/:table', '/api/tool_data/:table/reload']) {
     app.get(path, async (request) => {
       requireReader(request);
-      return shown(tableOf(request.params));
+      return serializeTable(tableOf(request.params));
     });
   }
 
@@ -57,7 +57,7 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
     const { name } = tableOf(request.params);
     const { values } = parse(removed, request.body);
     removeDataTableRow(tables, name, values.split('\t'));
-    return shown(tableOf(request.params));
+    return serializeTable(tableOf(request.params));
   });
 
   app.get('/api/tool_data/:table/fields/:field', async (request) => {
@@ -78,7 +78,7 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
     requireReader(request);
     const { file: name } = parse(fileParams, request.params);
     const file = [...(await fieldOf(request.params)).files.keys()].find((one) => basename(one) === name);
-    if (file === undefined) throw apiErrors('no-such', { what: 'file of that line', id: name });
+    if (file === undefined) throw apiErrors('no-such', { what: 'data table file', id: name });
     return sendFile(request, reply, file);
   });
 };
@@ -89,7 +89,7 @@ function requireReader(request: FastifyRequest): void {
   else requireAdmin(request);
 }
 
-/** A browser of genomes reads the part that it shows. */
+/** Sends a file with Range support, which genome browsers use to read only the visible region. */
 async function sendFile(request: FastifyRequest, reply: FastifyReply, path: string): Promise<unknown> {
   const { size } = await stat(path);
   reply.type('application/octet-stream').header('accept-ranges', 'bytes').header('cache-control', 'private, no-cache');
@@ -101,6 +101,6 @@ async function sendFile(request: FastifyRequest, reply: FastifyReply, path: stri
   return reply.send(end === start ? '' : createReadStream(path, { start, end: end - 1 }));
 }
 
-function shown(table: DataTable) {
+function serializeTable(table: DataTable) {
   return { name: table.name, model_class: MODEL, columns: columnNames(table), fields: table.rows };
 }

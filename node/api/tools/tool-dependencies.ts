@@ -54,7 +54,7 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
   });
 };
 
-/** Each id once. */
+/** Deduplicates tools by id, retaining the first occurrence. */
 export function newest(tools: readonly Tool[]): Tool[] {
   const seen = new Set<string>();
   return tools.filter(({ id }) => !seen.has(id) && seen.add(id));

@@ -1,4 +1,4 @@
-/** /api/tool_panels: there is one view to choose, the toolbox's own sections. */
+/** Routes for /api/tool_panels. The only panel view is the default one, with the toolbox's sections. */
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { isWebClient } from '../http/web-client.js';
@@ -13,14 +13,14 @@ const DEFAULT_VIEW = {
   searchable: true,
 };
 
-/** The client's list of tools asks for them whether they are offered or not. Sections by EDAM would need EDAM's names. */
-const NEVER_FILLED = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
+/** EDAM panel views, which the client always requests. They are empty, because this node lacks EDAM's term names. */
+const EMPTY_VIEWS = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
 
 export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
   app.get('/api/tool_panels', async () => ({ default_panel_view: 'default', views: { default: DEFAULT_VIEW } }));
   app.get('/api/tool_panels/:view', async (request) => {
     const { view } = request.params as { view: string };
-    if (NEVER_FILLED.has(view)) return {};
+    if (EMPTY_VIEWS.has(view)) return {};
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
     return panelView(toolbox, request.caller.admin, !isWebClient(request));
   });

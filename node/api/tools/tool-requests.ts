@@ -1,6 +1,6 @@
 /**
- * POST /api/jobs, and /api/tool_requests: how newer clients run a tool. The jobs are there before the answer is, so a
- * request that was answered is submitted, and one that cannot be run is refused at once.
+ * POST /api/jobs and /api/tool_requests, with which newer clients run tools. Jobs are created before the response is
+ * sent, so every stored request is `submitted` and an invalid one is rejected immediately.
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -49,8 +49,13 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
     const inputs = { ...body.inputs, ...(failed ? { rerun_remap_job_id: failed } : {}) } as JsonObject;
     const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, { reuses: body.use_cached_jobs });
     if (submitted === undefined) return reply;
-    const asked = { tool_id: tool.id, tool_version: tool.version, history_id: history.id, inputs: body.inputs ?? {} };
-    const id = await toolRequests.note(caller.account, history.id, asked as JsonObject, submitted);
+    const toolRequest = {
+      tool_id: tool.id,
+      tool_version: tool.version,
+      history_id: history.id,
+      inputs: body.inputs ?? {},
+    };
+    const id = await toolRequests.note(caller.account, history.id, toolRequest as JsonObject, submitted);
     return { tool_request_id: id, task_result: { id, name: null, ignored: true, queue: null } };
   });
 
@@ -58,7 +63,7 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
     const { view } = requireHistory(request);
     const record = toolRequests.get(view, entityIdParam(request.params));
     return {
-      ...shown(record),
+      ...serializeRequest(record),
       jobs: (record.jobs ?? []).map((id) => ({ src: 'job', id })),
       implicit_collections: Object.entries(record.implicit ?? {}).map(([output_name, id]) => ({
         src: 'hdca',
@@ -77,10 +82,10 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/histories/:id/tool_requests', async (request) => {
     const { view } = requireHistory(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    return toolRequests.ofHistory(view, id).map(shown);
+    return toolRequests.ofHistory(view, id).map(serializeRequest);
   });
 };
 
-function shown({ id, request }: ToolRequestRecord) {
+function serializeRequest({ id, request }: ToolRequestRecord) {
   return { id, request, state: 'submitted', state_message: null };
 }

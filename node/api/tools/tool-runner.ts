@@ -1,10 +1,8 @@
 /**
- * /tool_runner for tools whose data is chosen at another site. The user leaves by `data_source_redirect`, with the address
- * that the site is to send her back to; what she comes back with becomes an upload by URL, under the rules of these.
- *
- * Any page of the web can send a browser here as well. So the address that she left with holds a word of her own session;
- * who comes without it is asked first. A site answers with a form (POST), to which browsers add no session: it is read as
- * the same words in an address.
+ * Routes for data source tools (/tool_runner), whose data is selected on an external site. `data_source_redirect` sends
+ * the user there with a return URL, and the site's response becomes an ordinary URL upload.
+ * Any website could send a browser to this route, so the return URL carries a session-bound token; without it the user
+ * must confirm. Browsers omit the session cookie from a cross-site POST, so a POST is redirected to a GET.
  */
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -26,14 +24,14 @@ import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.
 type Uses = UploadUses | 'toolbox' | 'blobs' | 'tables';
 
 const PATH = '/tool_runner';
-/** The word of her session. */
-const VISIT = 'galaxy_visit';
-/** An address must hold all of it. */
-const ANSWER_CHARS_MAX = 12_000;
+/** Query parameter that carries the session-bound CSRF token in the return URL. */
+const TOKEN_PARAM = 'galaxy_visit';
+/** Maximum size of the external site's form, which must fit in a redirect URL. */
+const FORM_CHARS_MAX = 12_000;
 
-const asked = z.object({ tool_id: z.string().min(1).max(1000) });
-/** When a site says something twice, the last counts. */
-const answer = z.record(
+const toolQuery = z.object({ tool_id: z.string().min(1).max(1000) });
+/** Schema of the parameters from the external site. The last value of a repeated parameter wins. */
+const siteParamsSchema = z.record(
   z.string().max(200),
   z.union([z.string(), z.array(z.string()).transform((all) => all.at(-1) ?? '')]),
 );
@@ -46,26 +44,26 @@ export const toolRunnerRoutes: Routes<Uses> = (app, deps) => {
   };
 
   app.get(`${PATH}/data_source_redirect`, async (request, reply) => {
-    const { tool_id: id } = parse(asked, request.query);
+    const { tool_id: id } = parse(toolQuery, request.query);
     const found = sourceTool(id);
     if (found === undefined) throw apiErrors('no-such', { what: 'data source', id });
     if (isNobody(request.caller)) return signInFirst(request, reply);
     const back = (path: string) => {
       const url = new URL(path, requestAddress(request, options.publicUrl));
       url.searchParams.set('tool_id', id);
-      url.searchParams.set(VISIT, visitOf(request, id));
+      url.searchParams.set(TOKEN_PARAM, getReturnToken(request, id));
       return url.href;
     };
     return reply.header('cache-control', 'no-store').redirect(siteAddress(found.source, back), 302);
   });
 
   app.post(PATH, { config: { public: true } }, async (request, reply) => {
-    const said = { ...parse(answer, request.query), ...parse(answer, request.body) };
-    const query = new URLSearchParams(said).toString();
-    if (query.length > ANSWER_CHARS_MAX) {
+    const siteParams = { ...parse(siteParamsSchema, request.query), ...parse(siteParamsSchema, request.body) };
+    const query = new URLSearchParams(siteParams).toString();
+    if (query.length > FORM_CHARS_MAX) {
       throw apiErrors('bad-parameter', {
         parameter: 'The form',
-        reason: `is longer than ${ANSWER_CHARS_MAX} characters`,
+        reason: `is longer than ${FORM_CHARS_MAX} characters`,
       });
     }
     return reply.redirect(`${PATH}?${query}`, 303);
@@ -73,45 +71,49 @@ export const toolRunnerRoutes: Routes<Uses> = (app, deps) => {
 
   app.get(PATH, async (request, reply) => {
     const found = sourceTool((request.query as Record<string, unknown>).tool_id);
-    // The client's own page for any other tool.
+    // For tools that are not data sources, fall through to the web client's page.
     if (found === undefined) return reply.callNotFound();
     const { tool, source } = found;
-    const { [VISIT]: visit, key: _, ...said } = parse(answer, request.query);
-    const own = inOwnWords(source, said);
-    if (!own.URL) return reply.redirect(`${PATH}/data_source_redirect?tool_id=${encodeURIComponent(tool.id)}`, 302);
+    const { [TOKEN_PARAM]: visit, key: _, ...siteParams } = parse(siteParamsSchema, request.query);
+    const translated = inOwnWords(source, siteParams);
+    if (!translated.URL)
+      return reply.redirect(`${PATH}/data_source_redirect?tool_id=${encodeURIComponent(tool.id)}`, 302);
     if (isNobody(request.caller)) return signInFirst(request, reply);
-    if (request.caller.via === 'session' && visit !== visitOf(request, tool.id))
-      return askFirst(request, reply, tool, own);
-    await take(deps, request, tool, said, own);
+    if (request.caller.via === 'session' && visit !== getReturnToken(request, tool.id))
+      return sendConfirmationPage(request, reply, tool, translated);
+    await importFromSite(deps, request, tool, siteParams, translated);
     return reply.redirect('/', 303);
   });
 };
 
-/** Errors: those of an upload by URL. */
-async function take(
+/**
+ * Submits a URL upload for the data selected on the external site.
+ * @throws the errors of a URL upload
+ */
+async function importFromSite(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   tool: Tool,
-  said: SiteAnswer,
-  own: SiteAnswer,
+  siteParams: SiteAnswer,
+  translated: SiteAnswer,
 ): Promise<void> {
   const caller = requireAccount(request);
   const history = await deps.histories.target(caller.view, undefined);
   const context = toolContext(caller.view, history.id, deps);
-  const [output] = deps.toolbox.outputPlan(tool, { state: { ...own }, inputs: {} }, context).outputs;
-  const type = own.data_type || output?.extension || 'auto';
-  const source = urlSource(own.URL ?? '');
-  // What the site asked for it gets back, with the query that it made of it.
-  const isForm = source.kind === 'url' && own.URL_method === 'post';
-  const form = new URLSearchParams({ ...said, ...own }).toString();
+  const [output] = deps.toolbox.outputPlan(tool, { state: { ...translated }, inputs: {} }, context).outputs;
+  const type = translated.data_type || output?.extension || 'auto';
+  const source = urlSource(translated.URL ?? '');
+  // With `URL_method=post`, send the site's parameters back to it together with the translated ones.
+  const isForm = source.kind === 'url' && translated.URL_method === 'post';
+  const form = new URLSearchParams({ ...siteParams, ...translated }).toString();
   const planned = {
-    name: own.name || output?.label || tool.name,
+    name: translated.name || output?.label || tool.name,
     extension: deps.datatypes.get(type) === undefined ? 'auto' : type,
-    genomeBuild: own.dbkey || '?',
+    genomeBuild: translated.dbkey || '?',
     toPosixLines: true,
     spaceToTab: false,
     autoDecompress: true,
-    ...(own.info ? { info: own.info.slice(0, 2048) } : {}),
+    ...(translated.info ? { info: translated.info.slice(0, 2048) } : {}),
     tags: [],
     source: isForm ? { ...source, form } : source,
   };
@@ -124,10 +126,15 @@ function signInFirst(request: FastifyRequest, reply: FastifyReply): FastifyReply
   return reply.redirect(`/login/start?redirect=${encodeURIComponent(request.url)}`, 302);
 }
 
-function askFirst(request: FastifyRequest, reply: FastifyReply, tool: Tool, own: SiteAnswer): FastifyReply {
+function sendConfirmationPage(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  tool: Tool,
+  translated: SiteAnswer,
+): FastifyReply {
   const url = new URL(request.url, 'http://node');
-  url.searchParams.set(VISIT, visitOf(request, tool.id));
-  const from = fileUrl(own.URL ?? '');
+  url.searchParams.set(TOKEN_PARAM, getReturnToken(request, tool.id));
+  const from = fileUrl(translated.URL ?? '');
   return reply
     .header('cache-control', 'no-store')
     .header(POLICY_HEADER, contentPolicy({ 'frame-ancestors': "'none'" }))
@@ -137,15 +144,15 @@ function askFirst(request: FastifyRequest, reply: FastifyReply, tool: Tool, own:
       entryPage({
         title: `Data from ${tool.name}`,
         text: [
-          `A site sent you here with data from ${from ? hostOf(from) : 'an address that cannot be read'}.`,
-          'If you did not ask for it, close this page.',
+          `Another website wants to import data into your history from ${from ? hostOf(from) : 'an invalid address'}.`,
+          'If you did not request this data, close this page.',
         ],
-        link: { url: `${url.pathname}${url.search}`, text: 'Put it into my history' },
+        link: { url: `${url.pathname}${url.search}`, text: 'Import into my history' },
       }),
     );
 }
 
-function visitOf({ session }: FastifyRequest, tool: string): string {
+function getReturnToken({ session }: FastifyRequest, tool: string): string {
   return createHash('sha256')
     .update(`data source ${tool} ${session?.csrf ?? ''}`)
     .digest('hex')

@@ -9,11 +9,11 @@ import { entityId, flag, parse } from '../http/validation.js';
 
 const PATH = '/api/tool_shed_repositories';
 
-const word = z.string().max(255);
+const shortText = z.string().max(255);
 const listQuery = z.object({
-  name: word.optional(),
-  owner: word.optional(),
-  changeset: word.optional(),
+  name: shortText.optional(),
+  owner: shortText.optional(),
+  changeset: shortText.optional(),
   deleted: flag.optional(),
   uninstalled: flag.optional(),
 });
@@ -22,8 +22,8 @@ const named = z.object({ tool_shed_url: shedAddress, name: namePart, owner: name
 const installBody = named.extend({
   install_repository_dependencies: flag.nullish(),
   install_resolver_dependencies: flag.nullish(),
-  tool_panel_section_id: word.nullish(),
-  new_tool_panel_section_label: word.nullish(),
+  tool_panel_section_id: shortText.nullish(),
+  new_tool_panel_section_label: shortText.nullish(),
 });
 const withId = z.object({ id: entityId });
 
@@ -40,12 +40,12 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   app.get(PATH, async (request) => {
     requireAdmin(request);
     const { name, owner, changeset, deleted, uninstalled } = parse(listQuery, request.query);
-    // Nothing is kept of a repository that was removed.
+    // Removed repositories leave no record, so these filters match nothing.
     if (deleted || uninstalled) return [];
     const fits = (wanted: string | undefined, held: string) => wanted === undefined || wanted === held;
     return (await sheds.list())
       .filter((one) => fits(name, one.name) && fits(owner, one.owner) && fits(changeset, one.revision))
-      .map(shown);
+      .map(serializeRepository);
   });
 
   app.get(`${PATH}/check_for_updates`, async (request) => {
@@ -53,9 +53,9 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
     const { id } = parse(withId.partial(), request.query);
     const all = await sheds.list();
     const held = new Set(all.map((one) => `${keyOf(one)}@${one.revision}`));
-    const asked = id === undefined ? new Map(all.map((one) => [keyOf(one), one])).values() : [await byId({ id })];
+    const toCheck = id === undefined ? new Map(all.map((one) => [keyOf(one), one])).values() : [await byId({ id })];
     const newer: string[] = [];
-    for (const one of asked) {
+    for (const one of toCheck) {
       const newest = await sheds.newest(one);
       if (!held.has(`${keyOf(one)}@${newest}`)) newer.push(labelOf({ ...one, revision: newest }));
     }
@@ -65,7 +65,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
 
   app.get(`${PATH}/:id`, async (request) => {
     requireAdmin(request);
-    return shown(await byId(request.params));
+    return serializeRepository(await byId(request.params));
   });
 
   for (const path of [`${PATH}/new/install_repository_revision`, `${PATH}/install_repository_revision`]) {
@@ -83,8 +83,10 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
         },
         { withPrograms: body.install_resolver_dependencies ?? false },
       );
-      // By this other shape Ephemeris knows that it has skipped a repository.
-      return added.length > 0 ? added.map(shown) : { status: 'ok', message: 'The revision is already installed.' };
+      // Ephemeris recognises an already installed repository by this object response instead of a list.
+      return added.length > 0
+        ? added.map(serializeRepository)
+        : { status: 'ok', message: 'The revision is already installed.' };
     });
   }
 
@@ -103,7 +105,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   });
 };
 
-function shown({ id, shed, owner, name, revision: at, number, status, error }: RepositoryState) {
+function serializeRepository({ id, shed, owner, name, revision: at, number, status, error }: RepositoryState) {
   return {
     model_class: 'ToolShedRepository',
     ...{ id, name, owner, status, tool_shed: shedHost(shed) },

@@ -1,4 +1,6 @@
-/** /api/tools: what there is, the form, running. Tool ids may hold spaces and slashes. */
+/**
+ * Routes for listing tools, building their forms and running them: /api/tools. Tool ids may contain spaces and slashes.
+ */
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -30,7 +32,7 @@ import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveItems, submitUpload } from '../uploads/uploads.js';
 import { findTool, findToolToRun, runTool } from './run-tool.js';
 
-/** What the client sends to have a dataset, or all of a collection, converted. */
+/** Request body for converting a dataset, or all datasets of a collection. */
 const conversionBody = z.object({
   src: z.enum(['hda', 'hdca']),
   id: entityId,
@@ -78,22 +80,22 @@ const buildBody = z.object({
   version: z.string().max(255).nullish(),
   history_id: entityId.nullish(),
   job_id: entityId.nullish(),
-  /** A landing request, whose values the form begins with. */
+  /** UUID of a landing request whose values prefill the form. */
   landing_uuid: z.uuid().nullish(),
 });
 
 const runBody = z.object({
   tool_id: z.string().min(1).max(1000).nullish(),
-  /** A tool of the caller's own. */
+  /** UUID of one of the caller's user-defined tools. */
   tool_uuid: z.string().max(64).nullish(),
   tool_version: z.string().max(255).nullish(),
   history_id: entityId.nullish(),
   input_format: z.enum(['legacy', '21.01']).optional(),
-  /** What was done before with the same inputs is taken again. */
+  /** Whether to reuse the outputs of an earlier job with the same inputs. */
   use_cached_job: flag.nullish(),
 });
 
-/** Answers to a search. */
+/** Maximum number of tool search results. */
 const HITS_MAX = 200;
 
 export const toolRoutes: Routes<Uses> = (app, deps) => {
@@ -112,7 +114,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
         .map(describe);
     }
     if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin, !isWebClient(request));
-    // The client's own list, which it shows to users beside the panel.
+    // The web client shows this flat list to users, so omit the test tools for non-administrators.
     const { via, admin } = request.caller;
     const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();
     return toolbox
@@ -147,13 +149,13 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
         reuses: body.use_cached_job,
       });
       if (submitted === undefined) return reply;
-      return runAnswer(deps, caller.account, caller.view, submitted);
+      return serializeToolRun(deps, caller.account, caller.view, submitted);
     } finally {
       await releaseAll(files.values());
     }
   });
 
-  // One route for all of a tool, because its id may hold slashes: the last segment says what is asked.
+  // Use one wildcard route, because tool ids may contain slashes. The last path segment selects the sub-resource.
   app.get('/api/tools/*', async (request, reply) => {
     const { id, part } = splitToolPath(toolPath(request));
     const query = parse(showQuery, request.query);
@@ -197,7 +199,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     if (part !== 'reload') throw apiErrors('no-endpoint', { method: 'PUT', path: '/api/tools/…' });
     requireAdmin(request);
     findTool(deps, request, id, undefined);
-    // Wrappers that did not change are known, so all of them take little longer than one.
+    // Unchanged wrappers are cached, so reloading the whole toolbox costs little more than reloading one tool.
     await toolbox.reload();
     const { name, version } = findTool(deps, request, id, undefined);
     return { message: { id, name, version } };
@@ -212,8 +214,8 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
-      const ran = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
-      return ran === undefined ? reply : runAnswer(deps, caller.account, caller.view, ran);
+      const result = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
+      return result === undefined ? reply : serializeToolRun(deps, caller.account, caller.view, result);
     }
     if (part === 'install_dependencies') {
       requireAdmin(request);
@@ -254,7 +256,7 @@ const PARTS = new Set([
   'diagnostics',
 ]);
 
-/** `a/b/build` → tool `a/b`, part `build`. A tool may not be named like a part alone. */
+/** Splits a path such as `a/b/build` into the tool id `a/b` and the sub-resource `build`. */
 export function splitToolPath(path: string): { id: string; part: string | undefined } {
   const cut = path.lastIndexOf('/');
   const last = path.slice(cut + 1);
@@ -265,14 +267,14 @@ function toolPath(request: FastifyRequest): string {
   return (request.params as { '*': string })['*'].replace(/(?<!\/)\/+$/, '');
 }
 
-/** Browsers keep it for a day, and ask then whether it is still the same. */
+/** Sends a tool's icon, which browsers cache for a day and then revalidate by ETag. */
 function sendIcon(
   request: FastifyRequest,
   reply: FastifyReply,
   id: string,
   icon: Uint8Array | undefined,
 ): FastifyReply {
-  if (icon === undefined) throw apiErrors('no-such', { what: 'icon of the tool', id });
+  if (icon === undefined) throw apiErrors('no-such', { what: 'icon for the tool', id });
   const etag = `"${createHash('sha256').update(icon).digest('base64url')}"`;
   reply.header('etag', etag).header('cache-control', 'private, max-age=86400');
   if (isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
@@ -305,17 +307,19 @@ async function buildForm(
 
 const inputsSchema = z.record(z.string(), z.json());
 
-/** Inputs stand in `inputs` (JSON or its text), and in older requests beside it as `param|name`. */
+/**
+ * Collects tool inputs from the `inputs` field (object or JSON string) and from legacy top-level `param|name` fields.
+ */
 function inputsOf(fields: Record<string, unknown>): JsonObject {
   const inner = parse(inputsSchema, jsonField(fields.inputs ?? {}, 'inputs'));
-  const beside: Record<string, unknown> = {};
+  const legacy: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (name.slice(1, -1).includes('|')) beside[name] = jsonField(value, name);
+    if (name.slice(1, -1).includes('|')) legacy[name] = jsonField(value, name);
   }
-  return { ...parse(inputsSchema, beside), ...inner } as JsonObject;
+  return { ...parse(inputsSchema, legacy), ...inner } as JsonObject;
 }
 
-function runAnswer(
+function serializeToolRun(
   { datasets, collections, datatypes, jobs, toolbox }: Pick<ApiDeps, Uses>,
   account: string,
   view: AccountView,
@@ -324,7 +328,7 @@ function runAnswer(
   const first = submitted[0] && view.get('job', submitted[0].job);
   const collectionsOf = (named: Record<string, string> | undefined) =>
     Object.entries(named ?? {}).flatMap(([name, id]) => {
-      // What one of many jobs makes is part of what they make together.
+      // Skip a mapped job's collection, which is reported as part of its parent implicit collection.
       if (view.get('collection', id)?.parent !== undefined) return [];
       return [{ name, id }];
     });
@@ -347,7 +351,7 @@ function runAnswer(
   };
 }
 
-/** Ids of tools whose id, name, description or section has every word; whole matches of id or name first. */
+/** Returns the ids of tools that match every word of the query. Matches in the id or name rank first. */
 function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string, isAdmin: boolean): string[] {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const scored = toolbox

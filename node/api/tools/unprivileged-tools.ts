@@ -11,7 +11,7 @@ import type { Routes } from '../http/context.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { galaxyTime } from '../serializers/time.js';
 
-type Answer = components['schemas']['UnprivilegedToolResponse'];
+type ToolResponse = components['schemas']['UnprivilegedToolResponse'];
 type Uses = 'userTools' | 'toolbox' | 'histories' | 'datatypes' | 'blobs' | 'tables';
 
 const listQuery = z.object({ active: flag.optional() });
@@ -28,18 +28,18 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
   const { userTools, toolbox, histories } = deps;
   const uuidIn = (request: FastifyRequest) => (request.params as { uuid: string }).uuid.toLowerCase();
 
-  app.get('/api/unprivileged_tools', async (request): Promise<Answer[]> => {
+  app.get('/api/unprivileged_tools', async (request): Promise<ToolResponse[]> => {
     const { active } = parse(listQuery, request.query);
     const { view } = request.caller;
-    return view === undefined ? [] : userTools.list(view, active ?? true).map(answer);
+    return view === undefined ? [] : userTools.list(view, active ?? true).map(serializeTool);
   });
 
-  app.get('/api/unprivileged_tools/:uuid', async (request): Promise<Answer> => {
+  app.get('/api/unprivileged_tools/:uuid', async (request): Promise<ToolResponse> => {
     const { view } = requireAccount(request);
-    return answer(userTools.get(view, uuidIn(request)));
+    return serializeTool(userTools.get(view, uuidIn(request)));
   });
 
-  app.post('/api/unprivileged_tools', async (request): Promise<Answer> => {
+  app.post('/api/unprivileged_tools', async (request): Promise<ToolResponse> => {
     const { account } = requireAccount(request);
     const body = parse(createBody, request.body);
     const given = {
@@ -47,7 +47,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
       active: body.active ?? true,
       hidden: body.hidden ?? false,
     };
-    return answer(await userTools.create(account, request.caller, given));
+    return serializeTool(await userTools.create(account, request.caller, given));
   });
 
   app.delete('/api/unprivileged_tools/:uuid', async (request) => {
@@ -56,7 +56,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
     return null;
   });
 
-  // The form of a tool that is being written.
+  // Builds a form preview for a user-defined tool that has not been saved yet.
   app.post('/api/unprivileged_tools/build', async (request) => {
     const { view } = requireAccount(request);
     const { history_id } = parse(buildQuery, request.query);
@@ -75,7 +75,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
   });
 };
 
-function answer({ uuid, record }: UserTool): Answer {
+function serializeTool({ uuid, record }: UserTool): ToolResponse {
   const { representation: written, active, hidden, createdAt, id } = record;
   const text = (value: unknown) => (typeof value === 'string' ? value : null);
   return {

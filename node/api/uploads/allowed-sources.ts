@@ -1,8 +1,10 @@
-/** The file sources of a request. Routes use this instead of the option, which also lists restricted sources. */
+/**
+ * Returns the file sources that a caller may use. Routes must not read the option, which includes restricted sources.
+ */
 import { allowedSources, type FileSource } from '../../data/file-sources/file-sources.js';
 import type { ApiDeps } from '../http/context.js';
 
-/** Without `accounts`, only unrestricted sources are allowed. */
+/** Dependencies for resolving file sources. Without `accounts`, only unrestricted sources are allowed. */
 export type SourceDeps = Pick<ApiDeps, 'options'> & Partial<Pick<ApiDeps, 'accounts'>>;
 
 export function fileSourcesOf(

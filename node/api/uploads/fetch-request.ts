@@ -1,7 +1,7 @@
 /**
- * The targets of /api/tools/fetch as one list of items, and the collections that they make. Each target says where its
- * elements go: to the history (`hdas`) or into a collection of it (`hdca`); elements may be nested, and archives opened.
- * Pure; which file an item means is a number, the door resolves it.
+ * Flattens the targets of /api/tools/fetch into a list of items and the collections that they form. A target sends its
+ * elements to a history (`hdas`), a collection (`hdca`) or a library, and may nest them or extract archives. Uploaded
+ * files are referenced by index, which the route resolves.
  */
 
 import { z } from 'zod';
@@ -22,22 +22,23 @@ import { nameOf, sourceFields, sourceOf } from './upload-source.js';
 export interface PlannedFetch {
   items: PlannedItem[];
   collections: FetchCollection[];
-  /** Where everything goes, when that is no history. */
+  /** The destination library or library folder. Undefined for uploads into a history. */
   library: LibraryDestination | undefined;
 }
 
 export type LibraryDestination = z.output<typeof libraryDestination>;
 
-/** An upload made before, as `files_N|file_data` names it. */
+/** Schema of a reference to an earlier resumable upload, as sent in `files_N|file_data`. */
 export const uploadReference = z.object({ session_id: z.string().max(200), name: z.string().max(1024).nullish() });
 
-/** How many extra files one dataset may have, and how deep folders and elements may be. */
+/** Maximum number of extra files per dataset. */
 const EXTRA_MAX = 100;
+/** Maximum nesting depth of elements and of extra-file folders. */
 const DEPTH_MAX = 10;
-/** There must be room for what is to be said of the file. */
+/** Maximum length of user-supplied dataset info, leaving space for the notes that the upload job adds. */
 const INFO_CHARS_MAX = 2048;
 
-/** Galaxy calls them `items` as well. Each is looked at when it is reached: they may be nested. */
+/** Schema of an `elements` (or `items`) list. Entries may be nested, so each is validated when it is visited. */
 const list = z.array(z.unknown()).max(FETCH_ITEMS_MAX).nullish();
 const within = {
   elements: list,
@@ -48,12 +49,12 @@ const within = {
 };
 const label = z.union([z.string().max(1024), z.number(), z.boolean()]).nullish();
 const tags = tagTexts.nullish();
-/** A word of its own in requests that bring in a folder of the server. */
+/** Schema of `link_data_only`: a boolean, or `link_to_files` / `copy_files` as server folder imports send it. */
 export const linking = z.union([
   flag,
   z.enum(['link_to_files', 'copy_files']).transform((how) => how === 'link_to_files'),
 ]);
-const ways = {
+const uploadOptions = {
   auto_decompress: flag.nullish(),
   to_posix_lines: flag.nullish(),
   space_to_tab: flag.nullish(),
@@ -65,7 +66,7 @@ const element = z.looseObject({
   ...sourceFields,
   src: sourceFields.src.nullish(),
   ...within,
-  ...ways,
+  ...uploadOptions,
   name: label,
   ext: z.string().max(255).nullish(),
   extension: z.string().max(255).nullish(),
@@ -116,7 +117,7 @@ const target = z.looseObject({
   ...sourceFields,
   src: sourceFields.src.nullish(),
   ...within,
-  ...ways,
+  ...uploadOptions,
   destination: z.looseObject({ type: z.string().max(50) }),
   collection_type: z.string().max(255).nullish(),
   name: label,
@@ -127,32 +128,36 @@ const target = z.looseObject({
 
 const fetchBody = z.object({
   targets: jsonText(z.array(target).min(1).max(100)),
-  ...ways,
+  ...uploadOptions,
   allow_failed_collections: flag.nullish(),
 });
 
 type PlannedExtra = ExtraFile<PlannedSource>[];
-type Ways = Partial<Record<keyof typeof ways, boolean | null | undefined>>;
+type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null | undefined>>;
 
-/** Errors: `api/bad-parameter`, `datasets/collection-type`, `uploads/bad-request`, `uploads/by-url`, `uploads/not-offered`. */
+/**
+ * Parses a fetch request into the items, collections and library destination to upload.
+ * @throws `api/bad-parameter`, `datasets/collection-type`, `uploads/bad-request`, `uploads/by-url`,
+ * `uploads/not-offered`
+ */
 export function planTargets(body: unknown): PlannedFetch {
   const request = parse(fetchBody, body);
   const planner = new Planner(request);
   for (const one of request.targets) planner.target(one);
   const { items, collections, library } = planner;
   if (items.length === 0 && collections.length === 0) {
-    throw uploadErrors('bad-request', { reason: 'the targets name nothing to upload' });
+    throw uploadErrors('bad-request', { reason: 'the targets contain no files to upload' });
   }
   if (library !== undefined && request.targets.length > 1) {
     throw uploadErrors('not-offered', {
-      what: 'Uploading into a library and elsewhere at once',
+      what: 'Combining a library upload with other targets',
       mend: 'Send one request for each library.',
     });
   }
   return { items, collections, library };
 }
 
-/** The items alone. */
+/** Parses a fetch request and returns only its items. */
 export function planFetch(body: unknown): PlannedItem[] {
   return planTargets(body).items;
 }
@@ -179,7 +184,7 @@ class Planner {
     const place = type === 'hdca' ? this.collection(one) : inLibrary;
     const archive = archiveOf(one);
     if (archive !== undefined) {
-      // What comes out of it is told by the job, which knows one folder of a library.
+      // The job discovers an archive's contents, and can place them in only one library folder.
       const around = { around: [], ...(isLibrary ? {} : place), isNamed: false };
       this.add(parse(element, { ...one, name: undefined, tags: undefined }), one, around);
       return;
@@ -197,13 +202,13 @@ class Planner {
     const name = `collection${this.collections.length}`;
     const shown = one.name == null || one.name === '' ? 'unnamed collection' : String(one.name);
     const sheet = sheetOf(one, one.collection_type);
-    const made = { name, label: shown, collectionType: one.collection_type, tags: one.tags ?? [] };
-    this.collections.push({ ...made, ...(sheet ? { sheet } : {}) });
+    const collection = { name, label: shown, collectionType: one.collection_type, tags: one.tags ?? [] };
+    this.collections.push({ ...collection, ...(sheet ? { sheet } : {}) });
     const mayFail = this.request.allow_failed_collections ?? false;
     return { collection: name, around: [], isNamed: true, ...(mayFail ? { mayFail } : {}) };
   }
 
-  private walk(elements: readonly unknown[], above: Ways, place: PlannedPlace | undefined, depth = 0): void {
+  private walk(elements: readonly unknown[], above: UploadOptions, place: PlannedPlace | undefined, depth = 0): void {
     if (depth > DEPTH_MAX)
       throw uploadErrors('bad-request', { reason: `elements are nested deeper than ${DEPTH_MAX}` });
     for (const given of elements) {
@@ -213,13 +218,13 @@ class Planner {
         this.add(one, above, place);
         continue;
       }
-      // In a history there are no lists in lists: what is in them stands there by itself.
-      const around = place && [...place.around, named(one)];
-      this.walk(inner, { ...above, ...chosen(one) }, place && { ...place, around: around ?? [] }, depth + 1);
+      // Outside a collection or library, nested elements are flattened into separate history datasets.
+      const around = place && [...place.around, requireName(one)];
+      this.walk(inner, { ...above, ...explicitOptions(one) }, place && { ...place, around: around ?? [] }, depth + 1);
     }
   }
 
-  private add(one: Element, above: Ways, place: PlannedPlace | undefined): void {
+  private add(one: Element, above: UploadOptions, place: PlannedPlace | undefined): void {
     if (this.items.length >= FETCH_ITEMS_MAX) {
       throw uploadErrors('bad-request', { reason: `it names more than ${FETCH_ITEMS_MAX} files` });
     }
@@ -229,15 +234,15 @@ class Planner {
     const extra = composite?.extra ?? this.extra(one.extra_files);
     const archive = archiveOf(one);
     const hashes = hashesOf(one);
-    // What is said of one file counts, null included.
-    const way = (name: keyof Ways) =>
+    // An element's own option overrides inherited ones, even if it is null.
+    const option = (name: keyof UploadOptions) =>
       (one[name] === undefined ? (above[name] ?? this.request[name]) : one[name]) ?? false;
     const link = one.link_data_only ?? above.link_data_only ?? this.request.link_data_only ?? undefined;
     const inHistory = place?.inLibrary ? undefined : place;
     const at = inHistory ?? (archive && { around: [], isNamed: false });
     // Inline data can stay deferred only if its URL is short enough to be stored.
     const isInline = one.src === 'url' && one.url?.startsWith(BASE64) && !archive && extra.length === 0;
-    const kept = isInline && way('deferred') ? lastingUri(one.url ?? '') : undefined;
+    const deferredUri = isInline && option('deferred') ? lastingUri(one.url ?? '') : undefined;
     // A URL that ends in `/download` or in a number does not tell the file's name.
     const takesServerName =
       one.name == null && source.kind === 'url' && !/\.(?!(php|cgi|fcgi|aspx?|jsp)$)/.test(nameOf(source));
@@ -245,12 +250,12 @@ class Planner {
       name: composite?.name ?? (one.name == null ? nameOf(source) : String(one.name)),
       extension: one.ext || one.extension || 'auto',
       genomeBuild: one.dbkey || '?',
-      toPosixLines: way('to_posix_lines'),
-      spaceToTab: way('space_to_tab'),
-      autoDecompress: way('auto_decompress'),
+      toPosixLines: option('to_posix_lines'),
+      spaceToTab: option('space_to_tab'),
+      autoDecompress: option('auto_decompress'),
       ...(one.info ? { info: one.info } : {}),
       tags: one.tags ?? [],
-      source: kept === undefined ? source : { kind: 'url', url: kept },
+      source: deferredUri === undefined ? source : { kind: 'url', url: deferredUri },
       ...(extra.length > 0 ? { extra } : {}),
       ...(takesServerName ? { takesServerName } : {}),
       ...(composite ? { isPage: true } : {}),
@@ -258,17 +263,17 @@ class Planner {
       ...(place?.inLibrary && !archive ? { folders: place.around } : {}),
       ...(archive ? { archive } : {}),
       ...(link === undefined ? {} : { link }),
-      ...(way('deferred') ? { isDeferred: true } : {}),
+      ...(option('deferred') ? { isDeferred: true } : {}),
       ...(hashes.length > 0 ? { hashes } : {}),
     });
   }
 
-  /** Several files under the names that their datatype has for them. */
+  /** Plans a composite dataset, assigning its files the names that the datatype defines. */
   private composite(one: Element): Pick<PlannedItem, 'name' | 'source'> & { extra: PlannedExtra } {
     const extension = one.ext || one.extension || 'auto';
     const files = compositeFiles(extension);
     if (files === undefined) {
-      throw uploadErrors('bad-request', { reason: `a dataset of type "${extension}" is not made of several files` });
+      throw uploadErrors('bad-request', { reason: `the datatype "${extension}" is not a composite datatype` });
     }
     const { elements, items } = parse(z.object(within), one.composite);
     const given = (elements ?? items ?? []).map((part) => parse(compositePart, part));
@@ -288,7 +293,7 @@ class Planner {
     return { name, source: { kind: 'text', text: compositePage(name, assigned.names) }, extra };
   }
 
-  /** Files beside the main one, in folders as they are nested. */
+  /** Plans a dataset's extra files, turning nested elements into folders. */
   private extra(given: unknown, folder: readonly string[] = []): PlannedExtra {
     if (given === undefined || given === null) return [];
     const { elements, items, src, ...own } = parse(extraLevel, given);
@@ -306,30 +311,32 @@ class Planner {
       return [{ path: path.join('/'), source: sourceOf({ ...file, src: file.src }, () => this.files++) }];
     });
     if (extra.length > EXTRA_MAX) {
-      throw uploadErrors('bad-request', { reason: `a dataset takes ${EXTRA_MAX} extra files` });
+      throw uploadErrors('bad-request', { reason: `a dataset can have at most ${EXTRA_MAX} extra files` });
     }
     return extra;
   }
 }
 
-/** A row stands with its element, or with those of all others. What comes out of an archive is known later. */
+/**
+ * Builds a target's sample sheet from `rows` and each element's `row`. An archive's element names are not known yet.
+ */
 function sheetOf({ column_definitions: columns, rows, elements, items }: z.output<typeof target>, type: string) {
-  const said = (elements ?? items)?.map((one) => parse(rowElement, one));
-  const own = (said ?? []).flatMap(({ name, row }) => (row && name != null ? [[String(name), row] as const] : []));
-  const names = said?.flatMap(({ name }) => (name == null ? [] : [String(name)]));
+  const given = (elements ?? items)?.map((one) => parse(rowElement, one));
+  const own = (given ?? []).flatMap(({ name, row }) => (row && name != null ? [[String(name), row] as const] : []));
+  const names = given?.flatMap(({ name }) => (name == null ? [] : [String(name)]));
   return checkedSheet(type, { columns, rows: { ...rows, ...Object.fromEntries(own) } }, names);
 }
 
-function named({ name }: Element): string {
+function requireName({ name }: Element): string {
   if (name == null || name === '')
-    throw uploadErrors('bad-request', { reason: 'an element with elements has no name' });
+    throw uploadErrors('bad-request', { reason: 'an element that contains nested elements has no name' });
   return String(name);
 }
 
-/** What an element wishes for those in it. */
-function chosen(one: Ways): Ways {
-  const said = (Object.keys(ways) as (keyof Ways)[]).filter((name) => one[name] !== undefined);
-  return Object.fromEntries(said.map((name) => [name, one[name]]));
+/** Returns the upload options that an element sets explicitly, which its nested elements inherit. */
+function explicitOptions(one: UploadOptions): UploadOptions {
+  const given = (Object.keys(uploadOptions) as (keyof UploadOptions)[]).filter((name) => one[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, one[name]]));
 }
 
 const ARCHIVES: Record<string, FetchArchive['kind'] | undefined> = { archive: 'archive', bagit_archive: 'bag' };
@@ -340,14 +347,14 @@ function archiveOf(one: Pick<Element, 'elements_from' | 'items_from' | 'fuzzy_ro
   const kind = Object.hasOwn(ARCHIVES, from) ? ARCHIVES[from] : undefined;
   if (kind !== undefined) return { kind, dropsRoot: kind === 'archive' && (one.fuzzy_root ?? true) };
   throw uploadErrors('not-offered', {
-    what: `Taking elements from "${from}"`,
+    what: `Importing elements from "${from}"`,
     mend: 'Send an archive (elements_from "archive" or "bagit_archive"), or name each file.',
   });
 }
 
 const ALGORITHMS = ['md5', 'sha1', 'sha256', 'sha512'] as const;
 
-/** In a list, or each under its name: `MD5`, `SHA-256`. */
+/** Collects an element's expected checksums from `hashes` and from fields such as `MD5` and `SHA-256`. */
 function hashesOf(one: Element): FileHash[] {
   const plain = ['MD5', 'SHA-1', 'SHA-256', 'SHA-512'].flatMap((name) => {
     const value = one[name] ?? one[name.toLowerCase()];
@@ -356,7 +363,9 @@ function hashesOf(one: Element): FileHash[] {
   return [...(one.hashes ?? []), ...plain].map(({ hash_function: name, hash_value: value }) => {
     const algorithm = ALGORITHMS.find((known) => known === name.toLowerCase().replace('-', ''));
     if (algorithm === undefined || !/^[0-9a-f]+$/i.test(value.trim())) {
-      throw uploadErrors('bad-request', { reason: `"${name.slice(0, 20)}" is no hash that can be compared` });
+      throw uploadErrors('bad-request', {
+        reason: `the "${name.slice(0, 20)}" checksum is invalid: use MD5, SHA-1, SHA-256 or SHA-512 with a hexadecimal value`,
+      });
     }
     return { algorithm, value: value.trim() };
   });

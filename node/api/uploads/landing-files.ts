@@ -1,6 +1,5 @@
 /**
- * Files and collections as workflows take them (`class: File`, `class: Collection`), and as uploads and the forms of
- * Galaxy's client do. Pure.
+ * Converts URL inputs in workflow format (`class: File`, `class: Collection`) to fetch targets and client form values.
  */
 import { z } from 'zod';
 import { HASH_NAMES } from '../../../protocol/account/content.js';
@@ -8,7 +7,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { flag } from '../http/validation.js';
 
 const text = z.string().max(4096);
-/** Older clients say `location`, and `filetype`. */
+/** Schema of a file given by URL. Older clients send `location` and `filetype` instead of `url` and `ext`. */
 const file = z
   .looseObject({
     class: z.literal('File'),
@@ -16,7 +15,7 @@ const file = z
     location: text.optional(),
     ext: z.string().max(255).nullish(),
     filetype: z.string().max(255).nullish(),
-    // The default of a workflow's input has CWL's names.
+    // Default values of workflow inputs use CWL's field names.
     format: z.string().max(255).nullish(),
     basename: z.string().max(1024).nullish(),
     identifier: z.string().max(1024).nullish(),
@@ -29,7 +28,7 @@ const file = z
     space_to_tab: flag.nullish(),
     to_posix_lines: flag.nullish(),
   })
-  .refine((one) => one.url || one.location, { message: 'needs its url', path: ['url'] });
+  .refine((one) => one.url || one.location, { message: 'is missing', path: ['url'] });
 
 interface Collection {
   class: 'Collection';
@@ -52,12 +51,12 @@ export const remoteThing = z.union([file, collection]);
 export const remoteThings = z.array(remoteThing).min(1).max(10_000);
 export type RemoteThing = z.output<typeof remoteThing>;
 
-/** Targets of `/api/tools/fetch`. */
-export function targetsOf(things: readonly RemoteThing[]): JsonObject[] {
-  return things.map((thing) => {
-    if (thing.class === 'File') return { destination: { type: 'hdas' }, elements: [element(thing, thing.name)] };
-    const { collection_type, name, elements, column_definitions, rows } = thing;
-    return said({
+/** Converts files and collections given by URL into targets for `/api/tools/fetch`. */
+export function targetsOf(inputs: readonly RemoteThing[]): JsonObject[] {
+  return inputs.map((input) => {
+    if (input.class === 'File') return { destination: { type: 'hdas' }, elements: [element(input, input.name)] };
+    const { collection_type, name, elements, column_definitions, rows } = input;
+    return omitNullish({
       ...{ destination: { type: 'hdca' }, collection_type, name, column_definitions, rows },
       elements: elements.map(inner),
     });
@@ -71,7 +70,7 @@ function inner(one: RemoteThing): JsonObject {
 
 function element(one: z.output<typeof file>, name: string | null | undefined): JsonObject {
   const { dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines } = one;
-  return said({
+  return omitNullish({
     ...{
       src: 'url',
       url: one.url ?? one.location,
@@ -83,10 +82,7 @@ function element(one: z.output<typeof file>, name: string | null | undefined): J
   });
 }
 
-/**
- * In the state of a workflow's form. Galaxy's client reads `location` and `ext`, programs read `url`: each finds what it looks
- * for.
- */
+/** Sets both `url` and `location` on a URL input: scripts read the first, and Galaxy's client the second and `ext`. */
 export function withBothNames(value: JsonValue): JsonValue {
   const { data } = remoteThing.safeParse(value);
   if (data === undefined) return value;
@@ -94,11 +90,11 @@ export function withBothNames(value: JsonValue): JsonValue {
     if (one.class === 'Collection') return { ...(one as unknown as JsonObject), elements: one.elements.map(both) };
     const { filetype, ...rest } = one;
     const url = one.url ?? one.location;
-    return said({ ...rest, url, location: url, ext: one.ext ?? filetype ?? 'auto' });
+    return omitNullish({ ...rest, url, location: url, ext: one.ext ?? filetype ?? 'auto' });
   };
   return both(data);
 }
 
-function said(fields: Record<string, unknown>): JsonObject {
+function omitNullish(fields: Record<string, unknown>): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value != null)) as JsonObject;
 }

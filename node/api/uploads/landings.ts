@@ -1,6 +1,6 @@
 /**
- * Landing requests: a web site leaves a prepared run here (`POST /api/…_landings`), and its visitor, once signed in, claims
- * it. Whoever leaves one has not signed in, and may be a page of the site itself: so these few routes answer any origin.
+ * Routes for landing requests: an external site stores a prepared run (`POST /api/…_landings`), which a user claims
+ * after signing in. The creating routes are unauthenticated and allow any origin, because the site's pages call them.
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -54,31 +54,31 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
   const create = async (
     request: FastifyRequest,
     content: LandingContent,
-    wish: { client_secret?: string | null | undefined; public?: boolean | null | undefined },
+    options: { client_secret?: string | null | undefined; public?: boolean | null | undefined },
   ) => {
     const uuid = await landings.create(content, {
-      secret: wish.client_secret ?? undefined,
-      isPublic: wish.public ?? false,
+      secret: options.client_secret ?? undefined,
+      isPublic: options.public ?? false,
       from: request.clientAddress,
     });
-    return shown(uuid, content, false);
+    return serializeLanding(uuid, content, false);
   };
-  const createUpload = (request: FastifyRequest, targets: unknown[], wish: z.output<z.ZodObject<typeof common>>) => {
+  const createUpload = (request: FastifyRequest, targets: unknown[], options: z.output<z.ZodObject<typeof common>>) => {
     planTargets({ targets });
-    const said = { request_version: '1', request_json: { targets }, file_count: '0' } as JsonObject;
-    return create(request, { runs: 'tool', target: FETCH_TOOL, state: said, ...originOf(wish) }, wish);
+    const requestState = { request_version: '1', request_json: { targets }, file_count: '0' } as JsonObject;
+    return create(request, { runs: 'tool', target: FETCH_TOOL, state: requestState, ...originOf(options) }, options);
   };
 
-  const left: Record<string, (request: FastifyRequest) => Promise<unknown>> = {
+  const creators: Record<string, (request: FastifyRequest) => Promise<unknown>> = {
     async tool_landings(request) {
       const body = parse(toolBody, request.body);
       const { tool_id: id, tool_version: version } = body;
-      const said = (body.request_state ?? {}) as JsonObject;
-      if (id === FETCH_TOOL) return createUpload(request, parse(fetchState, said).request_json.targets, body);
+      const requestState = (body.request_state ?? {}) as JsonObject;
+      if (id === FETCH_TOOL) return createUpload(request, parse(fetchState, requestState).request_json.targets, body);
       const tool = findTool(deps, request, id, version);
-      const wrong = wrongInState(tool.inputs, said);
+      const wrong = wrongInState(tool.inputs, requestState);
       if (wrong) throw apiErrors('bad-parameter', { ...wrong });
-      const content = { runs: 'tool', target: id, ...(version ? { version } : {}), state: said } as const;
+      const content = { runs: 'tool', target: id, ...(version ? { version } : {}), state: requestState } as const;
       return create(request, { ...content, ...originOf(body) }, body);
     },
     async workflow_landings(request) {
@@ -90,8 +90,8 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
         request.body,
       );
       const values = Object.entries((body.request_state ?? {}) as JsonObject);
-      const said = Object.fromEntries(values.map(([name, value]) => [name, withBothNames(value)]));
-      return create(request, { runs: 'workflow', target, targetType, state: said, ...originOf(body) }, body);
+      const requestState = Object.fromEntries(values.map(([name, value]) => [name, withBothNames(value)]));
+      return create(request, { runs: 'workflow', target, targetType, state: requestState, ...originOf(body) }, body);
     },
     async data_landings(request) {
       const body = parse(dataBody, request.body);
@@ -102,7 +102,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
       return createUpload(request, targetsOf(body.request_state), body);
     },
   };
-  for (const [name, answer] of Object.entries(left)) {
+  for (const [name, handler] of Object.entries(creators)) {
     app.options(`/api/${name}`, { config: { public: true } }, async (_request, reply) =>
       reply
         .code(204)
@@ -114,11 +114,11 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
         })
         .send(),
     );
-    // Before anything can fail: the site's page is to read the reason, too.
+    // Set the CORS header first, so that the calling page can also read error responses.
     const onRequest = async (_request: unknown, reply: { header(name: string, value: string): unknown }) => {
       reply.header('access-control-allow-origin', '*');
     };
-    app.post(`/api/${name}`, { onRequest }, answer);
+    app.post(`/api/${name}`, { onRequest }, handler);
   }
 
   const kinds: Record<LandingKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
@@ -126,28 +126,28 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     app.get(`/api/${name}/:uuid`, async (request, reply) => {
       const uuid = uuidIn(request);
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
-      return shown(uuid, await ready(deps, request, content, closedSignal(reply)), isClaimed);
+      return serializeLanding(uuid, await resolveWorkflow(deps, request, content, closedSignal(reply)), isClaimed);
     });
     app.post(`/api/${name}/:uuid/claim`, async (request, reply) => {
       const caller = requireAccount(request);
       const uuid = uuidIn(request);
       const { client_secret: secret } = parse(claimBody, request.body);
       const signal = closedSignal(reply);
-      // The client claims whenever its page is loaded, and she may load it again.
+      // The client sends a claim on every page load, so a reload must return the existing claim.
       if (caller.via === 'session') {
         const own = landings.own(caller.view, runs, uuid);
-        if (own) return shown(uuid, await ready(deps, request, own, signal), true);
+        if (own) return serializeLanding(uuid, await resolveWorkflow(deps, request, own, signal), true);
       }
       const content = await landings.claim(caller, runs, uuid, secret ?? undefined);
-      const runnable = await ready(deps, request, content, signal);
+      const runnable = await resolveWorkflow(deps, request, content, signal);
       await landings.keep(caller.account, uuid, content);
-      return shown(uuid, runnable, true);
+      return serializeLanding(uuid, runnable, true);
     });
   }
 };
 
-/** A workflow that is named by its address becomes one of the caller's, once. */
-async function ready(
+/** Resolves a landing's workflow URL by importing the workflow into the caller's account, unless already imported. */
+async function resolveWorkflow(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   content: LandingContent,
@@ -158,7 +158,7 @@ async function ready(
   return { ...content, targetType: 'workflow', target: await importedFrom(deps, request, targetType, target, signal) };
 }
 
-function shown(uuid: string, content: LandingContent, isClaimed: boolean) {
+function serializeLanding(uuid: string, content: LandingContent, isClaimed: boolean) {
   const { target, targetType, version, state: request_state, origin = null } = content;
   const common = { uuid, request_state, state: isClaimed ? 'claimed' : 'unclaimed', origin };
   return content.runs === 'tool'

@@ -34,7 +34,7 @@ const requestHeaders = z.object({
     .string()
     .regex(/^bytes=(\d{1,16}-\d{0,16}|-\d{1,16})$/, 'must be one range of bytes')
     .optional(),
-  // A link on another site must not offer a foreign download under this node's name.
+  // Reject cross-site requests, so that another site cannot serve untrusted downloads from this origin.
   'sec-fetch-site': z.literal('same-origin').optional(),
 });
 
@@ -48,11 +48,11 @@ export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }
       const { account } = requireAccount(request);
       const { url } = parse(query, request.query);
       const { range } = parse(requestHeaders, request.headers);
-      const refuse = (reason: string) => uploadErrors('by-url', { url: shownUrl(new URL(url)), reason });
+      const urlError = (reason: string) => uploadErrors('by-url', { url: shownUrl(new URL(url)), reason });
       if ([...open].filter((one) => one.account === account).length >= OPEN_PER_ACCOUNT_MAX) {
-        throw refuse(`you are already reading ${OPEN_PER_ACCOUNT_MAX} remote files`);
+        throw urlError(`you have reached the limit of ${OPEN_PER_ACCOUNT_MAX} concurrent remote file requests`);
       }
-      if (reply.raw.destroyed) throw refuse('the connection was closed');
+      if (reply.raw.destroyed) throw urlError('the connection was closed');
       // The end of the reply, for whatever reason, closes the remote connection and cancels the deadline.
       const { signal } = startDeadline(clock, REQUEST_MS, closedSignal(reply));
       const entry = { account };
@@ -67,13 +67,14 @@ export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }
         ...(range ? { publicHeaders: { range } } : {}),
       };
       const { response } = await followRedirects({ clock }, { url }, sent).catch((error: unknown) => {
-        throw refuse(failureReason(error));
+        throw urlError(failureReason(error));
       });
-      if (response === undefined) throw refuse('it redirects to an FTP server');
+      if (response === undefined) throw urlError('it redirects to an FTP server');
       const { statusCode = 0, headers } = response;
-      if (!PASSED_STATUSES.includes(statusCode)) throw refuse(statusReason(response));
+      if (!PASSED_STATUSES.includes(statusCode)) throw urlError(statusReason(response));
       const bytesMax = options['uploads.sizeMaxBytes'];
-      if (!isHead && Number(headers['content-length']) > bytesMax) throw refuse(`it is larger than ${bytesMax} bytes`);
+      if (!isHead && Number(headers['content-length']) > bytesMax)
+        throw urlError(`it is larger than ${bytesMax} bytes`);
 
       reply.code(statusCode).headers(OPAQUE);
       for (const name of PASSED_HEADERS) if (headers[name] !== undefined) reply.header(name, headers[name]);

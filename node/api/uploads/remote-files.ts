@@ -13,7 +13,7 @@ import { fileSourcesOf } from './allowed-sources.js';
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'];
 type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
 
-/** Entries of one answer. */
+/** Maximum number of entries in one response. */
 const ENTRIES_MAX = 50_000;
 
 const pluginsQuery = z.object({ include_kind: texts.optional(), exclude_kind: texts.optional() });
@@ -26,7 +26,9 @@ const listQuery = z.object({
   query: z.string().max(255).optional(),
 });
 
-/** What Galaxy calls a source that is neither a repository of records nor a stock one. */
+/**
+ * Galaxy's plugin kind for a generic remote file source, as opposed to a research data repository or a stock source.
+ */
 const KIND = 'rfs';
 
 export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
@@ -43,12 +45,12 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
     const query = parse(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {
-        what: `Taking files from "${query.target.slice(0, 50)}"`,
+        what: `Browsing files in "${query.target.slice(0, 50)}"`,
         mend: 'Choose one of the sources in /api/remote_files/plugins.',
       });
     }
     if (query.format === 'jstree') {
-      throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Ask for the format "uri" or "flat".' });
+      throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Use the format "uri" or "flat".' });
     }
     const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
     const place = sourcePlace(sources, query.target);
@@ -80,7 +82,7 @@ function entryOf(source: FileSource, { path, isFolder, size, changedAt }: Source
   return isFolder ? { class: 'Directory', ...common } : { class: 'File', size, ctime: clockTime(changedAt), ...common };
 }
 
-/** `12/31/2025 11:59:59 PM`, as the client shows it. */
+/** Formats a time in UTC as the client displays it, such as `12/31/2025 11:59:59 PM`. */
 function clockTime(time: Date): string {
   const [date = '', clock = ''] = time.toISOString().slice(0, 19).split('T');
   const [year, month, day] = date.split('-');

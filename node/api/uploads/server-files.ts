@@ -1,7 +1,6 @@
 /**
- * Files and folders that are there already, on this machine or in a store: only what file sources show to every user can be
- * named. A request may name a whole folder; its files are looked up before anything is made, so that it is known how many
- * datasets there will be.
+ * Resolves upload requests that name existing files or folders, which must be in a file source. A folder is listed
+ * before anything is created, so that the number of datasets is known.
  */
 
 import { relative, resolve, sep } from 'node:path';
@@ -24,7 +23,7 @@ import { fileSourcesOf, type SourceDeps } from './allowed-sources.js';
 export interface ServerFile {
   uri: string;
   name: string;
-  /** Those around it, below the one that was named. */
+  /** Names of the file's parent folders, relative to the requested folder. */
   folders: string[];
 }
 
@@ -32,7 +31,10 @@ export function fileAt({ source, path }: SourcePlace): ServerFile {
   return { uri: sourceUri(source, path), name: path.split('/').at(-1) ?? '', folders: [] };
 }
 
-/** Errors: `uploads/bad-request`, and those of file sources. */
+/**
+ * Lists the files in a folder of a file source.
+ * @throws `uploads/bad-request`, file source errors
+ */
 export async function filesIn(
   deps: Pick<ApiDeps, 'clock'>,
   place: SourcePlace,
@@ -48,7 +50,10 @@ export async function filesIn(
   });
 }
 
-/** Which source a path of this machine is in. Error: `uploads/not-offered`. */
+/**
+ * Finds the file source that contains a local path.
+ * @throws `uploads/not-offered`
+ */
 export function placeOfPath(sources: readonly FolderSource[], path: string): SourcePlace<FolderSource> {
   for (const source of sources) {
     const inner = relative(resolve(source.folder), resolve('/', path));
@@ -56,7 +61,7 @@ export function placeOfPath(sources: readonly FolderSource[], path: string): Sou
     return sourcePlace(sources, sourceUri(source, inner));
   }
   throw uploadErrors('not-offered', {
-    what: `Taking "${path.slice(0, 200)}" from the server`,
+    what: `Importing "${path.slice(0, 200)}" from the server`,
     mend: 'Name a file in one of the folders of uploads.fileSources.',
   });
 }
@@ -68,13 +73,13 @@ export function tooManyFiles() {
 type Requester = Pick<Caller, 'admin' | 'via'> & Partial<Pick<Caller, 'account'>>;
 type Fields = Record<string, unknown>;
 
-/** As deep as elements may be nested, and what stands in them. */
+/** Maximum JSON depth to expand, which covers the deepest allowed elements and their fields. */
 const DEPTH_MAX = 24;
 
 /**
- * The targets of /api/tools/fetch with every place on the server as a URL of a file source, and every folder
- * (`elements_from: directory`) as what is in it. Whatever else they say is left to whoever reads them.
- * Errors: `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, those of file sources.
+ * Rewrites fetch targets so that server paths become file source URLs and folders (`elements_from: directory`) become
+ * their files. Other fields are left unchanged and unvalidated.
+ * @throws `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, file source errors
  */
 export function withServerFiles(
   deps: Pick<ApiDeps, 'clock'> & SourceDeps,
@@ -130,7 +135,7 @@ class Expansion {
     return { ...others, elements: nested(found, link === undefined ? {} : { link_data_only: link }) };
   }
 
-  /** Undefined: it names nothing on the server. */
+  /** Returns the file source URI that a target refers to, or undefined if it refers to none. */
   private uriOf({ src, path, server_dir: folder, url }: Fields): string | undefined {
     if (src === 'url') return typeof url === 'string' && isSourceUri(url.trim()) ? url.trim() : undefined;
     if (src === 'server_dir' && typeof folder === 'string') return `gxfiles://${folder.replace(/^\/+/, '')}`;
@@ -142,7 +147,7 @@ class Expansion {
   }
 }
 
-/** Elements as the folders are nested. */
+/** Builds nested fetch elements that mirror the files' folder structure. */
 function nested(files: readonly ServerFile[], more: Fields): Fields[] {
   const root: Fields[] = [];
   const levels = new Map<string, Fields[]>([['', root]]);

@@ -1,47 +1,49 @@
 /**
- * Refusals of TUS in Galaxy's shape. TUS fixes what a status means and says nothing of bodies; the library writes plain
- * text. What it writes straight to the connection is caught there: the library has no place for a content type, and its
- * checks of headers answer by themselves.
+ * Converts TUS error responses from plain text to Galaxy's JSON format; the TUS protocol defines only the status.
+ * Writes to the response are intercepted, because the library has no content type option and sends header errors
+ * itself.
  */
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { refusalBody } from '../http/errors.js';
 
-/** From now on a refusal that is written to `response` leaves as `{err_msg, err_code}`. `directUrl` goes in front of a new upload's location. */
+/**
+ * Patches `response` so that errors are sent as `{err_msg, err_code}`. `directUrl` prefixes a new upload's Location.
+ */
 export function inGalaxysShape(response: ServerResponse, directUrl?: string): void {
   const { writeHead, write, end } = response;
-  let refused: { status: number; headers: OutgoingHttpHeaders; text: string } | undefined;
+  let pendingError: { status: number; headers: OutgoingHttpHeaders; text: string } | undefined;
 
   const begin = (status: number, ...rest: unknown[]): ServerResponse => {
     if (status === 201 && directUrl !== undefined) {
-      const headers = pairs(rest.at(-1));
+      const headers = toHeaderObject(rest.at(-1));
       const location = directUrl + String(headers.location ?? response.getHeader('location'));
       return writeHead.call(response, status, { ...headers, location });
     }
     if (status < 400 || response.req.method === 'HEAD') {
       return (writeHead as (...args: unknown[]) => ServerResponse).call(response, status, ...rest);
     }
-    refused = { status, headers: pairs(rest.at(-1)), text: '' };
+    pendingError = { status, headers: toHeaderObject(rest.at(-1)), text: '' };
     return response;
   };
-  const take = (chunk: unknown): void => {
-    if (refused && chunk != null && typeof chunk !== 'function')
-      refused.text += Buffer.from(chunk as string).toString('utf8');
+  const capture = (chunk: unknown): void => {
+    if (pendingError && chunk != null && typeof chunk !== 'function')
+      pendingError.text += Buffer.from(chunk as string).toString('utf8');
   };
   response.writeHead = begin as typeof writeHead;
   response.write = ((...args: unknown[]) => {
-    if (refused === undefined) return (write as (...args: unknown[]) => boolean).apply(response, args);
-    take(args[0]);
+    if (pendingError === undefined) return (write as (...args: unknown[]) => boolean).apply(response, args);
+    capture(args[0]);
     const done = args.at(-1);
     if (typeof done === 'function') done();
     return true;
   }) as typeof write;
   response.end = ((...args: unknown[]) => {
-    if (refused === undefined) return (end as (...args: unknown[]) => ServerResponse).apply(response, args);
-    take(args[0]);
-    const { status, headers, text } = refused;
-    refused = undefined;
+    if (pendingError === undefined) return (end as (...args: unknown[]) => ServerResponse).apply(response, args);
+    capture(args[0]);
+    const { status, headers, text } = pendingError;
+    pendingError = undefined;
     const body = JSON.stringify(refusalBody(status, text));
-    // The library closes what it did not read to its end; see rest-of-body.ts.
+    // Drop the `Connection: close` that the library sets for an unread body; see rest-of-body.ts.
     delete headers.connection;
     writeHead.call(response, status, {
       ...headers,
@@ -53,8 +55,8 @@ export function inGalaxysShape(response: ServerResponse, directUrl?: string): vo
   }) as typeof end;
 }
 
-/** As `writeHead` takes them: an object, or names and values in turn. */
-function pairs(given: unknown): OutgoingHttpHeaders {
+/** Normalises the headers argument of `writeHead`, which is an object or a flat array of names and values. */
+function toHeaderObject(given: unknown): OutgoingHttpHeaders {
   const headers: OutgoingHttpHeaders = {};
   if (Array.isArray(given)) {
     for (let index = 0; index + 1 < given.length; index += 2)

@@ -12,32 +12,37 @@ const legacyInputs = z.looseObject({
   dbkey: z.string().max(255).nullish(),
 });
 
-/** `files_0|url_paste`, `files_0|NAME`, … `has` says for which numbers the form carries a file. */
+/**
+ * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
+ */
 export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedItem[] {
   const fields = parse(legacyInputs, inputs);
   const text = (key: string) => (typeof fields[key] === 'string' ? (fields[key] as string) : undefined);
-  const said = (key: string) => fields[key] !== undefined && fields[key] !== null;
+  const isSet = (key: string) => fields[key] !== undefined && fields[key] !== null;
   const items: PlannedItem[] = [];
   for (let index = 0; index < ITEMS_MAX; index += 1) {
     const key = (name: string) => `files_${index}|${name}`;
     const pasted = text(key('url_paste'));
     if (!has(index) && !pasted) {
-      if (said(key('ftp_files'))) {
-        throw uploadErrors('not-offered', { what: 'Uploading by FTP', mend: 'Send the file itself.' });
+      if (isSet(key('ftp_files'))) {
+        throw uploadErrors('not-offered', {
+          what: 'Uploading by FTP',
+          mend: 'Upload the file from your computer instead.',
+        });
       }
       if (Object.keys(fields).some((name) => name.startsWith(`files_${index + 1}|`))) continue;
       break;
     }
-    const chosen = (name: string) => said(key(name)) && parse(flag, fields[key(name)]);
+    const chosen = (name: string) => isSet(key(name)) && parse(flag, fields[key(name)]);
     const named = text(key('NAME')) ?? '';
     const urls = has(index) ? undefined : urlsIn(pasted ?? '');
     const common = {
       extension: text(key('file_type')) || fields.file_type || 'auto',
       genomeBuild: text(key('dbkey')) || fields.dbkey || '?',
-      // Null is a word: leave them as they are.
+      // Convert line endings by default. An explicit null disables the conversion.
       toPosixLines: fields[key('to_posix_lines')] === undefined ? true : chosen('to_posix_lines'),
       spaceToTab: chosen('space_to_tab'),
-      // As the form of upload1 has it: "Yes" unless something else is said. What is pasted is not packed.
+      // As in upload1's form, decompress by default, except for pasted text.
       autoDecompress:
         fields[key('auto_decompress')] === undefined ? has(index) || urls !== undefined : chosen('auto_decompress'),
       tags: [],
@@ -49,11 +54,11 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
       for (const url of urls)
         items.push({ ...common, name: named || withoutPassword(url).slice(0, 1024), source: urlSource(url) });
   }
-  if (items.length === 0) throw uploadErrors('bad-request', { reason: 'it holds neither a file nor a text' });
+  if (items.length === 0) throw uploadErrors('bad-request', { reason: 'it contains neither a file nor pasted text' });
   return items;
 }
 
-/** A name is read by others too, a password is not. */
+/** Removes credentials from a URL, because it becomes a dataset name that other users may see. */
 function withoutPassword(url: string): string {
   return url.replace(/^([a-z0-9]+:\/\/)[^/?#]*@/i, '$1');
 }

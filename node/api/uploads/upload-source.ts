@@ -1,4 +1,4 @@
-/** Where the bytes of an upload come from, as requests name it. Pure; which file an index means the door resolves. */
+/** Parses the source of an upload's content. Uploaded files are referenced by index, which the route resolves. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { BASE64 } from '../../data/datasets/origin-uri.js';
@@ -10,9 +10,9 @@ import { contactedUrl } from '../../remote/zip-member.js';
 
 export const PASTED = 'Pasted Entry';
 
-/** What Galaxy takes for the beginning of a URL. */
+/** Matches a line that Galaxy treats as a URL. */
 const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
-/** What the connection itself decides. */
+/** Headers that the HTTP client sets itself and that users may not override. */
 const OWN_HEADERS =
   /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;
 
@@ -46,7 +46,10 @@ export const sourceFields = {
 
 const sourceSchema = z.object(sourceFields);
 
-/** Errors: `uploads/by-url`, `uploads/not-offered`. */
+/**
+ * Converts a fetch element's `src` fields into a source. `nextFile` returns the index of the next uploaded file.
+ * @throws `uploads/by-url`, `uploads/not-offered`
+ */
 export function sourceOf(one: z.output<typeof sourceSchema>, nextFile: () => number): PlannedSource {
   switch (one.src) {
     case 'files':
@@ -63,7 +66,10 @@ export function sourceOf(one: z.output<typeof sourceSchema>, nextFile: () => num
   }
 }
 
-/** Errors: `uploads/by-url`. */
+/**
+ * Validates a URL and converts it into an upload source. A `base64://` URL is decoded inline.
+ * @throws `uploads/by-url`
+ */
 export function urlSource(text: string, headers: Record<string, string> = {}): PlannedSource {
   const trimmed = text.trim();
   if (trimmed.toLowerCase().startsWith(BASE64)) {
@@ -84,7 +90,7 @@ export function urlSource(text: string, headers: Record<string, string> = {}): P
   };
 }
 
-/** As people name the file: the last part of the path. */
+/** Returns the default dataset name for a source, which for a URL is its last path segment. */
 export function nameOf(source: PlannedSource): string {
   if (source.kind === 'text') return PASTED;
   if (source.kind === 'url' && isSourceUri(source.url)) return source.url.split('/').filter(Boolean).at(-1) ?? '';
@@ -100,7 +106,7 @@ export function nameOf(source: PlannedSource): string {
   }
 }
 
-/** As Galaxy's form decides: text whose first line is a URL is a list of URLs. Undefined: it is none. */
+/** Returns the URLs in pasted text if its first line is a URL, as Galaxy's form does, or else undefined. */
 export function urlsIn(text: string): string[] | undefined {
   const first = text.trimStart().split('\n', 1)[0] ?? '';
   if (!URL_LINE.test(first)) return undefined;

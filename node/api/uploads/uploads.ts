@@ -1,4 +1,4 @@
-/** /api/upload/resumable_upload (TUS) and /api/tools/fetch */
+/** Upload routes: resumable TUS uploads (/api/upload/resumable_upload) and /api/tools/fetch. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -40,16 +40,16 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
   const { uploads, histories } = deps;
 
   void app.register(async (scope) => {
-    // TUS reads the connection itself: no parser may take a byte of it.
+    // The TUS library reads the raw request stream, so disable all body parsers.
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
     const tus = async (request: FastifyRequest, reply: FastifyReply) => {
       const { account } = requireHistory(request);
-      // Before TUS answers by itself: what is said of an account that has moved is the same for every request.
+      // Check for an account move before TUS takes over, so that the client gets the standard "moved" response.
       await uploads.whenSettled(account);
       if (request.method === 'POST') await deps.accounts.usage.requireRoom(account, lengthOf(request));
       reply.hijack();
-      // What the hooks have set; a hijacked reply sends no headers of its own.
+      // Copy the headers that hooks have set, because Fastify does not send them for a hijacked reply.
       for (const [name, value] of Object.entries(reply.getHeaders())) {
         if (value !== undefined) reply.raw.setHeader(name, value);
       }
@@ -59,7 +59,7 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
       );
       await uploads.handle(account, request.raw, reply.raw);
     };
-    // Chunks are as large as their sender likes; what is too much is decided by the whole upload's size.
+    // Chunks may have any size. The limit applies to the size of the whole upload.
     const bodyLimit = Number.MAX_SAFE_INTEGER;
     scope.route({ method: ['POST', 'OPTIONS'], url: UPLOAD_PATH, bodyLimit, handler: tus });
     scope.route({
@@ -83,14 +83,19 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
       if (library !== undefined) {
         const folders = planned.map((one) => one.folders ?? []);
         const { owner, submission } = await intoLibrary(deps, caller, library, items, folders);
-        const answer = await submitUpload(deps, { ...caller, account: owner.account, view: owner }, submission, files);
-        // They are no datasets of a history.
-        return { ...answer, outputs: [] };
+        const response = await submitUpload(
+          deps,
+          { ...caller, account: owner.account, view: owner },
+          submission,
+          files,
+        );
+        // Library datasets are not history datasets, so list no outputs.
+        return { ...response, outputs: [] };
       }
       const submission = { history: history.id, tool: '__DATA_FETCH__', items, collections } as const;
-      const answer = await submitUpload(deps, caller, submission, files);
+      const response = await submitUpload(deps, caller, submission, files);
       // Galaxy lists a fetched collection under both keys.
-      return { ...answer, outputs: [...answer.outputs, ...answer.output_collections] };
+      return { ...response, outputs: [...response.outputs, ...response.output_collections] };
     } catch (error) {
       await releaseAll(files.values());
       throw error;
@@ -98,12 +103,12 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
   });
 };
 
-/** A part that does not carry its number in its name counts by its position. */
+/** Returns the `files_N|file_data` key for a multipart file, using its position if its name has no index. */
 function fetchFileKey(name: string, index: number): string {
   return /^files_\d+\|file_data$/.test(name) ? name : `files_${index}|file_data`;
 }
 
-/** What the sender says of the size; whether that is one TUS decides. */
+/** Returns the declared Upload-Length, or 0 if it is missing or invalid. The TUS library does the validation. */
 function lengthOf(request: FastifyRequest): number {
   const length = Number(request.headers['upload-length'] ?? 0);
   return Number.isSafeInteger(length) && length > 0 ? length : 0;
@@ -170,7 +175,7 @@ export async function submitUpload(
   const {
     job,
     outputs,
-    collections: made = {},
+    collections: created = {},
   } = await submitWithFiles(jobs, account, { ...submission, request }, files);
   server?.secondHolder?.noteUpload(account, job, bytes);
   const record = view.get('job', job);
@@ -178,7 +183,7 @@ export async function submitUpload(
     outputs: Object.entries(outputs).map(([name, id]) =>
       namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
     ),
-    output_collections: Object.entries(made).map(([name, id]) => {
+    output_collections: Object.entries(created).map(([name, id]) => {
       const facts = collections.get(view, id);
       return namedOutput(collectionDetailed(facts, collections.elements(view, facts)), name);
     }),

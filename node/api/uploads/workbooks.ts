@@ -1,4 +1,4 @@
-/** Uploads and sample sheets by spreadsheet: templates to fill in, and what filled ones say. Nothing of them is kept. */
+/** Routes that generate and parse spreadsheet templates for uploads and sample sheets. Nothing is stored. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';

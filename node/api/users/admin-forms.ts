@@ -1,8 +1,6 @@
-/**
- * The forms behind the rows of the client's administration pages: described when they are opened (GET), saved by PUT. What
- * they change is what /api/roles, /api/groups and /api/quotas change.
- */
+/** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 import { z } from 'zod';
+import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { actOnUser } from '../../accounts/administration/user-actions.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
@@ -17,17 +15,17 @@ type Option = [label: string, value: string];
 
 interface AdminForm {
   path: string;
-  /** It makes something, and is opened without an id. */
+  /** Set if the form creates a record, and so is opened without an id. */
   isNew?: true;
   show(id: string): Promise<{ title: string; inputs: object[] }>;
-  /** Resolves with what the page then says. */
+  /** Saves the form and resolves with the confirmation message to display. */
   save(id: string, body: unknown): Promise<string>;
 }
 
 const named = z.object({ id: entityId });
 const text = z.string().max(2048);
 const name = z.string().trim().min(1).max(255);
-/** An empty list of the client's is null. */
+/** Schema of the ids selected in a form. The client sends null for an empty selection. */
 const chosen = z
   .array(entityId)
   .max(10_000)
@@ -36,7 +34,7 @@ const chosen = z
 const members = z.object({ in_users: chosen, in_groups: chosen, in_roles: chosen });
 const passwordForm = z.object({ password: text, confirm: text });
 const groupForm = members.extend({ name, auto_create_role: flag.nullish() });
-/** Members that are at home elsewhere are looked up by name; those beyond stay as they are. */
+/** Maximum number of unlisted members to look up for a form. Further members are not shown and are left unchanged. */
 const OTHERS_SHOWN_MAX = 100;
 
 export const adminFormRoutes: Routes<'accounts' | 'passwords' | 'log'> = (app, { accounts, passwords, log }) => {
@@ -71,9 +69,15 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
             password('password', 'New password'),
             password('confirm', 'Confirm password'),
             {
-              ...{ name: 'link', label: 'Or give her this link', type: 'text', optional: true, readonly: true },
+              ...{
+                name: 'link',
+                label: 'Or send the user this reset link',
+                type: 'text',
+                optional: true,
+                readonly: true,
+              },
               value: (await actOnUser({ accounts, passwords }, id, { type: 'password-link' })).url,
-              help: 'With it she chooses a password herself. It works once, for a day, for whoever has it.',
+              help: 'The link lets the user choose a new password. Anyone who has it can use it once, within 24 hours.',
             },
           ],
         };
@@ -97,17 +101,17 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        const wish = parse(members, body);
+        const submitted = parse(members, body);
         const { given, groups } = ofUser(accounts, id);
-        for (const role of changedIn(given, wish.in_roles)) {
+        for (const role of changedIn(given, submitted.in_roles)) {
           const { users } = existing(roles.get(role), 'role', role);
           await roles.change(role, { users: toggled(users, id) });
         }
-        for (const group of changedIn(groups, wish.in_groups)) {
+        for (const group of changedIn(groups, submitted.in_groups)) {
           const { users } = existing(roles.group(group), 'group', group);
           await roles.changeGroup(group, { users: toggled(users, id) });
         }
-        return `${email} has ${wish.in_roles.length} roles and is in ${wish.in_groups.length} groups.`;
+        return `${email} has ${counted(submitted.in_roles.length, 'role')} and is in ${counted(submitted.in_groups.length, 'group')}.`;
       },
     },
   ];
@@ -130,9 +134,9 @@ function groupForms(accounts: Accounts): AdminForm[] {
         return { title: `Role ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
       },
       async save(id, body) {
-        const wish = parse(z.object({ name, description: text.nullish() }), body);
-        const after = await roles.change(id, { name: wish.name, description: wish.description ?? '' });
-        return `The role is called ${after.name}.`;
+        const submitted = parse(z.object({ name, description: text.nullish() }), body);
+        const after = await roles.change(id, { name: submitted.name, description: submitted.description ?? '' });
+        return `The role ${after.name} has been saved.`;
       },
     },
     {
@@ -146,12 +150,12 @@ function groupForms(accounts: Accounts): AdminForm[] {
       },
       async save(id, body) {
         const { name, users } = role(id);
-        const wish = parse(members, body);
-        await roles.change(id, { users: await chosenUsers(accounts, users, wish.in_users) });
-        for (const other of changedIn(withRole(id), wish.in_groups)) {
+        const submitted = parse(members, body);
+        await roles.change(id, { users: await chosenUsers(accounts, users, submitted.in_users) });
+        for (const other of changedIn(withRole(id), submitted.in_groups)) {
           await roles.changeGroup(other, { roles: toggled(group(other).roles, id) });
         }
-        return `The role ${name} is given to ${wish.in_users.length} users and ${wish.in_groups.length} groups.`;
+        return `The role ${name} is assigned to ${counted(submitted.in_users.length, 'user')} and ${counted(submitted.in_groups.length, 'group')}.`;
       },
     },
     {
@@ -175,12 +179,12 @@ function groupForms(accounts: Accounts): AdminForm[] {
         };
       },
       async save(_id, body) {
-        const wish = parse(groupForm, body);
-        const users = await chosenUsers(accounts, [], wish.in_users);
-        const given = wish.in_roles.map((id) => role(id).id);
-        const ownRole = wish.auto_create_role ?? false;
-        const made = await roles.createGroup({ name: wish.name, users, roles: given }, { ownRole });
-        return `The group ${made.name} has been created with ${users.length} users and ${made.roles.length} roles.`;
+        const submitted = parse(groupForm, body);
+        const users = await chosenUsers(accounts, [], submitted.in_users);
+        const given = submitted.in_roles.map((id) => role(id).id);
+        const ownRole = submitted.auto_create_role ?? false;
+        const created = await roles.createGroup({ name: submitted.name, users, roles: given }, { ownRole });
+        return `The group ${created.name} has been created with ${counted(users.length, 'user')} and ${counted(created.roles.length, 'role')}.`;
       },
     },
     {
@@ -190,7 +194,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
       },
       async save(id, body) {
         const after = await roles.changeGroup(id, { name: parse(z.object({ name }), body).name });
-        return `The group is called ${after.name}.`;
+        return `The group has been renamed to ${after.name}.`;
       },
     },
     {
@@ -204,12 +208,12 @@ function groupForms(accounts: Accounts): AdminForm[] {
       },
       async save(id, body) {
         const before = group(id);
-        const wish = parse(members, body);
-        const users = await chosenUsers(accounts, before.users, wish.in_users);
-        // Deleted ones are not shown, and may be restored.
+        const submitted = parse(members, body);
+        const users = await chosenUsers(accounts, before.users, submitted.in_users);
+        // Retain deleted roles: the form does not show them, and they may be restored.
         const unseen = before.roles.filter((one) => roles.get(one)?.deleted ?? true);
-        await roles.changeGroup(id, { users, roles: [...unseen, ...wish.in_roles.map((one) => role(one).id)] });
-        return `The group ${before.name} has ${users.length} users and ${wish.in_roles.length} roles.`;
+        await roles.changeGroup(id, { users, roles: [...unseen, ...submitted.in_roles.map((one) => role(one).id)] });
+        return `The group ${before.name} has ${counted(users.length, 'user')} and ${counted(submitted.in_roles.length, 'role')}.`;
       },
     },
   ];
@@ -264,7 +268,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
       path: '/admin/set_quota_default',
       async show(id) {
         const { name, defaultFor } = quota(id);
-        return { title: `Whose default is ${name}?`, inputs: [byDefault(defaultFor ?? 'no')] };
+        return { title: `Set the quota ${name} as a default`, inputs: [byDefault(defaultFor ?? 'no')] };
       },
       save: (id, body) => changeQuota(accounts, id, body),
     },
@@ -278,9 +282,9 @@ function quotaForms(accounts: Accounts): AdminForm[] {
         };
       },
       async save(id, body) {
-        const wish = parse(members, body);
-        const users = await chosenUsers(accounts, quota(id).users, wish.in_users);
-        return changeQuota(accounts, id, { in_users: users, in_groups: wish.in_groups });
+        const submitted = parse(members, body);
+        const users = await chosenUsers(accounts, quota(id).users, submitted.in_users);
+        return changeQuota(accounts, id, { in_users: users, in_groups: submitted.in_groups });
       },
     },
   ];
@@ -288,8 +292,8 @@ function quotaForms(accounts: Accounts): AdminForm[] {
 
 const OPERATIONS: Option[] = [
   ['= (set the limit)', '='],
-  ['+ (add to it)', '+'],
-  ['- (take from it)', '-'],
+  ['+ (increase the limit)', '+'],
+  ['- (decrease the limit)', '-'],
 ];
 const DEFAULTS: Option[] = [
   ['No', 'no'],
@@ -319,7 +323,7 @@ async function userChoice(accounts: Accounts, value: readonly string[]) {
   return choice('in_users', 'Users', await userOptions(accounts, value), value);
 }
 
-/** Everybody who is at home here, and of those who are not, whoever is a member already. */
+/** Returns the selectable users: those that this node lists, plus any other current members. */
 async function userOptions(accounts: Accounts, users: readonly string[]): Promise<Option[]> {
   const here = (await accounts.list({ deleted: false })).map(({ email, id }): Option => [email, id]);
   const listed = new Set(here.map(([, id]) => id));
@@ -331,14 +335,21 @@ async function userOptions(accounts: Accounts, users: readonly string[]): Promis
   return [...here, ...others];
 }
 
-/** Members that the form did not show stay. Errors: `api/bad-parameter` for somebody who was not offered. */
-async function chosenUsers(accounts: Accounts, before: readonly string[], wish: readonly string[]): Promise<string[]> {
+/**
+ * Merges the form's selection with the members that it did not show.
+ * @throws `api/bad-parameter` for a user who was not offered
+ */
+async function chosenUsers(
+  accounts: Accounts,
+  before: readonly string[],
+  submitted: readonly string[],
+): Promise<string[]> {
   const offered = new Set((await userOptions(accounts, before)).map(([, id]) => id));
-  const stranger = wish.find((id) => !offered.has(id));
-  if (stranger !== undefined) {
-    throw apiErrors('bad-parameter', { parameter: `The user ${stranger}`, reason: 'does not exist' });
+  const unknownUser = submitted.find((id) => !offered.has(id));
+  if (unknownUser !== undefined) {
+    throw apiErrors('bad-parameter', { parameter: `The user ${unknownUser}`, reason: 'does not exist' });
   }
-  return [...new Set([...before.filter((id) => !offered.has(id)), ...wish])];
+  return [...new Set([...before.filter((id) => !offered.has(id)), ...submitted])];
 }
 
 function ofUser({ roles }: Accounts, id: string) {
@@ -346,7 +357,7 @@ function ofUser({ roles }: Accounts, id: string) {
   return { given: given.map((role) => role.id), groups: roles.groupsOf(id).map((group) => group.id) };
 }
 
-/** What is in one of the two and not in both. */
+/** Returns the ids that are in exactly one of the two lists. */
 function changedIn(before: readonly string[], after: readonly string[]): string[] {
   return [...before.filter((id) => !after.includes(id)), ...new Set(after.filter((id) => !before.includes(id)))];
 }

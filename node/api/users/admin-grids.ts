@@ -1,7 +1,4 @@
-/**
- * The tables of the client's administration pages. Each asks with a search text, an order and a page, and wants rows and
- * their number.
- */
+/** Data for the grids on the client's admin pages. Each takes search, sort and paging, and returns rows and a total. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -49,7 +46,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
           default_type: quota.defaultFor,
         })),
     ],
-    // Forms that administrators write for their users to fill in are not offered.
+    // Galaxy's custom forms are not supported, so this grid is always empty.
     ['/forms/forms_list', () => []],
   ];
   for (const [path, rows] of grids) {
@@ -63,7 +60,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
     requireAdmin(request);
     const all = [...(await accounts.list({ deleted: false })), ...(await accounts.list({ deleted: true }))];
     const { rows, rows_total } = paged(request, all.map(userRow));
-    // What it takes to know how much one has is done for the page that is shown.
+    // Disk usage needs the account's view, so compute it only for the rows on this page.
     for (const row of rows) {
       row.disk_usage = niceSize((await accounts.homed.view(row.id)).usage().bytes);
       row.groups = roles
@@ -120,7 +117,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
     return { keys: ['extension', 'type', 'mimetype', 'display_in_upload'], data, message: '', status: '' };
   });
 
-  // Wrappers that could not be loaded, newest knowledge first.
+  // Lists the tool wrappers that failed to load.
   app.get('/api/tools/error_stack', async (request) => {
     requireAdmin(request);
     return toolbox.problems().map(({ file, line, message }) => ({
@@ -175,7 +172,7 @@ function userRow(record: AccountRecord): Row {
   };
 }
 
-/** The search text as the client writes it: words, `name:word`, `is:deleted`. What is deleted is shown when it is asked for. */
+/** Filters, sorts and pages grid rows. The search accepts words, `field:word` and `is:deleted`. */
 function paged(request: FastifyRequest, rows: Row[]): { rows: Row[]; rows_total: number } {
   const { limit, offset, search, sort_by: by, sort_desc } = parse(query, request.query);
   const words: string[] = search.toLowerCase().match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [];

@@ -1,4 +1,4 @@
-/** The pages on which a user confirms her address and accepts the terms of use. They need no script. Pure. */
+/** Renders the pages for confirming an e-mail address and accepting the terms of use. They work without JavaScript. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { formPage } from '../http/form-page.js';
 

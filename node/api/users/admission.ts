@@ -1,6 +1,6 @@
 /**
- * What a user must do before she may work: confirm her address, and accept the terms of use. Until then one hook refuses
- * every route that is not marked `beforeAdmission`, and sends her browser to a page that shows the next step.
+ * Enforces e-mail confirmation and acceptance of the terms of use. Until both are done, a hook rejects every route not
+ * marked `beforeAdmission`, and redirects browsers to the page for the next step.
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -40,10 +40,10 @@ export function installAdmission(app: FastifyInstance, deps: Pick<ApiDeps, 'acco
   });
 }
 
-/** A failure does not undo the sign-up, because the user can ask for another link. */
+/** Sends the verification e-mail after sign-up. A failure is only logged, because the user can request another. */
 export async function sendFirstLink(context: ApiContext, request: FastifyRequest, account: string): Promise<void> {
   await context.verification?.send(account, request.clientAddress).catch((err: unknown) => {
-    context.log.warn({ account, err }, 'the link to verify an address was not sent');
+    context.log.warn({ account, err }, 'failed to send the verification e-mail');
   });
 }
 
@@ -83,16 +83,19 @@ export const admissionRoutes: RouteFile = (app, context) => {
       if (!isDomainError(error)) throw error;
       return sendFormPage(reply.code(400), resultPage('The address was not confirmed', describeError(error)));
     }
-    return sendFormPage(reply, resultPage('Your address is confirmed', 'Your account uses it from now on.'));
+    return sendFormPage(reply, resultPage('Your address is confirmed', 'Your account now uses this e-mail address.'));
   });
 
-  /** Errors: `accounts/cannot-verify`, `accounts/already-verified`, and those of `send`. */
+  /**
+   * Resends the verification e-mail.
+   * @throws `accounts/cannot-verify`, `accounts/already-verified` and the errors of `send`
+   */
   const resend = async (request: FastifyRequest, accountOf: () => string) => {
     if (verification === undefined || options['mail.server'] === null) throw accountErrors('cannot-verify');
     const { record } = await accounts.administration.user(accountOf());
     if (!accounts.admission.awaitsVerification(record)) throw accountErrors('already-verified');
     await verification.send(record.id, request.clientAddress);
-    return { message: 'A new link is on its way.' };
+    return { message: 'A new confirmation link has been sent by e-mail.' };
   };
 
   app.post(RESEND_PATH, BEFORE_ADMISSION, async (request, reply) => {
@@ -116,7 +119,7 @@ function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): P
   if (isNobody(caller) || caller.actingAdmin !== undefined) return undefined;
   const record = caller.view?.get('account', caller.view.account);
   const step = record && accounts.admission.pendingStep(record);
-  // New terms must not stop scripts that already have a key.
+  // API key callers are exempt, so that new terms of use do not break existing scripts.
   return step === 'accept-terms' && caller.via === 'api-key' ? undefined : step;
 }
 
@@ -124,7 +127,7 @@ function stepUrl(to: string | undefined): string {
   return `${STEP_PATH}?${new URLSearchParams({ to: localTarget(to) })}`;
 }
 
-/** A Location header holds only ASCII. */
+/** Percent-encodes non-ASCII characters, which a Location header cannot contain. */
 function encodeNonAscii(path: string): string {
   return path.replace(/[^ -~]+/g, encodeURIComponent);
 }

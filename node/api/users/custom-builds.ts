@@ -1,4 +1,4 @@
-/** /api/users/{id}/custom_builds: genomes that a user named herself, as the client's page "Manage Custom Builds" keeps them. */
+/** Routes for user-defined genome builds, behind the "Manage Custom Builds" page: /api/users/{id}/custom_builds. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -41,7 +41,7 @@ export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | '
     return { message: `Deleted ${key}.` };
   });
 
-  // What that page offers to make one of.
+  // Lists the history's FASTA datasets from which a custom build can be created.
   app.get('/api/histories/:id/custom_builds_metadata', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     const fasta = (await datasets.allItems(view, record.id))

@@ -1,4 +1,4 @@
-/** /api/users/{id}/favorites: tools and groups of tools that a user keeps at hand, and in which order. */
+/** Routes for a user's favourite tools, tags and EDAM terms, and their order: /api/users/{id}/favorites. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -24,31 +24,34 @@ const stored = z.object({
   edam_topics: ids,
   order: order.catch([]).default([]),
 });
-/** For each type of favourite. */
+/** Maximum number of favourites of each type. */
 const FAVORITES_MAX = 500;
 
 export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
-  const changed = async (request: FastifyRequest, change: (now: Favorites) => Favorites): Promise<Favorites> => {
-    // A text that holds JSON: so Galaxy keeps it, and so the client reads it.
+  const updateFavorites = async (
+    request: FastifyRequest,
+    change: (now: Favorites) => Favorites,
+  ): Promise<Favorites> => {
+    // Store favourites as a JSON string, which is the format that Galaxy's client reads.
     const value = await accounts.changePreference(await ownOrInCharge(request, accounts), 'favorites', (old) =>
-      JSON.stringify(withoutEmpty(change(favoritesIn(old)))),
+      JSON.stringify(withoutEmpty(change(parseFavorites(old)))),
     );
-    return favoritesIn(value);
+    return parseFavorites(value);
   };
 
   app.get('/api/users/:id/favorites', async (request) =>
-    favoritesIn((await accounts.record(ownOrAny(request))).preferences.favorites),
+    parseFavorites((await accounts.record(ownOrAny(request))).preferences.favorites),
   );
 
   app.put('/api/users/:id/favorites/order', (request) => {
     const body = parse(z.object({ order: order.default([]) }), request.body);
-    return changed(request, (now) => ({ ...now, order: known(now, body.order) }));
+    return updateFavorites(request, (now) => ({ ...now, order: normalizeOrder(now, body.order) }));
   });
 
   app.put('/api/users/:id/favorites/:type', (request) => {
     const { type } = parse(typeParams, request.params);
     const { object_id: id } = parse(favoriteBody, request.body);
-    return changed(request, (now) => {
+    return updateFavorites(request, (now) => {
       if (now[type].includes(id)) return now;
       if (now[type].length < FAVORITES_MAX) return { ...now, [type]: [...now[type], id] };
       throw apiErrors('bad-parameter', {
@@ -58,13 +61,13 @@ export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
     });
   });
 
-  // Tool ids of the Tool Shed have slashes.
+  // Use a wildcard, because Tool Shed tool ids contain slashes.
   app.delete('/api/users/:id/favorites/:type/*', (request) => {
     const { type } = parse(typeParams, request.params);
     const { '*': id } = request.params as { '*': string };
-    return changed(request, (now) => {
+    return updateFavorites(request, (now) => {
       const left = { ...now, [type]: now[type].filter((one) => one !== id) };
-      return { ...left, order: known(left, left.order) };
+      return { ...left, order: normalizeOrder(left, left.order) };
     });
   });
 };
@@ -73,8 +76,8 @@ function withoutEmpty(all: Favorites): object {
   return Object.fromEntries(Object.entries(all).filter(([type, list]) => type === 'tools' || list.length > 0));
 }
 
-/** What is stored came from here, or from another version: what cannot be read is no favorite. */
-function favoritesIn(text: unknown): Favorites {
+/** Parses the stored favourites, ignoring unreadable values, which another version may have written. */
+function parseFavorites(text: unknown): Favorites {
   try {
     return stored.parse(typeof text === 'string' ? JSON.parse(text) : {});
   } catch {
@@ -82,8 +85,8 @@ function favoritesIn(text: unknown): Favorites {
   }
 }
 
-/** Each favorite once; what is none has no place. */
-function known(now: Record<FavoriteType, string[]>, wanted: Favorites['order']): Favorites['order'] {
+/** Removes duplicates and non-favourites from an ordering of favourites. */
+function normalizeOrder(now: Record<FavoriteType, string[]>, wanted: Favorites['order']): Favorites['order'] {
   const seen = new Set<string>();
   return wanted.filter(({ object_type: type, object_id: id }) => {
     const name = `${type} ${id}`;

@@ -1,6 +1,6 @@
 /**
- * An administrator acts as a user: "Impersonate User" in the client's list of users, which loads a page. The client shows
- * a line above everything else with the way back (configuration.ts).
+ * Routes behind "Impersonate User" in the client's user list. During impersonation the client shows a banner with a
+ * link back to the administrator's account (configuration.ts).
  */
 import { z } from 'zod';
 import { requireAdmin, setSessionCookie } from '../http/auth.js';
@@ -16,7 +16,7 @@ export const impersonationRoutes: RouteFile = (app, context) => {
   app.get('/admin/impersonate', { exposeHeadRoute: false }, async (request, reply) => {
     requireAdmin(request);
     if (!options.allowUserImpersonation) throw apiErrors('no-impersonation');
-    // A key has its own way: the header `run-as`.
+    // Impersonation needs a browser session. Callers with an API key use the `run-as` header instead.
     if (request.session === undefined) throw apiErrors('sign-in-needed');
     const { id } = parse(z.object({ id: entityId }), request.query);
     setSessionCookie(request, reply, await impersonations.begin(request.session, id), context);

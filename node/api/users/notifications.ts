@@ -1,4 +1,4 @@
-/** /api/notifications: what users are told, what they choose about it, and what administrators tell them. */
+/** Routes for user notifications, notification preferences and broadcasts: /api/notifications. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -23,7 +23,7 @@ import { galaxyTime } from '../serializers/time.js';
 type Schemas = components['schemas'];
 
 const RECIPIENTS_MAX = 10_000;
-/** Galaxy's times have no zone and are UTC. */
+/** Schema that parses a timestamp to milliseconds. As in Galaxy, a time without a zone is UTC. */
 const time = z
   .string()
   .max(64)
@@ -60,10 +60,10 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
     const { offset = 0, limit = SHOWN_MAX } = parse(listQuery, request.query);
-    // The client asks before anybody has signed in, as well.
+    // The client also polls this route before sign-in.
     const { view } = request.caller;
     const shown = view === undefined ? [] : notifications.shown(view);
-    return shown.slice(offset, offset + limit).map(ofUser);
+    return shown.slice(offset, offset + limit).map(serializeNotification);
   });
 
   app.get('/api/notifications/status', async (request): Promise<Schemas['NotificationStatusSummary']> => {
@@ -73,35 +73,35 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
     const mine = view === undefined ? [] : notifications.shown(view);
     return {
       total_unread_count: mine.filter(({ seenAt }) => seenAt == null).length,
-      // What was published meanwhile is news, whenever it was written.
-      notifications: mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt))).map(ofUser),
+      // A notification also counts as new if it was published since the last poll, however early it was created.
+      notifications: mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt))).map(serializeNotification),
       broadcasts: broadcasts
         .list({ waiting: false })
         .filter((one) => isNew(Math.max(one.updatedAt, one.publishedAt)))
-        .map(ofEverybody),
+        .map(serializeBroadcast),
     };
   });
 
   app.post('/api/notifications', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
     requireAdmin(request);
     const { recipients, notification } = parse(messageBody, request.body);
-    const { publication_time, expiration_time, ...said } = notification;
-    const wish = { ...said, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
+    const { publication_time, expiration_time, ...fields } = notification;
+    const requested = { ...fields, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
     let sent = 0;
     for (const account of recipientsOf(accounts, recipients)) {
       try {
-        if ((await actOnUser({ accounts, notifications }, account, { type: 'notify', notification: wish })).sent)
+        if ((await actOnUser({ accounts, notifications }, account, { type: 'notify', notification: requested })).sent)
           sent += 1;
       } catch (error) {
-        // One home that fails must not keep the message from the others. The response counts who received it.
+        // A failing home node must not block other recipients. The response counts the successful deliveries.
         if (accounts.isHome(account) || !isDomainError(error)) throw error;
       }
     }
     const now = clock.now();
-    const answer = { ...said, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
+    const result = { ...fields, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
     return {
       total_notifications_sent: sent,
-      notification: { ...shown({ ...answer, expiresAt: expiration_time ?? null }, now), ...said },
+      notification: { ...shown({ ...result, expiresAt: expiration_time ?? null }, now), ...fields },
     };
   });
 
@@ -123,28 +123,30 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   });
   app.put('/api/notifications/preferences', async (request): Promise<Schemas['UserNotificationPreferences']> => {
     const { account } = requireAccount(request);
-    const wish = parse(z.object({ preferences }), request.body).preferences;
-    const unknown = Object.keys(wish).find((category) => !CATEGORIES.some((known) => known === category));
+    const requested = parse(z.object({ preferences }), request.body).preferences;
+    const unknown = Object.keys(requested).find(
+      (category) => !CATEGORIES.some((requireNotification) => requireNotification === category),
+    );
     if (unknown !== undefined) {
       throw apiErrors('bad-parameter', { parameter: 'preferences', reason: `has no category "${unknown}"` });
     }
-    return { preferences: await notifications.choose(account, wish) };
+    return { preferences: await notifications.choose(account, requested) };
   });
 
   app.get(
     '/api/notifications/broadcast',
     async (request): Promise<Schemas['BroadcastNotificationListResponse']> =>
-      broadcasts.list({ waiting: request.caller.admin }).map(ofEverybody),
+      broadcasts.list({ waiting: request.caller.admin }).map(serializeBroadcast),
   );
   app.post('/api/notifications/broadcast', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
     requireAdmin(request);
-    const { publication_time, expiration_time, ...said } = parse(broadcastBody, request.body);
+    const { publication_time, expiration_time, ...fields } = parse(broadcastBody, request.body);
     const publishedAt = publication_time ?? clock.now();
-    const made = await broadcasts.create({ ...said, publishedAt, expiresAt: expiration_time ?? null });
-    return { total_notifications_sent: 1, notification: ofEverybody(made) };
+    const created = await broadcasts.create({ ...fields, publishedAt, expiresAt: expiration_time ?? null });
+    return { total_notifications_sent: 1, notification: serializeBroadcast(created) };
   });
   app.get('/api/notifications/broadcast/:id', async (request) =>
-    ofEverybody(broadcasts.get(entityIdParam(request.params), { waiting: request.caller.admin })),
+    serializeBroadcast(broadcasts.get(entityIdParam(request.params), { waiting: request.caller.admin })),
   );
   app.put('/api/notifications/broadcast/:id', async (request, reply) => {
     requireAdmin(request);
@@ -159,23 +161,23 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
     return reply.code(204).send();
   });
 
-  const known = (view: Parameters<typeof notifications.shown>[0], id: string): NotificationRecord => {
+  const requireNotification = (view: Parameters<typeof notifications.shown>[0], id: string): NotificationRecord => {
     const found = notifications.shown(view).find((one) => one.id === id);
     if (found === undefined) throw apiErrors('not-found', { what: 'notification', id });
     return found;
   };
   app.get('/api/notifications/:id', async (request) =>
-    ofUser(known(requireAccount(request).view, entityIdParam(request.params))),
+    serializeNotification(requireNotification(requireAccount(request).view, entityIdParam(request.params))),
   );
   app.put('/api/notifications/:id', async (request, reply) => {
     const { account, view } = requireAccount(request);
-    const { id } = known(view, entityIdParam(request.params));
+    const { id } = requireNotification(view, entityIdParam(request.params));
     await notifications.change(account, [id], parse(changes, request.body));
     return reply.code(204).send();
   });
   app.delete('/api/notifications/:id', async (request, reply) => {
     const { account, view } = requireAccount(request);
-    const { id } = known(view, entityIdParam(request.params));
+    const { id } = requireNotification(view, entityIdParam(request.params));
     await notifications.change(account, [id], { deleted: true });
     return reply.code(204).send();
   });
@@ -196,7 +198,7 @@ function recipientsOf(
   ]);
 }
 
-interface Told {
+interface NotificationBase {
   id: string;
   source: string;
   variant: Schemas['NotificationVariant'];
@@ -205,7 +207,7 @@ interface Told {
   expiresAt: number | null;
 }
 
-function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: Told, updatedAt: number) {
+function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: NotificationBase, updatedAt: number) {
   return {
     id,
     source,
@@ -217,7 +219,7 @@ function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: Told,
   };
 }
 
-function ofUser(record: NotificationRecord): Schemas['UserNotificationResponse'] {
+function serializeNotification(record: NotificationRecord): Schemas['UserNotificationResponse'] {
   return {
     ...shown(record, record.applied),
     category: record.category as 'message',
@@ -227,7 +229,7 @@ function ofUser(record: NotificationRecord): Schemas['UserNotificationResponse']
   };
 }
 
-function ofEverybody(one: Broadcast): Schemas['BroadcastNotificationResponse'] {
+function serializeBroadcast(one: Broadcast): Schemas['BroadcastNotificationResponse'] {
   return {
     ...shown(one, one.updatedAt),
     category: 'broadcast',

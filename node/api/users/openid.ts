@@ -1,4 +1,4 @@
-/** /authnz: sign-in by OpenID Connect providers, and the identities that open an account, as Galaxy's client asks for them. */
+/** Routes for OpenID Connect sign-in and for managing an account's linked identities: /authnz. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -24,20 +24,20 @@ export const openIdRoutes: RouteFile = (app, context) => {
   const { entrance, identities, options, server, siteUrl, uploads, log } = context;
   const providerOf = (request: FastifyRequest) => (request.params as { provider: string }).provider;
   const cookie = (request: FastifyRequest) => ({ ...cookieOptions(request, options.publicUrl), path: '/authnz' });
-  const keep = (request: FastifyRequest, reply: FastifyReply, value: string) =>
+  const setStateCookie = (request: FastifyRequest, reply: FastifyReply, value: string) =>
     reply.setCookie(COOKIE, value, { ...cookie(request), maxAge: COOKIE_SECONDS });
 
-  /** To a visitor's account no identity is linked: it ends with her cookie. */
+  /** Returns the signed-in account to link an identity to. Anonymous accounts are excluded, because they expire. */
   const userOf = ({ caller }: FastifyRequest) => (isNobody(caller) ? undefined : caller.account);
 
-  /** In a network by way of its address, as after a password. */
-  const leadOn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
+  /** Completes the sign-in and returns the next URL, which on a member node passes through the network's address. */
+  const finishSignIn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
     const { here, handOff } = signedIn;
     const staysHere = handOff === undefined || (here && (await isNetworkNameDead(request, context)));
-    const way = staysHere ? undefined : beginHandOff(request, reply, context, handOff, to);
-    if (!here && way === undefined) throw accountErrors('elsewhere');
+    const handOffTarget = staysHere ? undefined : beginHandOff(request, reply, context, handOff, to);
+    if (!here && handOffTarget === undefined) throw accountErrors('elsewhere');
     await letIn(request, reply, signedIn, context);
-    return way?.url ?? to;
+    return handOffTarget?.url ?? to;
   };
 
   app.get('/authnz', async (request) =>
@@ -48,14 +48,14 @@ export const openIdRoutes: RouteFile = (app, context) => {
   );
 
   app.post('/authnz/:provider/login', async (request, reply) => {
-    const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : NOTHING;
+    const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
     await releaseAll(files.values());
     const to = ownPath(parse(loginForm, fields).next);
     const provider = providerOf(request);
     const here = addressHere(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
     const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
     const begun = await entrance.begin(provider, redirectUri, { account: userOf(request), to });
-    keep(request, reply, begun.keep);
+    setStateCookie(request, reply, begun.keep);
     return { redirect_uri: begun.url };
   });
 
@@ -64,14 +64,14 @@ export const openIdRoutes: RouteFile = (app, context) => {
     reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
     try {
       const query = request.url.split('?').slice(1).join('?');
-      const entered = await entrance.finish(provider, request.cookies[COOKIE] ?? '', query, userOf(request));
+      const outcome = await entrance.finish(provider, request.cookies[COOKIE] ?? '', query, userOf(request));
       reply.clearCookie(COOKIE, cookie(request));
-      switch (entered.what) {
+      switch (outcome.what) {
         case 'signed-in':
-          return reply.redirect(await leadOn(request, reply, entered.signedIn, entered.to ?? '/'), 303);
+          return reply.redirect(await finishSignIn(request, reply, outcome.signedIn, outcome.to ?? '/'), 303);
         case 'migrated': {
           const to = `/user/external_ids?${new URLSearchParams({ notification: MIGRATED })}`;
-          return reply.redirect(await leadOn(request, reply, entered.signedIn, to), 303);
+          return reply.redirect(await finishSignIn(request, reply, outcome.signedIn, to), 303);
         }
         case 'linked':
           return reply.redirect(`/user/external_ids?${new URLSearchParams({ notification: LINKED })}`, 303);
@@ -79,26 +79,26 @@ export const openIdRoutes: RouteFile = (app, context) => {
           return reply.redirect(
             `/login/start?${new URLSearchParams({
               connect_external_provider: provider,
-              connect_external_email: entered.email,
+              connect_external_email: outcome.email,
               connect_external_label: labelOf(provider),
             })}`,
             303,
           );
         case 'new': {
           if (!options.allowRegistration) throw accountErrors('no-registration');
-          keep(request, reply, entered.keep);
-          const asked = new URLSearchParams({ confirm: 'true', provider, provider_token: entered.token });
-          return reply.redirect(`/login/start?${asked}`, 303);
+          setStateCookie(request, reply, outcome.keep);
+          const search = new URLSearchParams({ confirm: 'true', provider, provider_token: outcome.token });
+          return reply.redirect(`/login/start?${search}`, 303);
         }
       }
     } catch (error) {
       if (!isDomainError(error)) throw error;
-      log.info({ request: request.id, provider, reason: describeError(error) }, 'a sign-in by a provider was refused');
-      // Anybody can request this address at no cost, so identical failures are folded.
+      log.info({ request: request.id, provider, reason: describeError(error) }, 'rejected an OpenID Connect sign-in');
+      // This route is unauthenticated and cheap to call, so identical failures are recorded only once.
       const details = { reason: error.code };
       await context.audit?.record({ type: 'sign-in-failed', via: 'provider', details }, { fold: true });
       const text = [error.message, error.mend].filter((sentence) => sentence !== '');
-      const link = { url: '/login/start', text: 'Go to the sign-in' };
+      const link = { url: '/login/start', text: 'Go to the sign-in page' };
       const page = entryPage({ title: 'You are not signed in', text, link, request: request.id });
       return reply.code(403).type('text/html; charset=utf-8').send(page);
     }
@@ -112,8 +112,8 @@ export const openIdRoutes: RouteFile = (app, context) => {
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
     await sendFirstLink(context, request, signedIn.account);
     reply.clearCookie(COOKIE, cookie(request));
-    // The client goes on within its page, which cannot lead through the network's address: the next page load does.
-    if ((await leadOn(request, reply, signedIn, '/')) !== '/') leaveToNextPage(request, reply, options.publicUrl);
+    // The client navigates without a page load, so defer the network hand-off to the next one.
+    if ((await finishSignIn(request, reply, signedIn, '/')) !== '/') leaveToNextPage(request, reply, options.publicUrl);
     return { redirect_uri: '/' };
   });
 
@@ -123,11 +123,11 @@ export const openIdRoutes: RouteFile = (app, context) => {
       const provider = providerOf(request);
       context.accounts.admission.require({ action: 'unlink-identity' }, account);
       if ((await identities.unlink(account, provider)) === 0) throw accountErrors('no-identity', { provider });
-      return { message: 'The identity does not open this account any more.' };
+      return { message: 'The identity has been disconnected from this account.' };
     });
   }
 
-  // The client asks after it has signed out here. Nobody is signed out at the provider: others use that as well.
+  // The client calls this after sign-out. The provider's session is left intact, because other services share it.
   app.get('/authnz/logout', async () => {
     const network = server.networkUrl?.();
     return network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
@@ -136,6 +136,6 @@ export const openIdRoutes: RouteFile = (app, context) => {
   const labelOf = (id: string) => options['openid.providers'].find((one) => one.id === id)?.label ?? id;
 };
 
-const LINKED = 'From now on this identity opens your account.';
+const LINKED = 'You can now sign in to your account with this identity.';
 const MIGRATED = `${LINKED} Any earlier API keys were revoked, so create a new one for your scripts.`;
-const NOTHING = { fields: {}, files: new Map<string, never>() };
+const EMPTY_FORM = { fields: {}, files: new Map<string, never>() };

@@ -1,4 +1,4 @@
-/** /api/quotas: how much users may keep on this node. */
+/** Routes for administering disk quotas: /api/quotas. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -74,7 +74,7 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   app.delete('/api/quotas/:id', async (request, reply) => {
     const quota = named(request);
-    refuseDefault(quota);
+    assertNotDefault(quota);
     await quotas.change(quota.id, { deleted: true });
     const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
     if (purge) await quotas.remove(quota.id);
@@ -94,13 +94,13 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
   });
 };
 
-/** From what a form or a script says. `message`: in Galaxy's words. */
+/** Creates a quota from a form or API request body. `message` is Galaxy's confirmation text. */
 export async function createQuota(
   accounts: ApiDeps['accounts'],
-  wished: unknown,
+  input: unknown,
 ): Promise<{ quota: Quota; message: string }> {
-  const body = parse(creation, wished);
-  const wish = {
+  const body = parse(creation, input);
+  const fields = {
     name: body.name,
     description: body.description,
     amount: bytesOf(body.amount),
@@ -109,18 +109,21 @@ export async function createQuota(
     users: await usersOf(accounts, body.in_users ?? []),
     groups: groupsOf(accounts, body.in_groups ?? []),
   };
-  refuseOddDefault(wish);
-  const quota = await accounts.quotas.create(wish);
-  const message = wish.defaultFor
+  checkDefaultOperation(fields);
+  const quota = await accounts.quotas.create(fields);
+  const message = fields.defaultFor
     ? `Default quota '${quota.name}' has been created.`
     : `Quota '${quota.name}' has been created with ${quota.users.length} associated users and ${quota.groups.length} associated groups.`;
   return { quota, message };
 }
 
-/** Resolves with what has changed. Errors: `accounts/no-quota`, `accounts/name-taken`. */
-export async function changeQuota(accounts: ApiDeps['accounts'], id: string, wished: unknown): Promise<string> {
+/**
+ * Updates a quota and resolves with a description of the changes.
+ * @throws `accounts/no-quota`, `accounts/quota-exists`
+ */
+export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
   const before = accounts.quotas.get(id);
-  const body = parse(change, wished);
+  const body = parse(change, input);
   const after = await accounts.quotas.change(id, {
     ...(body.name ? { name: body.name } : {}),
     ...(body.description == null ? {} : { description: body.description }),
@@ -130,7 +133,7 @@ export async function changeQuota(accounts: ApiDeps['accounts'], id: string, wis
     ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
     ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
   });
-  return said(before ?? after, after);
+  return describeChanges(before ?? after, after);
 }
 
 function summary({ id, name }: Quota): Summary {
@@ -159,14 +162,14 @@ async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Det
   };
 }
 
-/** What has changed, in Galaxy's sentences: scripts read them. */
-function said(before: Quota, after: Quota): string {
+/** Describes the changes to a quota in Galaxy's wording, which scripts match. */
+function describeChanges(before: Quota, after: Quota): string {
   const { name } = after;
   const amount = after.amount === null ? 'unlimited' : niceSize(after.amount);
   const isOther = before.amount !== after.amount || before.operation !== after.operation;
   return [
     ...(before.name === name ? [] : [`Quota '${before.name}' has been renamed to '${name}'`]),
-    ...(before.description === after.description ? [] : [`Quota '${name}' has another description`]),
+    ...(before.description === after.description ? [] : [`Quota '${name}' has a new description`]),
     ...(isOther ? [`Quota '${name}' is now '${after.operation === '=' ? '' : after.operation}${amount}'`] : []),
     ...(before.defaultFor === after.defaultFor
       ? []
@@ -175,7 +178,7 @@ function said(before: Quota, after: Quota): string {
             ? `Quota '${name}' is now the default for ${after.defaultFor} users`
             : `Quota '${name}' is no longer the default for ${before.defaultFor} users.`,
         ]),
-    ...(sameMembers(before, after) ? [] : [`Quota '${name}' has other members`]),
+    ...(sameMembers(before, after) ? [] : [`Quota '${name}' has new user and group assignments`]),
   ].join('; ');
 }
 
@@ -191,35 +194,35 @@ function bytesOf(text: string): number | null {
   return bytes;
 }
 
-function refuseOddDefault({ defaultFor, operation }: Pick<Quota, 'defaultFor' | 'operation'>): void {
+function checkDefaultOperation({ defaultFor, operation }: Pick<Quota, 'defaultFor' | 'operation'>): void {
   if (defaultFor === null || operation === '=') return;
   throw apiErrors('bad-parameter', { parameter: 'operation', reason: "must be '=' for a default quota" });
 }
 
-function refuseDefault({ name, defaultFor }: Quota): void {
+function assertNotDefault({ name, defaultFor }: Quota): void {
   if (defaultFor === null) return;
   throw apiErrors('bad-parameter', { parameter: `The quota "${name}"`, reason: 'is a default and cannot be deleted' });
 }
 
-/** By address or id. */
+/** Resolves e-mail addresses or ids to account ids. */
 async function usersOf(accounts: ApiDeps['accounts'], named: readonly string[]): Promise<string[]> {
   const found = new Set<string>();
   for (const text of named) {
     const person = await accounts.person(text);
     if (!person)
-      throw apiErrors('bad-parameter', { parameter: 'in_users', reason: `names "${text}", who does not exist` });
+      throw apiErrors('bad-parameter', { parameter: 'in_users', reason: `contains the unknown user "${text}"` });
     found.add(person.account);
   }
   return [...found];
 }
 
-/** By name or id. */
+/** Resolves group names or ids to group ids. */
 function groupsOf(accounts: ApiDeps['accounts'], named: readonly string[]): string[] {
   const groups = accounts.roles.listGroups({ deleted: false });
   return named.map((text) => {
     const group = groups.find(({ id, name }) => id === text || name === text);
     if (!group)
-      throw apiErrors('bad-parameter', { parameter: 'in_groups', reason: `names "${text}", which does not exist` });
+      throw apiErrors('bad-parameter', { parameter: 'in_groups', reason: `contains the unknown group "${text}"` });
     return group.id;
   });
 }

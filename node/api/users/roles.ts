@@ -1,4 +1,4 @@
-/** /api/roles and /api/groups: what administrators put together, and what a user may choose for her permissions. */
+/** Routes for administering roles and groups, and for listing a user's selectable roles: /api/roles, /api/groups. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -9,8 +9,8 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors, existing, requireDeleted } from '../http/errors.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
 
-type RoleAnswer = components['schemas']['RoleModelResponse'];
-type GroupAnswer = components['schemas']['GroupResponse'];
+type RoleResponse = components['schemas']['RoleModelResponse'];
+type GroupResponse = components['schemas']['GroupResponse'];
 
 const name = z.string().trim().min(1).max(255);
 const members = z.array(entityId).max(10_000).nullish();
@@ -26,7 +26,7 @@ const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids
 
 export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const { roles } = accounts;
-  // A group may list a user's private role, as in Galaxy. `Roles.of` does not pass it on, so her data stays private.
+  // A group may list a user's private role, as in Galaxy. `Roles.of` ignores it, so the user's data stays private.
   const anyRole = async (id: string) => {
     const user = roles.get(id) ? undefined : await accounts.person(id);
     return user ? { id, name: user.email } : roles.get(id);
@@ -39,7 +39,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   app.get('/api/roles', async (request) => {
     const { view, admin } = requireCaller(request);
     if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(roleAnswer);
-    // An administrator from another institution also sees the roles that she manages here.
+    // An administrator from another institution also sees the roles managed on this node.
     const managed = admin ? roles.list({ deleted: false }) : [];
     return [...new Set([...choosableRoles(accounts, view), ...managed])].map(roleAnswer);
   });
@@ -87,7 +87,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   app.get('/api/groups', async (request) => {
     requireAdmin(request);
-    return roles.listGroups({ deleted: isDeleted(request) }).map(groupAnswer);
+    return roles.listGroups({ deleted: isDeleted(request) }).map(serializeGroup);
   });
 
   app.post('/api/groups', async (request) => {
@@ -95,8 +95,8 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     const body = parse(groupBody, request.body);
     const given = await knownRoles(body.role_ids ?? []);
     await requireUsers(accounts, body.user_ids ?? []);
-    const wish = { name: body.name, users: [...new Set(body.user_ids)], roles: [...new Set(given)] };
-    return [groupAnswer(await roles.createGroup(wish, { ownRole: body.auto_create_role ?? false }))];
+    const fields = { name: body.name, users: [...new Set(body.user_ids)], roles: [...new Set(given)] };
+    return [serializeGroup(await roles.createGroup(fields, { ownRole: body.auto_create_role ?? false }))];
   });
 
   const group = (request: FastifyRequest): Group => {
@@ -104,7 +104,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     const id = entityIdParam(request.params);
     return existing(roles.group(id), 'group', id);
   };
-  app.get('/api/groups/:id', async (request) => groupAnswer(group(request)));
+  app.get('/api/groups/:id', async (request) => serializeGroup(group(request)));
   app.put('/api/groups/:id', async (request) => {
     const { id } = group(request);
     const body = parse(groupChange, request.body);
@@ -115,33 +115,33 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
       ...(body.user_ids ? { users: [...new Set(body.user_ids)] } : {}),
       ...(given ? { roles: [...new Set(given)] } : {}),
     });
-    return groupAnswer(changed);
+    return serializeGroup(changed);
   });
   app.delete('/api/groups/:id', async (request) =>
-    groupAnswer(await roles.changeGroup(group(request).id, { deleted: true })),
+    serializeGroup(await roles.changeGroup(group(request).id, { deleted: true })),
   );
   app.post('/api/groups/:id/undelete', async (request) => {
     const found = group(request);
     requireDeleted('group', found, 'undeleted');
-    return groupAnswer(await roles.changeGroup(found.id, { deleted: false }));
+    return serializeGroup(await roles.changeGroup(found.id, { deleted: false }));
   });
   app.post('/api/groups/:id/purge', async (request) => {
     const found = group(request);
     requireDeleted('group', found, 'purged');
     await roles.removeGroup(found.id);
-    return groupAnswer(found);
+    return serializeGroup(found);
   });
 
   app.get('/api/groups/:id/users', async (request) => {
     const { id, users } = group(request);
-    return Promise.all(users.map((user) => memberAnswer(accounts, id, user)));
+    return Promise.all(users.map((user) => serializeMember(accounts, id, user)));
   });
   app.get('/api/groups/:id/roles', async (request) => {
     const { id, roles: given } = group(request);
-    return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? groupRoleAnswer(id, role) : []));
+    return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? serializeGroupRole(id, role) : []));
   });
 
-  // Scripts say `users`, Galaxy's own client `user`.
+  // Scripts use the `users` path, and Galaxy's client the `user` path.
   for (const path of ['/api/groups/:id/users/:member', '/api/groups/:id/user/:member']) {
     const member = async (request: FastifyRequest) => {
       const found = group(request);
@@ -151,18 +151,18 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     };
     app.get(path, async (request) => {
       const { found, user } = await member(request);
-      if (!found.users.includes(user)) throw apiErrors('not-found', { what: 'user of this group', id: user });
-      return memberAnswer(accounts, found.id, user);
+      if (!found.users.includes(user)) throw apiErrors('not-found', { what: 'group member', id: user });
+      return serializeMember(accounts, found.id, user);
     });
     app.put(path, async (request) => {
       const { found, user } = await member(request);
       await roles.changeGroup(found.id, { users: [...new Set([...found.users, user])] });
-      return memberAnswer(accounts, found.id, user);
+      return serializeMember(accounts, found.id, user);
     });
     app.delete(path, async (request) => {
       const { found, user } = await member(request);
       await roles.changeGroup(found.id, { users: found.users.filter((id) => id !== user) });
-      return memberAnswer(accounts, found.id, user);
+      return serializeMember(accounts, found.id, user);
     });
   }
 
@@ -173,35 +173,38 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   };
   app.get('/api/groups/:id/roles/:role', async (request) => {
     const { found, role } = await groupRole(request);
-    if (!found.roles.includes(role.id)) throw apiErrors('not-found', { what: 'role of this group', id: role.id });
-    return groupRoleAnswer(found.id, role);
+    if (!found.roles.includes(role.id)) throw apiErrors('not-found', { what: 'group role', id: role.id });
+    return serializeGroupRole(found.id, role);
   });
   app.put('/api/groups/:id/roles/:role', async (request) => {
     const { found, role } = await groupRole(request);
     await roles.changeGroup(found.id, { roles: [...new Set([...found.roles, role.id])] });
-    return groupRoleAnswer(found.id, role);
+    return serializeGroupRole(found.id, role);
   });
   app.delete('/api/groups/:id/roles/:role', async (request) => {
     const { found, role } = await groupRole(request);
     await roles.changeGroup(found.id, { roles: found.roles.filter((id) => id !== role.id) });
-    return groupRoleAnswer(found.id, role);
+    return serializeGroupRole(found.id, role);
   });
 };
 
 type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
 
-/** The roles that a user may choose for her datasets: her own, those that came of sharing, and her institution's. */
+/** Returns the roles that a user can set on datasets: the private role, sharing roles and the institution's roles. */
 export function choosableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
   const own = view?.get('account', view.account);
   const shared = view ? [...view.list('role')] : [];
   return [
     ...(own ? [{ id: own.id, name: own.email, description: ownRole(own.email), type: 'private' }] : []),
-    ...shared.map(({ id, name }) => ({ id, name, description: 'Made by sharing', type: 'sharing' })),
+    ...shared.map(({ id, name }) => ({ id, name, description: 'Created by sharing', type: 'sharing' })),
     ...(view ? accounts.roles.listFor(view.account) : accounts.roles.list({ deleted: false })),
   ];
 }
 
-/** Errors: `api/bad-parameter` for an id that is nobody's, here or in the network. */
+/**
+ * Checks that all the users exist, on this node or in the network.
+ * @throws `api/bad-parameter`
+ */
 export async function requireUsers(accounts: ApiDeps['accounts'], ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     if ((await accounts.person(id)) === undefined) {
@@ -210,20 +213,20 @@ export async function requireUsers(accounts: ApiDeps['accounts'], ids: readonly 
   }
 }
 
-export function roleAnswer({ id, name, description, type }: NamedRole): RoleAnswer {
+export function roleAnswer({ id, name, description, type }: NamedRole): RoleResponse {
   return { model_class: 'Role', id, name, description, type, url: `/api/roles/${id}` };
 }
 
-function groupAnswer({ id, name, deleted }: Group): GroupAnswer & { deleted: boolean } {
+function serializeGroup({ id, name, deleted }: Group): GroupResponse & { deleted: boolean } {
   const url = `/api/groups/${id}`;
   return { model_class: 'Group', id, name, deleted, url, users_url: `${url}/users`, roles_url: `${url}/roles` };
 }
 
-function groupRoleAnswer(group: string, { id, name }: Pick<Role, 'id' | 'name'>) {
+function serializeGroupRole(group: string, { id, name }: Pick<Role, 'id' | 'name'>) {
   return { id, name, url: `/api/groups/${group}/roles/${id}` };
 }
 
-async function memberAnswer(accounts: ApiDeps['accounts'], group: string, user: string) {
+async function serializeMember(accounts: ApiDeps['accounts'], group: string, user: string) {
   const email = (await accounts.person(user))?.email ?? 'a deleted user';
   return { id: user, email, url: `/api/groups/${group}/users/${user}` };
 }

@@ -1,4 +1,4 @@
-/** The forms of Galaxy's preferences page: what it shows (GET) and what it saves (PUT), described as its form builder takes them. */
+/** Forms on Galaxy's user preferences page. GET describes a form for the client's form builder, and PUT saves it. */
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
@@ -81,7 +81,7 @@ export function userFormRoutes(
     if (own) await accounts.changePassword(account, { ...change, current: body.current ?? '' });
     else await actOnUser({ accounts }, account, { type: 'set-password', ...change });
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
-    // Every sign-in ends with the old password, and this one begins anew.
+    // The password change revoked all sessions, so issue a new one to keep this browser signed in.
     if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);
     return { message: 'Password has been changed.' };
   });

@@ -23,7 +23,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     await servedUser(accounts, account);
     const authorize = () => requireUnrevoked(request, deps);
     if (await accounts.remote.has(account)) {
-      // Only the home can order the caller's new key after a revocation of the key that asks for it.
+      // Only the home node can ensure that a key being revoked does not create its own successor.
       if (account === request.caller.account) throw homeErrors('moved');
       await authorize();
       return (await actAtHome(accounts.remote, account, { type: 'create-key', replaces })).key;
@@ -62,7 +62,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);
     const step = accounts.admission.pendingStep(record);
-    // New terms must not stop scripts that already have a key.
+    // Return an existing key even if new terms of use are pending, so that existing scripts keep working.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
     return {
       api_key: (newest ?? (await actOnUser(deps, account, { type: 'create-key', replaces: false }, account))).key,
@@ -70,7 +70,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   });
 }
 
-/** As Galaxy's form shows it; BioBlend reads `inputs[0].value`. */
+/** Builds Galaxy's API key form. BioBlend reads the key from `inputs[0].value`. */
 function inputs(key: string | undefined) {
   return {
     message: key === undefined ? null : 'Generated a new web API key.',

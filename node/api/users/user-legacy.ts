@@ -56,21 +56,21 @@ const logoutQuery = z.object({
 
 export const userLegacyRoutes: RouteFile = (app, context) => {
   const { accounts, passwords, impersonations, options, server, clock } = context;
-  const asked = new Attempts({ clock });
+  const resetThrottle = new Attempts({ clock });
   const background = new Background({ log: context.log });
   app.addHook('onClose', () => background.stop());
 
   /**
-   * Where to go next: in a network by way of its address, which sets its own cookie and leads to the home. Without its
-   * hand-off (it is away) she stays here, unless she has no page here.
+   * Returns the redirect target after sign-in. On a member node it passes through the network's address, which sets its
+   * cookie and leads to the home node. Without a hand-off token the user stays, provided that this node is the home.
    */
-  const next = async (
+  const getRedirect = async (
     request: FastifyRequest,
     reply: FastifyReply,
     { account, here, handOff }: SignedIn,
-    wish: string | null | undefined,
+    target: string | null | undefined,
   ): Promise<string | null> => {
-    const to = ownPath(wish);
+    const to = ownPath(target);
     if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirect(request)) return to ?? null;
     const network = server.networkUrl?.();
     if (network === undefined || handOff === undefined) {
@@ -78,21 +78,21 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       return to ?? null;
     }
     if (here && (await isNetworkNameDead(request, context))) return to ?? null;
-    const way = beginHandOff(request, reply, context, handOff, to ?? '/');
-    // Without a way back to here she stays, or signs in again at an address that has one.
-    if (way === undefined) return here ? (to ?? null) : `${network}/network/go`;
-    // On its way to link an identity the client goes to that page, whatever it is told.
+    const handOffTarget = beginHandOff(request, reply, context, handOff, to ?? '/');
+    // Without a verified return address, the user stays on this node or signs in again at the network's address.
+    if (handOffTarget === undefined) return here ? (to ?? null) : `${network}/network/go`;
+    // When linking an identity, the client ignores the returned redirect.
     const isLinking = request.headers.referer?.includes('connect_external_provider') ?? false;
-    if (!way.plain || isLinking || !request.url.startsWith('/user/login'))
+    if (!handOffTarget.plain || isLinking || !request.url.startsWith('/user/login'))
       leaveToNextPage(request, reply, options.publicUrl);
-    return way.plain ? way.url : (to ?? null);
+    return handOffTarget.plain ? handOffTarget.url : (to ?? null);
   };
 
   app.post('/user/login', BEFORE_ADMISSION, async (request, reply) => {
     const form = parse(loginForm, request.body);
     refuseForeignForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
-    const redirect = await next(request, reply, signedIn, form.redirect);
+    const redirect = await getRedirect(request, reply, signedIn, form.redirect);
     await letIn(request, reply, signedIn, context);
     return { message: 'Success.', redirect };
   });
@@ -101,15 +101,15 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     const form = parse(createForm, request.body);
     refuseForeignForm(request, context, server, form.session_csrf_token);
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
-    // An embedding program may have built `accounts` without the rules.
+    // Check registration here too, because an embedding program may have created `accounts` without admission rules.
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await accounts.signUp(form, visitor, byAdmin ? 'admin' : 'user');
-    // An administrator who makes an account for somebody stays who she is.
+    // An administrator who creates an account for another user stays signed in as the administrator.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
     await sendFirstLink(context, request, signedIn.account);
-    const redirect = await next(request, reply, signedIn, form.redirect);
+    const redirect = await getRedirect(request, reply, signedIn, form.redirect);
     setSessionCookie(request, reply, (await accounts.openSession(signedIn.account)).token, context);
     return { message: 'Success.', redirect };
   });
@@ -122,7 +122,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       handler: async (request, reply) => {
         const query = parse(logoutQuery, { ...(request.query as object), ...(request.body as object | undefined) });
         const { session } = request;
-        // She has no other way back to what she made.
+        // Never end an anonymous session, because its cookie is the only access to the user's data.
         if (session?.visitor) return { message: 'Success.' };
         if (session) {
           // A link on another site must not sign anyone out.
@@ -142,7 +142,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
         }
         clearSessionCookie(request, reply, options.publicUrl);
         forgetHandOff(request, reply, options.publicUrl);
-        // The client goes there; the network's address forgets her too, or it would send her straight back in.
+        // Also sign out at the network's address, which would otherwise sign the user straight back in.
         const network = server.networkUrl?.();
         const signedOut = network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
         if (query.show_login) return reply.redirect(signedOut.redirect_uri ?? '/login/start', 303);
@@ -156,10 +156,10 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   app.post('/user/reset_password', async (request) => {
     if (options['mail.server'] === null) throw accountErrors('no-mail');
     const { email } = parse(resetForm, request.body);
-    if (!asked.allowed(email, request.clientAddress)) throw accountErrors('too-many-attempts');
-    asked.failed(email, request.clientAddress);
-    // How long it takes must not tell whether there is such an account.
-    background.run('sending a link for a new password', () => passwords.ask(email));
+    if (!resetThrottle.allowed(email, request.clientAddress)) throw accountErrors('too-many-attempts');
+    resetThrottle.failed(email, request.clientAddress);
+    // Send in the background, so that the response time does not reveal whether the account exists.
+    background.run('sending a password reset link', () => passwords.ask(email));
     return { message: 'If there is an account with this name or address, a link to reset its password is on its way.' };
   });
 
@@ -168,7 +168,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     if (token) {
       refuseForeign(request, context, server);
       const signedIn = await passwords.choose(token, password, confirm);
-      await next(request, reply, signedIn, undefined);
+      await getRedirect(request, reply, signedIn, undefined);
       await letIn(request, reply, signedIn, context);
     } else {
       const { account } = requireAccount(request);
@@ -179,9 +179,9 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   });
 };
 
-/** A path on this server, or undefined: what a form asks for must not lead to another site. */
-export function ownPath(wish: string | null | undefined): string | undefined {
-  if (!wish || !/^\/(?![/\\])/.test(wish)) return undefined;
+/** Returns the redirect target if it is a path on this server, or else undefined. Prevents open redirects. */
+export function ownPath(target: string | null | undefined): string | undefined {
+  if (!target || !/^\/(?![/\\])/.test(target)) return undefined;
   // Browsers drop control characters, and what is left may be another site.
-  return wish.includes('\\') || hasControlCharacters(wish) ? undefined : wish;
+  return target.includes('\\') || hasControlCharacters(target) ? undefined : target;
 }

@@ -1,4 +1,4 @@
-/** /api/users: accounts, their usage and what the client keeps with them. Keys and forms of preferences are beside. */
+/** Routes for accounts, disk usage and client settings: /api/users. See also user-keys.ts and user-forms.ts. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -54,7 +54,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       ...(query.f_any ? { any: query.f_any } : {}),
     };
     if (filter.deleted) requireAdmin(request);
-    // E-mail addresses are nobody else's business: an ordinary user finds herself.
+    // E-mail addresses are private, so a non-administrator sees only their own record.
     const found = caller.admin ? await accounts.list(filter) : ownRecord(caller.view, filter);
     request.usesAdminRights = caller.admin;
     const offset = query.offset ?? 0;
@@ -68,7 +68,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     requireAdmin(request);
     const { account } = await accounts.signUp(parse(createBody, request.body));
     const { last_password_change } = plainUser(await accounts.record(account));
-    return { ...(await shown(accounts, account)), last_password_change };
+    return { ...(await loadUserDetails(accounts, account)), last_password_change };
   });
 
   app.get('/api/users/current', async (request) => current(request));
@@ -80,11 +80,11 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   app.get('/api/users/:id', async (request) => {
     if (isCurrent(request)) return current(request);
-    return shown(accounts, ownOrAny(request));
+    return loadUserDetails(accounts, ownOrAny(request));
   });
   app.get('/api/users/deleted/:id', async (request) => {
     requireAdmin(request);
-    return shown(accounts, entityIdParam(request.params));
+    return loadUserDetails(accounts, entityIdParam(request.params));
   });
 
   app.put('/api/users/:id', async (request) => {
@@ -97,7 +97,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     if (body.username != null)
       await actOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
     if (activates) await actOnUser(deps, account, { type: 'verify' });
-    return shown(accounts, account);
+    return loadUserDetails(accounts, account);
   });
 
   app.delete('/api/users/:id', async (request) => {
@@ -110,14 +110,14 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       requireAdmin(request);
       await actOnUser(deps, account, { type: 'purge' });
     } else await actOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
-    return shown(accounts, account);
+    return loadUserDetails(accounts, account);
   });
 
   app.post('/api/users/deleted/:id/undelete', async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
     await actOnUser(deps, account, { type: 'disable', disabled: false });
-    return shown(accounts, account);
+    return loadUserDetails(accounts, account);
   });
 
   app.get('/api/users/:id/roles', async (request) => {
@@ -139,12 +139,12 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     const { bytes } = (await accounts.administration.user(ownOrAny(request))).view.usage();
     return [{ object_store_id: 'default', total_disk_usage: bytes }];
   });
-  // Usage is derived at each question, so there is nothing to compute again: 204 is Galaxy's "done".
+  // Usage is derived on every request, so there is nothing to recalculate. Galaxy also responds with 204.
   app.put('/api/users/:id/recalculate_disk_usage', async (request, reply) => {
     ownOrAny(request);
     return reply.code(204).send();
   });
-  // The caller's own.
+  // The same no-op recalculation for the caller's own account.
   for (const path of ['/api/users/current/recalculate_disk_usage', '/api/users/recalculate_disk_usage']) {
     app.put(path, async (request, reply) => {
       requireAccount(request);
@@ -155,7 +155,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.put('/api/users/:id/theme/:theme', async (request, reply) => {
     const account = await ownOrInCharge(request, accounts);
     const { theme } = request.params as { theme: string };
-    if (!THEME.test(theme)) throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a name' });
+    if (!THEME.test(theme))
+      throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a valid theme name' });
     await accounts.setPreferences(account, { theme });
     return sendText(reply, theme);
   });
@@ -170,7 +171,9 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   });
 }
 
-/** The account in the path: one's own (also as `current`), or any for an administrator. */
+/**
+ * Returns the account id in the request path. It must be the caller's (or `current`), unless the caller is an admin.
+ */
 export function ownOrAny(request: FastifyRequest): string {
   const caller = requireCaller(request);
   if (isCurrent(request)) return requireAccount(request).account;
@@ -180,7 +183,7 @@ export function ownOrAny(request: FastifyRequest): string {
   return account;
 }
 
-/** As `ownOrAny`, for the routes that change an account or reveal its keys. A guest's host is refused. */
+/** Like `ownOrAny`, but denies admins access to other institutions' users. For routes that edit or reveal keys. */
 export async function ownOrInCharge(request: FastifyRequest, accounts: Accounts): Promise<string> {
   const account = ownOrAny(request);
   if (account !== request.caller.account) await accounts.remote.requireInCharge(account);
@@ -194,12 +197,14 @@ export async function servedUser(accounts: Accounts, account: string): Promise<A
   return view;
 }
 
-/** Whose things a list shows: one's own; to an administrator those of the user that is named, or of everybody at home here. */
+/**
+ * Yields the accounts that a listing covers: the caller's or, for an administrator, `user` or all users of this node.
+ */
 export async function* viewsAsked(
   accounts: Pick<Accounts, 'servedViewOf' | 'views'> & Partial<Pick<Accounts, 'remote'>>,
   { view, admin }: Caller,
   user: string | null | undefined,
-  sought: Sought,
+  filter: Sought,
 ): AsyncIterable<AccountView> {
   if (!admin) {
     if (view !== undefined) yield view;
@@ -207,14 +212,14 @@ export async function* viewsAsked(
     const copy = await accounts.remote.view(user);
     if (!isPurged(copy)) yield copy;
   } else if (user) yield await accounts.servedViewOf(user);
-  else yield* accounts.views(sought);
+  else yield* accounts.views(filter);
 }
 
 function isCurrent(request: FastifyRequest): boolean {
   return (request.params as { id?: string }).id === 'current';
 }
 
-async function shown(accounts: Accounts, account: string): Promise<DetailedUser> {
+async function loadUserDetails(accounts: Accounts, account: string): Promise<DetailedUser> {
   const { view, record } = await accounts.administration.user(account);
   return detailedUser(record, view, accounts);
 }

@@ -1,4 +1,4 @@
-/** /api/pages */
+/** Routes for Galaxy Pages and their revisions: /api/pages. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { page } from '../../data/histories/query.js';
@@ -71,7 +71,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
     const report = invocation && !rest.content ? reportPage(invocations.get(view, invocation)) : undefined;
     const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
     const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
-    return pageDetails(view, await pages.create(account, plain(given), plain(text) as PageText));
+    return pageDetails(view, await pages.create(account, omitNullish(given), omitNullish(text) as PageText));
   });
 
   app.get('/api/pages/:id', async (request) => {
@@ -84,8 +84,8 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
     const page = pages.get(view, entityIdParam(request.params));
     const { content, content_format, edit_source: source, ...change } = parse(updateBody, request.body);
     const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
-    const text = content == null ? undefined : (plain({ text: content, format, source }) as PageText);
-    return pageDetails(view, await pages.update(account, page.record.id, plain(change), text));
+    const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as PageText);
+    return pageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
   });
 
   for (const [method, path, deleted] of [
@@ -124,8 +124,8 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
   });
 };
 
-/** Without what was not said; clients send null for it. */
-function plain<T extends object>(given: T): { [K in keyof T]: Exclude<T[K], null> } {
-  const said = Object.entries(given).filter(([, value]) => value !== null && value !== undefined);
-  return Object.fromEntries(said) as { [K in keyof T]: Exclude<T[K], null> };
+/** Removes null and undefined fields. Clients send null for fields that they do not set. */
+function omitNullish<T extends object>(given: T): { [K in keyof T]: Exclude<T[K], null> } {
+  const entries = Object.entries(given).filter(([, value]) => value !== null && value !== undefined);
+  return Object.fromEntries(entries) as { [K in keyof T]: Exclude<T[K], null> };
 }

@@ -15,26 +15,27 @@ const listQuery = z.object({ dataset_id: entityId.optional(), embeddable: flag.d
 const oneQuery = z.object({ history_id: entityId.optional() });
 const showQuery = z.object({ dataset_id: entityId.optional() });
 
-/** So many of a history are offered, the newest first: the client lets choose among them. */
+/** Maximum number of a history's datasets, newest first, that are offered for a visualisation. */
 const DATASETS_MAX = 500;
 
 type Uses = 'histories' | 'datasets' | 'visualizations' | 'tables';
 
 export const pluginRoutes: Routes<Uses> = (app, deps) => {
   const { visualizations, datasets, histories } = deps;
-  const answer = (plugin: Parameters<typeof pluginAnswer>[0]) => pluginAnswer(plugin, visualizations.logo(plugin.name));
+  const serialize = (plugin: Parameters<typeof pluginAnswer>[0]) =>
+    pluginAnswer(plugin, visualizations.logo(plugin.name));
 
   app.get('/api/plugins', async (request): Promise<PluginAnswer[]> => {
     const query = parse(listQuery, request.query);
     const facts = query.dataset_id && (await datasetOf(deps, request, query.dataset_id)).facts;
     const all = !facts ? visualizations.list() : isReadable(facts) ? visualizations.for(facts.extension) : [];
-    return all.filter(({ embeddable }) => embeddable || !query.embeddable).map(answer);
+    return all.filter(({ embeddable }) => embeddable || !query.embeddable).map(serialize);
   });
 
   app.get('/api/plugins/:name', async (request) => {
     const plugin = pluginOf(deps, request);
     const { history_id: history } = parse(oneQuery, request.query);
-    if (history === undefined) return answer(plugin);
+    if (history === undefined) return serialize(plugin);
     const { view } = requireHistory(request);
     await histories.catchUp(view, [histories.own(view, history)]);
     const { items } = datasets.list(view, history, {
@@ -52,7 +53,7 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/plugins/visualizations/:name/show', (request, reply) =>
     inFrame(reply, async () => {
-      const plugin = answer(pluginOf(deps, request));
+      const plugin = serialize(pluginOf(deps, request));
       const { dataset_id: id } = parse(showQuery, request.query);
       if (id === undefined) {
         return sendVisualization(reply, plugin, { id: null, title: plugin.html, config: {} });
@@ -65,7 +66,7 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
   );
 };
 
-/** Not what is not fetched yet, failed, or stays at another node: there is nothing that could be shown. */
+/** Whether the dataset has content to visualise: it is finished, not purged and not linked on another node. */
 function isReadable({ state, purged, staysAt }: DatasetFacts): boolean {
   return (state === 'ok' || state === 'failed_metadata') && !purged && staysAt === undefined;
 }

@@ -1,8 +1,7 @@
 /**
- * The page around a visualisation: its script, its style, and what it is to show. Galaxy's client frames it.
- *
- * The script is Galaxy's; what it shows is foreign. So only scripts of this server run in the page: a table or a tree with
- * HTML in its names stays a table or a tree, whatever the visualisation makes of them.
+ * Renders the page that hosts a visualisation plugin, which Galaxy's client shows in a frame.
+ * The displayed data is untrusted, so the page's policy allows only scripts from this server. HTML inside a dataset
+ * therefore cannot run, however the plugin renders it.
  */
 import { posix } from 'node:path';
 import type { FastifyReply } from 'fastify';
@@ -16,15 +15,15 @@ import { type PluginAnswer, pluginFiles } from '../serializers/plugin.js';
 
 export interface Shown {
   title: string;
-  /** The id of a saved one. */
+  /** Id of the saved visualisation, or null if it is unsaved. */
   id: string | null;
   config: JsonObject;
 }
 
 const DIRECTIVES = {
-  // Some visualisations compile the validators of their own settings.
+  // `unsafe-eval` is needed because some visualisations compile validators for their settings.
   'script-src': "'self' 'unsafe-eval'",
-  // Pictures of buttons: as in Galaxy, the visualisations say where these are.
+  // Allow images from any origin, because plugins choose where to load their button icons from, as in Galaxy.
   'img-src': '* data: blob:',
   'font-src': '* data:',
   'worker-src': "'self' blob:",
@@ -34,7 +33,7 @@ const OPEN = contentPolicy({ ...DIRECTIVES, 'connect-src': '* data: blob:' });
 const CLOSED = contentPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
 const SANITIZER = '<script src="/static/galaxy-node/sanitize.js"></script>';
 
-/** "Cluster Data" runs a tool that needs R and is not among the bundled ones: whoever clicked would only read that it failed. */
+/** CSS selectors to hide, by plugin. The heatmap's "Cluster Data" button needs an R tool that is not bundled. */
 const HIDDEN: Readonly<Record<string, string>> = { heatmap: '#app .h-screen > button.absolute' };
 
 export function sendVisualization(reply: FastifyReply, plugin: PluginAnswer, shown: Shown): FastifyReply {
@@ -63,7 +62,7 @@ export function sendVisualization(reply: FastifyReply, plugin: PluginAnswer, sho
   );
 }
 
-/** What goes wrong is told in words: a frame shows nobody JSON. */
+/** Runs `work` and renders domain errors as an HTML page, because a JSON error is unreadable in a frame. */
 export function inFrame(reply: FastifyReply, work: () => Promise<FastifyReply> | FastifyReply): Promise<FastifyReply> {
   return Promise.resolve()
     .then(work)
@@ -84,7 +83,9 @@ function sendProblem(reply: FastifyReply, status: number, message: string): Fast
   );
 }
 
-/** Some run the script of another package, and name it by a path from their own folder. */
+/**
+ * Returns the URL of a plugin's file. The path is normalised, because some plugins refer to another plugin's script.
+ */
 function fileOf(name: string, path: string): string {
   return escapeHtml(posix.normalize(`/${pluginFiles(name)}/${path}`));
 }

@@ -1,4 +1,4 @@
-/** /api/visualizations: what users saved of their visualisations, the page that shows one, and the form of its attributes. */
+/** Routes for saved visualisations: /api/visualizations, the display page and the attributes form. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -35,7 +35,7 @@ const listQuery = z.object({
 
 const title = z.string().overwrite(originalText).max(1024);
 const build = z.string().max(255);
-/** Some clients send it as text. */
+/** Schema of a visualisation's config: an object, or a JSON string as some clients send it. */
 const config = z.union([z.record(z.string(), z.unknown()), z.string().max(1_000_000).transform(readObject)]);
 const createBody = z.object({
   type: z.string().min(1).max(255),
@@ -68,7 +68,10 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
     return plugin && pluginAnswer(plugin, visualizations.logo(name));
   };
 
-  /** What somebody shows, as one's own. Errors: those of `ShownThings.readable`. */
+  /**
+   * Copies a readable visualisation into the caller's account and returns the new id.
+   * @throws the errors of `ShownThings.readable`
+   */
   const copy = async (request: FastifyRequest, account: string, original: string): Promise<string> => {
     const { view, record } = await saved.shown.readable(request.caller, original);
     const { type, genomeBuild, annotation, tags } = record;
@@ -80,7 +83,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
       ...(tags === undefined ? {} : { tags }),
     };
     const config = saved.get(view, record.id).revisions.at(-1)?.config ?? {};
-    // Sharing the copy would open whatever it names, so its author must not plant guessed ids of the importer's data.
+    // Reject references to the importer's private data: sharing the copy would expose any ids that the author planted.
     const own = requireAccount(request).view;
     const known = histories.items.visibleTo({ view, admin: false, request: request.id }, own);
     for (const id of referencesIn(JSON.stringify(config))) {
@@ -104,7 +107,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
     const { import_id: original } = parse(importQuery, request.query);
     if (original) return { id: await copy(request, account, original) };
     const body = parse(createBody, request.body);
-    const made = await saved.create(
+    const created = await saved.create(
       account,
       {
         type: body.type,
@@ -115,7 +118,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
       },
       (body.config ?? {}) as JsonObject,
     );
-    return { id: made.record.id };
+    return { id: created.record.id };
   });
 
   app.get('/api/visualizations/:id', async (request) => {
@@ -154,7 +157,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
   app.get('/plugins/visualizations/:name/saved', show);
   app.get('/visualization/saved', show);
 
-  // The client's page "Edit Attributes", which is older than Galaxy's API.
+  // Legacy routes behind the client's "Edit Attributes" page for visualisations.
   app.get('/visualization/edit', async (request) => {
     const caller = requireAccount(request);
     const { id } = await saved.shown.changeable(caller, parse(idQuery, request.query).id);
@@ -181,7 +184,7 @@ function editForm({ record }: SavedVisualization, view: AccountView): object {
         type: 'text',
         value: record.slug ?? '',
         optional: true,
-        help: 'Part of its address when it is shared: lower-case letters, digits and single hyphens.',
+        help: 'Used in the sharing link. Use lower-case letters, digits and single hyphens.',
       },
       {
         name: 'dbkey',
@@ -190,7 +193,7 @@ function editForm({ record }: SavedVisualization, view: AccountView): object {
         optional: true,
         value: record.genomeBuild ?? '?',
         options: genomeBuilds(view),
-        help: 'The genome that it shows.',
+        help: 'The genome build that this visualisation displays.',
       },
       { name: 'annotation', label: 'Annotation', type: 'text', optional: true, value: record.annotation ?? '' },
     ],

@@ -1,4 +1,4 @@
-/** The page behind "Extract Workflow" in the menu of a history, which the client leaves to the server. Pure. */
+/** Renders the server-side page for "Extract Workflow" in the history menu. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { formPage } from '../http/form-page.js';
 import type { ExtractionJob } from '../serializers/extraction.js';
@@ -6,7 +6,7 @@ import type { ExtractionJob } from '../serializers/extraction.js';
 export interface ExtractionPage {
   history: { id: string; name: string };
   jobs: readonly ExtractionJob[];
-  /** There are more than these. */
+  /** Whether `jobs` was truncated. */
   isCut: boolean;
   message?: string;
 }
@@ -14,15 +14,15 @@ export interface ExtractionPage {
 export function extractionPage({ history, jobs, isCut, message }: ExtractionPage): string {
   const steps = jobs.filter(({ step_type: type }) => type === 'tool').map(toolRow);
   const inputs = jobs.filter(({ step_type: type }) => type !== 'tool').flatMap(inputRows);
-  const list = (rows: string[], nothing: string) => `<ul>${rows.join('\n') || `<li>${nothing}</li>`}</ul>`;
+  const list = (rows: string[], emptyText: string) => `<ul>${rows.join('\n') || `<li>${emptyText}</li>`}</ul>`;
   return formPage(
     'Extract a workflow',
     `${message === undefined ? '' : `<p role="alert">${escapeHtml(message)}</p>`}
-<p>Each tool that was run in the history "${escapeHtml(history.name)}" can be a step, and the data that was there before an input.</p>
+<p>Select the datasets in the history "${escapeHtml(history.name)}" to use as workflow inputs, and the tool runs to use as steps.</p>
 <form method="post" action="/workflow/build_from_current_history">
 <input type="hidden" name="history_id" value="${escapeHtml(history.id)}">
 <p><label>Name <input type="text" name="workflow_name" size="60" maxlength="1024" required value="${escapeHtml(`Workflow constructed from history '${history.name}'`)}"></label></p>
-<fieldset><legend>Inputs</legend>${list(inputs, 'No data was there before.')}</fieldset>
+<fieldset><legend>Inputs</legend>${list(inputs, 'This history has no input datasets.')}</fieldset>
 <fieldset><legend>Steps</legend>${list(steps, 'No tool was run in this history.')}</fieldset>
 ${isCut ? `<p>Only the first ${jobs.length} are shown.</p>` : ''}
 <p><button type="submit">Create the workflow</button></p>
@@ -40,10 +40,10 @@ function toolRow(job: ExtractionJob): string {
     tool_version_warning: warning,
   } = job;
   const [field, value] = mapped ? ['implicit_collection_jobs_ids', mapped] : ['job_ids', id ?? ''];
-  const made = (job.outputs ?? []).map(({ hid, name: output }) => `${hid}: ${output}`).join(', ');
+  const outputs = (job.outputs ?? []).map(({ hid, name: output }) => `${hid}: ${output}`).join(', ');
   const state = invalid ? ' disabled' : checked ? ' checked' : '';
   const notes = [invalid ? 'this tool is not installed here' : undefined, warning ?? undefined].filter(Boolean);
-  const text = `${name ?? job.tool_id ?? ''} → ${made}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
+  const text = `${name ?? job.tool_id ?? ''} → ${outputs}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   return `<li><label><input type="checkbox" name="${field}" value="${escapeHtml(value)}"${state}> ${escapeHtml(text)}</label></li>`;
 }
 

@@ -1,4 +1,6 @@
-/** Invocations as files: an archive with what they read and made, a Research Object Crate, a BioCompute Object. */
+/**
+ * Exports invocations as archives with their data, as RO-Crates or as BioCompute Objects, and imports such archives.
+ */
 
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -50,17 +52,17 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
 
   app.post('/api/invocations/from_store', async (request, reply) => {
     const caller = requireAccount(request);
-    const said = parse(fromStoreBody, request.body);
-    const history = await histories.target(caller.view, said.history_id);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
-    const made = await invocations.importStore(caller.account, history.id, store, {
-      ...{ node: deps.identity.peerId, discarded: said.discarded_data ?? undefined },
+    const input = parse(fromStoreBody, request.body);
+    const history = await histories.target(caller.view, input.history_id);
+    const store = await storeNamed(deps, caller, input, closedSignal(reply), shareOf(request));
+    const imported = await invocations.importStore(caller.account, history.id, store, {
+      ...{ node: deps.identity.peerId, discarded: input.discarded_data ?? undefined },
       keep: (view, definition) => workflows.kept(view, definition),
     });
-    return made.map(({ id }) => {
+    return imported.map(({ id }) => {
       const invocation = invocations.get(caller.view, id);
-      return said.view === 'element' || said.step_details
-        ? invocationDetails(invocation, deps.jobs, { withJobs: said.step_details ?? false })
+      return input.view === 'element' || input.step_details
+        ? invocationDetails(invocation, deps.jobs, { withJobs: input.step_details ?? false })
         : invocationSummary(invocation.view, invocation.record);
     });
   });
@@ -68,9 +70,9 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
   app.post('/api/invocations/:invocation/prepare_store_download', async (request) => {
     const { view } = requireAccount(request);
     const { record } = invocations.get(view, entityIdParam(request.params, 'invocation'));
-    const said = parse(body, request.body ?? {});
-    const format = FORMATS[said.model_store_format ?? 'tar.gz'];
-    return prepared(exportName({ of: 'invocation', invocation: record.id, format, ...exportOptions(said) }));
+    const input = parse(body, request.body ?? {});
+    const format = FORMATS[input.model_store_format ?? 'tar.gz'];
+    return prepared(exportName({ of: 'invocation', invocation: record.id, format, ...exportOptions(input) }));
   });
 
   app.post('/api/invocations/:invocation/write_store', async (request) => {
@@ -79,7 +81,10 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
   });
 };
 
-/** Errors: `invocations/not-found`. */
+/**
+ * Sends an invocation export in the requested format.
+ * @throws `invocations/not-found`
+ */
 export async function sendInvocation(
   deps: Pick<ApiDeps, InvocationArchiveUses>,
   reply: FastifyReply,
@@ -96,21 +101,21 @@ export async function sendInvocation(
   }
   await reserveExport(reply, view, record.history);
   const withFiles = new Set<string>();
-  const items = thingsIn(invocation).flatMap((thing) => {
-    if (view.get(thing.kind, thing.id) === undefined) return [];
-    const item = thing.kind === 'dataset' ? datasets.get(view, thing.id) : collections.get(view, thing.id);
-    if (isWanted(item, thing, wanted)) withFiles.add(item.id);
+  const items = thingsIn(invocation).flatMap((ref) => {
+    if (view.get(ref.kind, ref.id) === undefined) return [];
+    const item = ref.kind === 'dataset' ? datasets.get(view, ref.id) : collections.get(view, ref.id);
+    if (isWanted(item, ref, wanted)) withFiles.add(item.id);
     return [item];
   });
   items.sort((a, b) => a.hid - b.hid);
   const options = { ...wanted, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
-  const things = await new Slices('exporting an invocation').run(
+  const dataMembers = await new Slices('exporting an invocation').run(
     historyMemberSteps(view, history, items, facts, options, runLines(invocation)),
   );
   const [workflow, format2] = workflowMembers(invocation);
-  const members = [...things, format2];
+  const members = [...dataMembers, format2];
   if (format !== 'zip') {
     return sendStore(deps, reply, view, { name: definition.name, format, members: [...members, workflow] });
   }
@@ -118,7 +123,7 @@ export async function sendInvocation(
   const root = crateRoot(deps, view, {
     name: `Run of ${definition.name}`,
     description:
-      definition.annotation || `A run of the Galaxy workflow "${definition.name}", with what it read and made`,
+      definition.annotation || `A run of the Galaxy workflow "${definition.name}", with its inputs and outputs`,
     license: typeof license === 'string' ? license : undefined,
   });
   const crate = new Crate(root, members, datasetDescriber(deps, view));

@@ -1,4 +1,4 @@
-/** What a user tells the administrator about an invocation that went wrong. */
+/** Route that e-mails a user's error report about a workflow invocation to the administrator. */
 import { z } from 'zod';
 import { invocationReport } from '../../workflows/invocations/error-report.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
@@ -7,7 +7,7 @@ import type { Routes } from '../http/context.js';
 import { entityIdParam, parse } from '../http/validation.js';
 
 const body = z.object({ message: z.string().max(16_384).nullish() });
-const REPORT_LIFE_MS = 7 * 24 * 3_600_000;
+const REPORT_LIFETIME_MS = 7 * 24 * 3_600_000;
 
 export const invocationReportRoutes: Routes<'invocations' | 'options' | 'mail' | 'clock' | 'siteUrl'> = (app, deps) => {
   const { invocations, options, mail, clock, siteUrl } = deps;
@@ -20,7 +20,7 @@ export const invocationReportRoutes: Routes<'invocations' | 'options' | 'mail' |
     if (!mail.isOn || to === null) throw invocationErrors('no-reports');
     const report = invocationReport(invocation, { message: message ?? '', url: siteUrl() });
     const replyTo = view.get('account', view.account)?.email;
-    const until = clock.now() + REPORT_LIFE_MS;
+    const until = clock.now() + REPORT_LIFETIME_MS;
     await mail.send({ id: `report-${invocation.record.id}`, to, until, ...(replyTo ? { replyTo } : {}), ...report });
     return reply.code(204).send();
   });

@@ -1,4 +1,4 @@
-/** POST /api/workflows/{id}/invocations: from what clients send to invocations that can run. */
+/** Validates POST /api/workflows/{id}/invocations and converts it into runnable invocations. */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -64,60 +64,59 @@ export type RequestUses =
 
 export interface AskedInvocations {
   invocations: NewInvocation[];
-  /** What has to be in the caller's log before. */
+  /** Log entries that must be written to the caller's account before the invocations. */
   drafts: Draft[];
   isBatch: boolean;
 }
 
-/** Nothing is written but new histories, and copies of inputs from other histories. */
+/** Validates a run request and prepares its invocations. Creates histories and input data, but not the invocations. */
 export async function askedInvocations(
   deps: Pick<ApiDeps, RequestUses>,
   request: FastifyRequest,
   id: string,
 ): Promise<AskedInvocations> {
   const caller = requireAccount(request);
-  const asked = parse(body, request.body);
+  const payload = parse(body, request.body);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { versions } = deps.workflows.get(view, record.id);
-  const isVersion = asked.version == null && versions.some((one) => one.id === id);
-  const version = isVersion ? id : versions.at(asked.version ?? -1)?.id;
-  if (version === undefined)
-    throw apiErrors('not-found', { what: 'version of that workflow', id: String(asked.version) });
+  const isVersion = payload.version == null && versions.some((one) => one.id === id);
+  const version = isVersion ? id : versions.at(payload.version ?? -1)?.id;
+  if (version === undefined) throw apiErrors('not-found', { what: 'workflow version', id: String(payload.version) });
   const definition = definitionOf(view, version);
   await seekTools(deps, request, toolsIn(definition));
-  const runs = runsIn(asked, definition);
-  if (!asked.batch && runs.length !== 1) {
+  const runs = runsIn(payload, definition);
+  if (!payload.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
   }
-  requireTools(deps, caller.view, definition, asked.require_exact_tool_versions ?? true);
-  const replacements = replacementsIn(asked);
-  const isTold = wantsNotice(asked);
-  // Nothing is made of any of them before all have been looked at.
+  requireTools(deps, caller.view, definition, payload.require_exact_tool_versions ?? true);
+  const replacements = replacementsIn(payload);
+  const isTold = wantsNotice(payload);
+  // Validate all runs before creating anything for any of them.
   const context = toolContext(caller.view, '', deps);
   for (const run of runs) {
-    await requireThings(deps, caller, definition, run);
+    await checkDataInputs(deps, caller, definition, run);
     checkParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
       inputs: run.inputs,
-      isCorrected: asked.allow_tool_state_corrections ?? false,
+      isCorrected: payload.allow_tool_state_corrections ?? false,
     });
   }
   const complete = runs.map((run) => withDefaultData(definition, run));
   await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
-    const history = await historyFor(deps, caller, asked, record.name, run);
+    const history = await historyFor(deps, caller, payload, record.name, run);
     const invocation: NewInvocation = {
       workflow: record.id,
       history,
       replacements,
-      // The caller keeps the version that she runs of somebody else's workflow.
+      // When running another user's workflow, the caller stores a copy of that version.
       version: view.account === caller.account ? version : derivedId(caller.account, version),
-      ...(await dataFor(deps, request, definition, run, {
+      ...(await resolveRunData(deps, request, definition, run, {
         history,
         isCopied: !('no_add_to_history' in (request.body as object)),
       })),
-      useCached: asked.use_cached_job ?? false,
-      isCorrected: asked.allow_tool_state_corrections ?? false,
+      useCached: payload.use_cached_job ?? false,
+      isCorrected: payload.allow_tool_state_corrections ?? false,
       isTidy: wantsTidying(definition),
       isTold,
     };
@@ -127,43 +126,43 @@ export async function askedInvocations(
   return {
     invocations,
     drafts: foreignVersion(caller, view, version, record.id, definition),
-    isBatch: asked.batch ?? false,
+    isBatch: payload.batch ?? false,
   };
 }
 
-function runsIn(asked: Body, definition: WorkflowDefinition): RequestedRun[] {
-  if (asked.parameters && asked.step_parameters) {
-    throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be specified beside parameters' });
+function runsIn(payload: Body, definition: WorkflowDefinition): RequestedRun[] {
+  if (payload.parameters && payload.step_parameters) {
+    throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be combined with parameters' });
   }
-  if (asked.inputs && asked.ds_map && Object.keys(asked.ds_map).length > 0) {
-    throw apiErrors('bad-parameter', { parameter: 'ds_map', reason: 'cannot be specified beside inputs' });
+  if (payload.inputs && payload.ds_map && Object.keys(payload.ds_map).length > 0) {
+    throw apiErrors('bad-parameter', { parameter: 'ds_map', reason: 'cannot be combined with inputs' });
   }
-  if (asked.effective_outputs) {
-    throw apiErrors('bad-parameter', { parameter: 'effective_outputs', reason: 'cannot be declared in this way' });
+  if (payload.effective_outputs) {
+    throw apiErrors('bad-parameter', { parameter: 'effective_outputs', reason: 'is not supported' });
   }
-  if (asked.scheduler) {
+  if (payload.scheduler) {
     throw apiErrors('bad-parameter', {
       parameter: 'scheduler',
-      reason: `names "${asked.scheduler}", which is unknown`,
+      reason: `"${payload.scheduler}" is unknown`,
     });
   }
   return requestedRuns(definition, {
-    inputs: (asked.inputs ?? asked.ds_map ?? {}) as JsonObject,
-    inputsBy: asked.inputs_by || undefined,
-    parameters: (asked.parameters ?? asked.step_parameters ?? {}) as JsonObject,
-    isNormalized: asked.parameters_normalized ?? false,
+    inputs: (payload.inputs ?? payload.ds_map ?? {}) as JsonObject,
+    inputsBy: payload.inputs_by || undefined,
+    parameters: (payload.parameters ?? payload.step_parameters ?? {}) as JsonObject,
+    isNormalized: payload.parameters_normalized ?? false,
   });
 }
 
-/** Whether the caller is told when it has ended. */
+/** Whether `on_complete` requests a notification. Throws for any other action. */
 function wantsNotice({ on_complete: actions }: Body): boolean {
   const names = (actions ?? []).flatMap((action) => Object.keys(action));
   for (const name of names) {
     if (name === 'send_notification') continue;
     const reason =
       name === 'export_to_file_source'
-        ? 'cannot write to a file source: none here takes files. Export the invocation from its page when it has ended'
-        : `names "${name.slice(0, 100)}", which is unknown: possible is send_notification`;
+        ? 'cannot export to a file source, because all file sources are read-only. Export the invocation from its page when it has finished'
+        : `contains the unknown action "${name.slice(0, 100)}"; only send_notification is supported`;
     throw apiErrors('bad-parameter', { parameter: 'on_complete', reason });
   }
   return names.length > 0;
@@ -175,15 +174,16 @@ function replacementsIn({ replacement_params: given }: Body): Record<string, str
   if (wrong) {
     throw apiErrors('bad-parameter', {
       parameter: `The replacement parameter "${wrong[0]}"`,
-      reason: 'must be a text',
+      reason: 'must be a string',
     });
   }
   return Object.fromEntries(entries) as Record<string, string>;
 }
 
 /**
- * As in Galaxy only a tool that is named by its whole address, which has the version in it, can be wanted exactly: another
- * version of one with a short id does. Errors: `invocations/tools-missing`, with all of them.
+ * Checks that the workflow's tools are installed. As in Galaxy, `isExact` applies only to full Tool Shed ids; any
+ * version satisfies a short id.
+ * @throws `invocations/tools-missing`, listing all missing tools
  */
 function requireTools(
   { toolbox }: Pick<ApiDeps, 'toolbox'>,
@@ -192,9 +192,9 @@ function requireTools(
   isExact: boolean,
 ): void {
   const missing = new Map<string, string>();
-  const look = ({ steps }: WorkflowDefinition) => {
+  const visit = ({ steps }: WorkflowDefinition) => {
     for (const { tool, subworkflow } of steps) {
-      if (subworkflow) look(subworkflow);
+      if (subworkflow) visit(subworkflow);
       if (tool === undefined) continue;
       const found = toolOf(toolbox, view, tool);
       const address = isExact ? toolAddress(tool.id) : undefined;
@@ -203,7 +203,7 @@ function requireTools(
         missing.set(isExact ? `${tool.id} (version ${tool.version})` : tool.id, tool.id);
     }
   };
-  look(definition);
+  visit(definition);
   if (missing.size === 0) return;
   const tools = [...missing.keys()].join(', ');
   throw invocationErrors('tools-missing', { tools, install: installHint(missing.values()) });
@@ -212,13 +212,13 @@ function requireTools(
 async function historyFor(
   { histories }: Pick<ApiDeps, 'histories'>,
   { account, view }: { account: string; view: AccountView },
-  asked: Body,
+  payload: Body,
   workflow: string,
   { chosen }: RequestedRun,
 ): Promise<string> {
-  const { history, history_id: id, new_history_name: name } = asked;
+  const { history, history_id: id, new_history_name: name } = payload;
   if ([history, id, name].filter((one) => one != null).length > 1) {
-    const reason = 'is said in several ways: give one of history, history_id and new_history_name';
+    const reason = 'is specified more than once: send only one of history, history_id and new_history_name';
     throw apiErrors('bad-parameter', { parameter: 'The history', reason });
   }
   const existing = id || (history?.startsWith('hist_id=') ? history.slice('hist_id='.length) : undefined);
@@ -235,8 +235,8 @@ async function historyFor(
   return created.id;
 }
 
-/** Before anything is written: what stands for data must name some that is there, and of the right kind. */
-async function requireThings(
+/** Checks that each data input refers to an existing dataset or collection of the right kind. */
+async function checkDataInputs(
   deps: Pick<ApiDeps, 'histories'>,
   caller: ReturnType<typeof requireAccount>,
   { steps }: WorkflowDefinition,
@@ -248,19 +248,19 @@ async function requireThings(
     const parameter = `The input ${step?.label ?? Number(index) + 1}`;
     const remote = remoteInput(value);
     if (remote?.class === 'File' && step?.type === 'data_collection_input') {
-      throw apiErrors('bad-parameter', { parameter, reason: 'takes a collection, and was given a file' });
+      throw apiErrors('bad-parameter', { parameter, reason: 'requires a collection, but a file was given' });
     }
     if (remote || libraryDataset(value) !== undefined) continue;
     const read = readReferences(value);
     if ('wrong' in read)
       throw apiErrors('bad-parameter', { parameter, reason: `cannot be read: ${read.wrong.replace(/\.$/, '')}` });
-    if (read.references.length > 1) throw apiErrors('bad-parameter', { parameter, reason: 'takes one dataset' });
+    if (read.references.length > 1) throw apiErrors('bad-parameter', { parameter, reason: 'accepts only one dataset' });
     for (const { src, id } of read.references) {
       const reason = wrongKind(caller.view, { src, id: parse(entityId, id) }, step?.type);
       if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
       const holder = src === 'hdca' ? undefined : await deps.histories.holderOf(caller, id);
-      const isThere = src === 'hdca' ? caller.view.get('collection', id) : holder?.get('dataset', id);
-      if (!isThere) {
+      const exists = src === 'hdca' ? caller.view.get('collection', id) : holder?.get('dataset', id);
+      if (!exists) {
         const what = `${src === 'hdca' ? 'collection' : 'dataset'} for ${parameter.replace('The', 'the')}`;
         throw invocationErrors('not-found', { what, id });
       }
@@ -268,26 +268,28 @@ async function requireThings(
   }
 }
 
-/** A dataset that is called a collection, or the reverse, or a dataset where a collection is wanted. */
+/** Returns an error text if `src` mislabels the item, or if a dataset is given for a collection input. */
 function wrongKind(
   view: AccountView,
   { src, id }: { src: string; id: string },
   type: WorkflowDefinition['steps'][number]['type'] | undefined,
 ): string | undefined {
   if (src === 'hdca') {
-    return view.get('dataset', id) ? `names the dataset ${id} as a collection: its src is hda` : undefined;
+    return view.get('dataset', id) ? `refers to the dataset ${id} as a collection: set src to hda` : undefined;
   }
-  if (view.get('collection', id)) return `names the collection ${id} as a dataset: its src is hdca`;
-  return type === 'data_collection_input' && src === 'hda' ? 'takes a collection, and was given a dataset' : undefined;
+  if (view.get('collection', id)) return `refers to the collection ${id} as a dataset: set src to hdca`;
+  return type === 'data_collection_input' && src === 'hda'
+    ? 'requires a collection, but a dataset was given'
+    : undefined;
 }
 
-/** Refuses a bad address or datatype before anything has been fetched. */
+/** Validates the URLs and datatypes of remote inputs before anything is fetched. */
 async function checkRemoteData(
   deps: Pick<ApiDeps, RequestUses>,
   caller: ReturnType<typeof requireAccount>,
   runs: readonly RequestedRun[],
 ): Promise<void> {
-  // A batch repeats the workflow's default data for each run.
+  // Share one size budget across all runs, because a batch repeats the workflow's default data for each.
   const budget = new Budget('request', 'The data to fetch');
   for (const { inputs, parameters } of runs) {
     for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
@@ -299,8 +301,8 @@ async function checkRemoteData(
   }
 }
 
-/** The inputs and parameters of a run, with their data in its history. */
-async function dataFor(
+/** Resolves a run's inputs and parameters, copying or fetching their data into the target history. */
+async function resolveRunData(
   deps: Pick<ApiDeps, RequestUses>,
   request: FastifyRequest,
   { steps }: WorkflowDefinition,
@@ -311,13 +313,13 @@ async function dataFor(
   const inputs: NewInvocation['inputs'] = {};
   for (const [index, value] of Object.entries(run.inputs)) {
     const isValue = steps[Number(index)]?.type === 'parameter_input' || value === null;
-    inputs[index] = isValue ? { kind: 'value', value } : await thingFor(deps, request, value, to);
+    inputs[index] = isValue ? { kind: 'value', value } : await resolveDataInput(deps, request, value, to);
     if (remoteInput(value)) fetched.push({ step: Number(index), data: inputs[index] });
   }
   const parameters = structuredClone(run.parameters);
   for (const [index, values] of Object.entries(parameters)) {
     for (const [path, value] of Object.entries(values)) {
-      const data = remoteInput(value) && (await thingFor(deps, request, value, to));
+      const data = remoteInput(value) && (await resolveDataInput(deps, request, value, to));
       if (data === undefined || data.kind === 'value') continue;
       values[path] = { src: data.kind === 'dataset' ? 'hda' : 'hdca', id: data.id };
       fetched.push({ step: Number(index), data });
@@ -326,8 +328,8 @@ async function dataFor(
   return { inputs, parameters, ...(fetched.length > 0 ? { fetched } : {}) };
 }
 
-/** One of another history is copied into that of the invocation, as in Galaxy. */
-async function thingFor(
+/** Resolves one data input. As in Galaxy, data from another history is copied into the invocation's history. */
+async function resolveDataInput(
   deps: Pick<ApiDeps, RequestUses>,
   request: FastifyRequest,
   value: JsonValue,
@@ -362,7 +364,7 @@ async function thingFor(
   };
 }
 
-/** A file or collection at addresses: `src: url`, or as landing requests and CWL have it (`class: File`). */
+/** Parses an input given by URL (`src: url` or CWL-style `class: File`). Returns undefined for other inputs. */
 function remoteInput(value: JsonValue): RemoteThing | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   if (value.src === 'url') return parse(remoteThing, { to_posix_lines: true, ...value, class: 'File' });
@@ -380,7 +382,7 @@ async function plannedFetch(
   return { items, collections };
 }
 
-/** Fetched by an upload; the steps that read it wait for that. */
+/** Starts an upload job for an input given by URL. Steps that use the input wait for that job. */
 async function startFetch(
   deps: Pick<ApiDeps, RequestUses>,
   caller: ReturnType<typeof requireAccount>,
@@ -388,9 +390,9 @@ async function startFetch(
   remote: RemoteThing,
 ): Promise<InvocationInput> {
   const { items, collections } = await plannedFetch(deps, caller, remote);
-  const made = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, new Map());
-  const [collection] = made.output_collections;
-  return collection ? { kind: 'collection', id: collection.id } : { kind: 'dataset', id: made.outputs[0]?.id ?? '' };
+  const upload = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, new Map());
+  const [collection] = upload.output_collections;
+  return collection ? { kind: 'collection', id: collection.id } : { kind: 'dataset', id: upload.outputs[0]?.id ?? '' };
 }
 
 function libraryDataset(value: JsonValue): string | undefined {

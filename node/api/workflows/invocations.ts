@@ -61,7 +61,7 @@ type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 's
 
 export const invocationRoutes: Routes<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
-  /** The caller's own, or anybody's for an administrator. */
+  /** Loads the invocation in the request path, if the caller may access it. */
   const found = async (request: FastifyRequest): Promise<Invocation> => {
     const id = entityIdParam(request.params, 'invocation');
     const view = await histories.items.invocationHolder(requireCaller(request), id);
@@ -71,7 +71,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/invocations', async (request, reply) => {
     const query = parse(listQuery, request.query);
-    // The client asks this of every job that it shows.
+    // Allow anonymous accounts, because the client makes this request for every job that it displays.
     const { total, answers } = await list(deps, requireSomebody(request), query);
     reply.header('total_matches', total);
     return answers;
@@ -92,8 +92,8 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     throw noStep(id);
   });
 
-  for (const word of ['invocations', 'usage']) {
-    app.post(`/api/workflows/:workflow/${word}`, async (request) => {
+  for (const segment of ['invocations', 'usage']) {
+    app.post(`/api/workflows/:workflow/${segment}`, async (request) => {
       const caller = requireAccount(request);
       const { workflow } = request.params as { workflow: string };
       const { drafts, invocations: wanted, isBatch } = await askedInvocations(deps, request, workflow);
@@ -104,7 +104,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
       return isBatch ? answers : answers[0];
     });
 
-    app.get(`/api/workflows/:workflow/${word}`, async (request, reply) => {
+    app.get(`/api/workflows/:workflow/${segment}`, async (request, reply) => {
       const { workflow } = request.params as { workflow: string };
       const { record } = await deps.workflows.readable(request.caller, workflow);
       const query = { ...parse(listQuery, request.query), workflow_id: record.id };
@@ -234,19 +234,19 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const { user_id: user, include_nested_invocations: nested } = query;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const all: { view: AccountView; record: InvocationRecord }[] = [];
-  const sought: Sought = {
+  const filter: Sought = {
     ownerOf: query.job_id || query.history_id,
     has: (tally) => (query.include_terminal === false ? tally.openInvocations : tally.invocations) > 0,
   };
-  for await (const view of viewsAsked(accounts, caller, user, sought)) {
-    const fits = fitting(invocations, view, query);
+  for await (const view of viewsAsked(accounts, caller, user, filter)) {
+    const fits = createFilter(invocations, view, query);
     for (const record of invocations.list(view, { nested: nested ?? true }))
       if (fits(record)) all.push({ view, record });
   }
   const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
   const at = (record: InvocationRecord) => (query.sort_by === 'update_time' ? lastChange(record) : record.createdAt);
   all.sort((a, b) => at(b.record) - at(a.record) || (a.record.id < b.record.id ? 1 : -1));
-  // As in Galaxy: newest first, unless an order was asked for and not that it be turned.
+  // As in Galaxy, the default is newest first, but an explicit `sort_by` is ascending unless `sort_desc` is set.
   if (isSorted && !query.sort_desc) all.reverse();
   const shown = page(all, query.offset ?? undefined, query.limit ?? undefined);
   const newestIn = new Map([...new Set(shown.map(({ view }) => view))].map((view) => [view, newestVersions(view)]));
@@ -259,7 +259,7 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   return { total: all.length, answers };
 }
 
-function fitting(
+function createFilter(
   invocations: ApiDeps['invocations'],
   view: AccountView,
   query: ListQuery,
@@ -271,7 +271,7 @@ function fitting(
     if (query.history_id && query.history_id !== record.history) return false;
     if (query.include_terminal === false && record.ended) return false;
     if (!query.job_id) return true;
-    // Its jobs are in its history, and younger.
+    // An invocation's jobs are in its history and are created after it, so other jobs can be ruled out cheaply.
     if (job === undefined || job.history !== record.history || job.createdAt < record.createdAt) return false;
     const invocation = invocations.get(view, record.id);
     return invocation.definition.steps.some((_, index) => jobsIn(invocation, index).includes(job.id));

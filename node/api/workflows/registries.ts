@@ -20,11 +20,11 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
     known().map(({ id, label, api, link }) => ({ id, label, api_url: api, link_url: link, doc: label })),
   );
 
-  const ask = async (url: string, reply: FastifyReply) => {
+  const fetchJson = async (url: string, reply: FastifyReply) => {
     await shareOf(reply.request).reserve('document');
     const text = await textAt(deps, url, closedSignal(reply), 'trs_server');
     await shareOf(reply.request).turn();
-    return jsonField(text, 'The registry’s answer');
+    return jsonField(text, 'The registry’s response');
   };
   const namedTool = (request: FastifyRequest) => {
     requireAccount(request);
@@ -37,7 +37,7 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   };
   const describeTool = async (request: FastifyRequest, reply: FastifyReply) => {
     const { api, tool } = namedTool(request);
-    return parse(registered, await ask(toolUrl({ api }, tool), reply));
+    return parse(registered, await fetchJson(toolUrl({ api }, tool), reply));
   };
 
   app.get('/api/trs_consume/:server/tools/:tool', describeTool);
@@ -46,12 +46,12 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
   });
   app.get('/api/trs_consume/:server/tools/:tool/versions/:version', async (request, reply) => {
     const { version } = parse(z.object({ version: z.string().max(255) }), request.params);
-    return parse(z.looseObject({}), await ask(versionUrl({ ...namedTool(request), version }), reply));
+    return parse(z.looseObject({}), await fetchJson(versionUrl({ ...namedTool(request), version }), reply));
   });
 
   app.get('/api/trs_search', async (request, reply) => {
     requireAccount(request);
     const { trs_server: server, query } = parse(search, request.query);
-    return parse(z.array(registered), await ask(searchUrl(registryOf(known(), server), query), reply));
+    return parse(z.array(registered), await fetchJson(searchUrl(registryOf(known(), server), query), reply));
   });
 };

@@ -1,4 +1,4 @@
-/** What Galaxy's editor asks while a workflow is drawn: the form and the connections of one step. */
+/** Routes with which Galaxy's workflow editor gets the form, inputs and outputs of a step. */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { definitionFor } from '../../workflows/from-editor.js';
@@ -34,7 +34,7 @@ export const workflowEditorRoutes: Routes<WorkflowUses> = (app, deps) => {
         type,
         label: undefined,
         connections: [],
-        // A tool's form reads both; the short forms of inputs are nested.
+        // Tool steps accept both flat and nested state. Other steps need their flat keys nested first.
         state: type === 'tool' ? given : inputState(type, nested(given)),
         ...(type === 'tool'
           ? {
@@ -65,7 +65,7 @@ export const workflowEditorRoutes: Routes<WorkflowUses> = (app, deps) => {
     };
   });
 
-  // Galaxy guesses by a model that was trained on its own users; there is none here.
+  // Galaxy predicts tools with a model trained on its usage data. This node has no such model.
   app.post('/api/workflows/get_tool_predictions', async (request) => {
     const { tool_sequence: current } = parse(z.looseObject({ tool_sequence: z.unknown().optional() }), request.body);
     return { current_tool: current ?? '', predicted_data: null };

@@ -1,4 +1,4 @@
-/** A workflow out of what was done: by numbers in a history, by ids, and by the page that the client opens. */
+/** Routes that extract a workflow from a history: by item numbers, by ids, or through the "Extract Workflow" page. */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -19,9 +19,9 @@ import { extractedPage, extractionPage } from './extraction-page.js';
 
 type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox';
 
-/** Steps of one workflow. */
+/** Maximum number of steps in an extracted workflow. */
 const STEPS_MAX = 3000;
-/** A long history shows its first. */
+/** Maximum number of jobs and inputs listed on the extraction page. */
 const SHOWN_MAX = 1000;
 
 const name = z.string().trim().min(1).max(1024);
@@ -73,12 +73,15 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post('/api/workflows/extract', async (request) => {
-    const wish = parse(byIds, request.body);
+    const selection = parse(byIds, request.body);
     const { record } = await extract(deps, request, {
-      name: wish.workflow_name,
-      jobs: wish.job_ids ?? [],
-      mapped: wish.implicit_collection_jobs_ids ?? [],
-      inputs: [...named(wish.hda_ids, wish.dataset_names), ...named(wish.hdca_ids, wish.dataset_collection_names)],
+      name: selection.workflow_name,
+      jobs: selection.job_ids ?? [],
+      mapped: selection.implicit_collection_jobs_ids ?? [],
+      inputs: [
+        ...named(selection.hda_ids, selection.dataset_names),
+        ...named(selection.hdca_ids, selection.dataset_collection_names),
+      ],
     });
     return { id: record.id };
   });
@@ -87,25 +90,26 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
     const { view } = requireAccount(request);
     const { history_id: id } = parse(z.object({ history_id: entityId.optional() }), request.query);
     const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
-    return sendFormPage(reply, await shown(deps, view, history));
+    return sendFormPage(reply, await renderPage(deps, view, history));
   });
 
   app.post('/workflow/build_from_current_history', async (request, reply) => {
     const { view } = requireAccount(request);
-    const wish = parse(form, request.body);
-    const history = histories.own(view, wish.history_id);
-    const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = wish;
-    if (!wish.workflow_name) return sendFormPage(reply, await shown(deps, view, history, 'The workflow needs a name.'));
+    const selection = parse(form, request.body);
+    const history = histories.own(view, selection.history_id);
+    const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = selection;
+    if (!selection.workflow_name)
+      return sendFormPage(reply, await renderPage(deps, view, history, 'The workflow needs a name.'));
     if (jobs.length + mapped.length === 0) {
-      return sendFormPage(reply, await shown(deps, view, history, 'Choose at least one step.'));
+      return sendFormPage(reply, await renderPage(deps, view, history, 'Choose at least one step.'));
     }
     const chosen = (id: string): ChosenInput => {
-      const given = wish[`name|${id}`];
+      const given = selection[`name|${id}`];
       return { id, name: typeof given === 'string' ? given.trim().slice(0, 1024) : undefined };
     };
     const { record } = await extract(deps, request, {
-      ...{ name: wish.workflow_name, jobs, mapped },
-      inputs: [...wish.hda_ids, ...wish.hdca_ids].map(chosen),
+      ...{ name: selection.workflow_name, jobs, mapped },
+      inputs: [...selection.hda_ids, ...selection.hdca_ids].map(chosen),
     });
     return sendFormPage(reply, extractedPage(record));
   });
@@ -115,7 +119,7 @@ export async function extractByNumbers(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   history: string,
-  wish: z.output<typeof byNumbers>,
+  selection: z.output<typeof byNumbers>,
 ): Promise<Workflow> {
   const { datasets, collections } = requireAccount(request).view.items(history);
   const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
@@ -123,37 +127,40 @@ export async function extractByNumbers(
     return hids.map((hid) => {
       const id = known.get(hid);
       if (id !== undefined) return id;
-      const reason = 'is not in this history, or is no collection where one is wanted';
-      throw apiErrors('bad-parameter', { parameter: `Number ${hid}`, reason });
+      const reason = 'is not in this history, or is not a collection where one is required';
+      throw apiErrors('bad-parameter', { parameter: `History item ${hid}`, reason });
     });
   };
   const inputs = [
-    ...named(numbered(wish.dataset_hids ?? [], [...collections, ...datasets]), wish.dataset_names),
-    ...named(numbered(wish.dataset_collection_hids ?? [], collections), wish.dataset_collection_names),
+    ...named(numbered(selection.dataset_hids ?? [], [...collections, ...datasets]), selection.dataset_names),
+    ...named(numbered(selection.dataset_collection_hids ?? [], collections), selection.dataset_collection_names),
   ];
-  return extract(deps, request, { name: wish.workflow_name, jobs: wish.job_ids ?? [], mapped: [], inputs });
+  return extract(deps, request, { name: selection.workflow_name, jobs: selection.job_ids ?? [], mapped: [], inputs });
 }
 
-/** `mapped`: collections by which the jobs of one run are known. Errors: `api/not-found`, for what is not the caller's. */
+/**
+ * Creates a workflow from jobs and inputs. `mapped` has the ids of implicit collections, each standing for its jobs.
+ * @throws `api/not-found` for items that the caller does not own
+ */
 async function extract(
   deps: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
-  { jobs, mapped, ...wish }: Extraction & { mapped: readonly string[] },
+  { jobs, mapped, ...selection }: Extraction & { mapped: readonly string[] },
 ): Promise<Workflow> {
   const { account, view } = requireAccount(request);
   const absent = (what: string, id: string) => apiErrors('not-found', { what, id });
   for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);
-  for (const { id } of wish.inputs) {
+  for (const { id } of selection.inputs) {
     if ((view.get('dataset', id) ?? view.get('collection', id)) === undefined)
       throw absent('dataset or collection', id);
   }
   const first = mapped.map((id) => {
     const record = view.get('collection', id);
     const [job] = record ? jobsMaking(view, record) : [];
-    if (job === undefined) throw absent('run over a collection', id);
+    if (job === undefined) throw absent('implicit collection job group', id);
     return job;
   });
-  const definition = readWorkflow(extracted(view, { ...wish, jobs: [...jobs, ...first] }));
+  const definition = readWorkflow(extracted(view, { ...selection, jobs: [...jobs, ...first] }));
   return deps.workflows.create(account, { ...definition, uuid: deps.workflows.newUuid() });
 }
 
@@ -165,7 +172,7 @@ async function originsOf({ datasets }: Pick<ApiDeps, Uses>, view: AccountView, h
   return originsIn(view, await datasets.allItems(view, history));
 }
 
-async function shown(
+async function renderPage(
   deps: Pick<ApiDeps, Uses>,
   view: AccountView,
   history: { id: string; name: string },

@@ -1,4 +1,4 @@
-/** Ways to a new workflow: from a file, a text, a link, somebody else's, or with nothing in it yet. */
+/** Routes that create workflows: from a file, text, URL, registry or shared workflow, or empty. */
 
 import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
@@ -30,7 +30,7 @@ import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
 
 type Uses = WorkflowUses | 'uploads';
 
-const WAYS = [
+const SOURCE_FIELDS = [
   'archive_source',
   'archive_file',
   'from_path',
@@ -40,7 +40,7 @@ const WAYS = [
 ] as const;
 const FETCH_MS = 60_000;
 
-const marks = z.looseObject({
+const importFlags = z.looseObject({
   publish: flag.nullish(),
   importable: flag.nullish(),
   hidden: flag.nullish(),
@@ -65,13 +65,13 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
     const form =
       request.body || request.isMultipart() ? await readForm(request, deps.uploads) : { fields: {}, files: new Map() };
     try {
-      return await make(deps, request, form, closedSignal(reply));
+      return await createFromRequest(deps, request, form, closedSignal(reply));
     } finally {
       await releaseAll(form.files.values());
     }
   });
 
-  // As older clients and BioBlend send a file's content.
+  // Legacy route with which older clients and BioBlend upload a workflow file's content.
   app.post('/api/workflows/upload', async (request) => {
     const body = parse(z.looseObject({ workflow: z.unknown() }), request.body);
     return summary(request, await add(deps, request, jsonField(body.workflow, 'workflow'), body));
@@ -81,7 +81,7 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
     return summary(request, await copy(deps, request, id));
   });
 
-  // The link "Import" of a shared workflow.
+  // Backs the "Import" link of a shared workflow.
   app.get('/workflow/imp', async (request, reply) => {
     const { id } = parse(z.object({ id: entityId }), request.query);
     await copy(deps, request, id);
@@ -98,68 +98,83 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
   });
 };
 
-async function make(
+async function createFromRequest(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
   { fields, files }: FormBody,
   signal: AbortSignal,
 ) {
-  const ways = WAYS.filter((way) => fields[way] || files.has(way));
-  const [way] = ways;
-  if (way === undefined) {
-    throw apiErrors('missing-parameter', { parameter: 'workflow', advice: `Send one of ${WAYS.join(', ')}.` });
+  const sourceFields = SOURCE_FIELDS.filter((sourceField) => fields[sourceField] || files.has(sourceField));
+  const [sourceField] = sourceFields;
+  if (sourceField === undefined) {
+    throw apiErrors('missing-parameter', { parameter: 'workflow', advice: `Send one of ${SOURCE_FIELDS.join(', ')}.` });
   }
   // The client's import form has a field for a URL and one for a file, and the file wins.
-  if (ways.length > 1 && ways.join() !== 'archive_source,archive_file') {
-    throw apiErrors('bad-parameter', { parameter: ways.join(' and '), reason: 'cannot be combined: send one of them' });
+  if (sourceFields.length > 1 && sourceFields.join() !== 'archive_source,archive_file') {
+    throw apiErrors('bad-parameter', {
+      parameter: sourceFields.join(' and '),
+      reason: 'cannot be combined: send one of them',
+    });
   }
   const isFileUrl = typeof fields.archive_source === 'string' && fields.archive_source.startsWith('file://');
-  if (way === 'from_path' || isFileUrl) {
+  if (sourceField === 'from_path' || isFileUrl) {
     requireAdmin(request);
-    throw apiErrors('bad-parameter', { parameter: way, reason: 'names a file of the server: send it instead' });
+    throw apiErrors('bad-parameter', {
+      parameter: sourceField,
+      reason: 'cannot refer to a file on the server: upload the file instead',
+    });
   }
-  if (way === 'from_history_id') {
-    const { from_history_id: id, dataset_ids, dataset_collection_ids, ...wish } = fields;
+  if (sourceField === 'from_history_id') {
+    const { from_history_id: id, dataset_ids, dataset_collection_ids, ...params } = fields;
     const history = deps.histories.own(requireAccount(request).view, parse(entityId, id)).id;
-    // They are numbers in the history, whatever they are called here.
+    // Despite their names, `dataset_ids` and `dataset_collection_ids` hold history item numbers (hids).
     const numbers = { dataset_hids: dataset_ids, dataset_collection_hids: dataset_collection_ids };
-    return summary(request, await extractByNumbers(deps, request, history, parse(byNumbers, { ...wish, ...numbers })));
+    return summary(
+      request,
+      await extractByNumbers(deps, request, history, parse(byNumbers, { ...params, ...numbers })),
+    );
   }
-  if (way === 'shared_workflow_id') return summary(request, await copy(deps, request, parse(entityId, fields[way])));
-  if (way === 'workflow') {
+  if (sourceField === 'shared_workflow_id')
+    return summary(request, await copy(deps, request, parse(entityId, fields[sourceField])));
+  if (sourceField === 'workflow') {
     return summary(request, await add(deps, request, jsonField(fields.workflow, 'workflow'), fields));
   }
   const file = files.get('archive_file');
   workflowBudget().check('bytes', file?.size ?? 0);
   await shareOf(request).reserve('document');
-  if (file) return imported(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
+  if (file)
+    return buildImportResponse(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
   if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(BASE64)) {
     const text = Buffer.from(fields.archive_source.slice(BASE64.length), 'base64').toString('utf8');
-    return imported(deps, request, await add(deps, request, text, fields));
+    return buildImportResponse(deps, request, await add(deps, request, text, fields));
   }
   const url = parse(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
-    const { text, source } = await registeredText(deps, parse(registered, fields), signal);
-    return imported(deps, request, await add(deps, request, text, { ...fields, source }));
+    const { text, source } = await fetchFromRegistry(deps, parse(registered, fields), signal);
+    return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source }));
   }
-  const text = await linkedText(deps, url, signal);
-  return imported(deps, request, await add(deps, request, text, { ...fields, source: url }));
+  const text = await fetchLinkedWorkflow(deps, url, signal);
+  return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source: url }));
 }
 
 /** Fetches a link to a workflow file. The address of a version in a registry is accepted as well. */
-async function linkedText(deps: Pick<ApiDeps, 'clock' | 'options'>, url: string, signal: AbortSignal): Promise<string> {
+async function fetchLinkedWorkflow(
+  deps: Pick<ApiDeps, 'clock' | 'options'>,
+  url: string,
+  signal: AbortSignal,
+): Promise<string> {
   // A registry serves the files themselves below `PLAIN_GALAXY`, and further ones below `descriptor/`.
   const isVersion = parseTrsUrl(url) !== undefined && !/\/PLAIN[_-]GALAXY\/|\/descriptor\/./i.test(url);
-  return isVersion ? (await registeredText(deps, { trs_url: url }, signal)).text : textAt(deps, url, signal);
+  return isVersion ? (await fetchFromRegistry(deps, { trs_url: url }, signal)).text : textAt(deps, url, signal);
 }
 
-/** By its address in a registry, as tutorials link to it; `trs_url` is that of a version, at any registry. */
-async function registeredText(
+/** Fetches a workflow from a TRS registry, by server, tool and version, or by a version's `trs_url` at any registry. */
+async function fetchFromRegistry(
   deps: Pick<ApiDeps, 'clock' | 'options'>,
-  wish: z.output<typeof registered>,
+  params: z.output<typeof registered>,
   signal: AbortSignal,
 ): Promise<{ text: string; source: string }> {
-  const { trs_url: url, trs_server: server, trs_tool_id: tool, trs_version_id: version } = wish;
+  const { trs_url: url, trs_server: server, trs_tool_id: tool, trs_version_id: version } = params;
   if (!url && !(server && tool && version)) {
     const reason = 'is missing: send it with trs_server and trs_version_id, or trs_url';
     throw apiErrors('bad-parameter', { parameter: 'trs_tool_id', reason });
@@ -177,12 +192,12 @@ async function registeredText(
     });
   const { content } = parse(
     descriptor,
-    jsonField(await textAt(deps, descriptorUrl(address), signal), 'The registry’s answer'),
+    jsonField(await textAt(deps, descriptorUrl(address), signal), 'The registry’s response'),
   );
   return { text: content, source: url || `trs:${server}:${tool}:${version}` };
 }
 
-/** The version of the caller's own workflow that came from there; imported when she has none. */
+/** Returns the latest version id of the caller's workflow from `address`, importing it first if necessary. */
 export async function importedFrom(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
@@ -196,8 +211,8 @@ export async function importedFrom(
   await shareOf(request).reserve('document');
   const { text, source } =
     by === 'trs_url'
-      ? await registeredText(deps, { trs_url: address }, signal)
-      : { text: await linkedText(deps, address, signal), source: address };
+      ? await fetchFromRegistry(deps, { trs_url: address }, signal)
+      : { text: await fetchLinkedWorkflow(deps, address, signal), source: address };
   return newestId(await add(deps, request, text, { source }));
 }
 
@@ -212,7 +227,7 @@ export async function textAt(
   parameter = 'archive_source',
 ): Promise<string> {
   if (contactedUrl(url) === undefined) {
-    throw apiErrors('bad-parameter', { parameter, reason: 'must be a URL of http, https or ftp' });
+    throw apiErrors('bad-parameter', { parameter, reason: 'must be an http, https or ftp URL' });
   }
   const privateHosts = options['uploads.privateHosts'];
   refusePrivate({ kind: 'url', url }, privateHosts);
@@ -233,7 +248,7 @@ async function add(
   fields: Record<string, unknown>,
 ): Promise<Workflow> {
   const { account, view } = requireAccount(request);
-  const { publish, importable, hidden, import_tools: installsTools } = parse(marks, fields);
+  const { publish, importable, hidden, import_tools: installsTools } = parse(importFlags, fields);
   if (installsTools) requireAdmin(request);
   if (publish && importable === false) {
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
@@ -253,7 +268,7 @@ async function add(
   );
 }
 
-/** Somebody else's as one's own. */
+/** Copies a workflow that the caller may read into the caller's account. */
 async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<Workflow> {
   const { account } = requireAccount(request);
   const { view, record } = await deps.workflows.readable(request.caller, id);
@@ -280,8 +295,8 @@ function summary(request: FastifyRequest, workflow: Workflow) {
   return workflowSummary(requireAccount(request).view, workflow);
 }
 
-/** Missing tools are named, and the workflow is kept all the same. */
-function imported(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
+/** Builds the import response. It reports missing tools as an error, although the workflow has been saved. */
+function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
   const { view } = requireAccount(request);
   const { definition } = deps.workflows.definition(view, record.id);
   const tools = stepModelDeps(deps, request.caller);

@@ -1,4 +1,4 @@
-/** /api/workflows: what there is, one of them in each form, changes and versions. Making one is in workflow-imports.ts. */
+/** Routes for listing, downloading, updating and versioning workflows. Creation is in workflow-imports.ts. */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -58,7 +58,7 @@ const listQuery = z.object({
   offset: whole({ min: 0, max: 1_000_000 }).nullish(),
 });
 
-/** The client's editor has no number yet for a workflow that it has just made, and asks for the version "NaN". */
+/** Schema of a workflow version number. "NaN" counts as unset, because the editor sends it for a new workflow. */
 const versionNumber = z
   .union([z.enum(['', 'NaN']).transform(() => undefined), whole({ min: 0, max: 1_000_000 })])
   .nullish()
@@ -107,7 +107,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
 
   app.get('/api/workflows', async (request, reply) => {
     const query = parse(listQuery, request.query);
-    const found = await listed(deps, request.caller, query);
+    const found = await listWorkflows(deps, request.caller, query);
     reply.header('total_matches', found.length);
     const shown = page(found, query.offset ?? undefined, query.limit ?? undefined);
     if (!query.missing_tools) return shown.map(({ view, workflow }) => workflowSummary(view, workflow));
@@ -142,17 +142,17 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
         await workflows.update(account, record.id, { showInToolPanel });
       }
     }
-    return { message: 'The workflows in the tool panel are those now.', status: 'done' };
+    return { message: 'The workflows in the tool panel have been updated.', status: 'done' };
   });
 
   app.get('/api/workflows/:id', async (request) => {
     const { version } = parse(showQuery, request.query);
-    const { view, workflow, found, isInner } = await asked(deps, request, version);
-    // One that is only a step of another is asked for by the same id again.
+    const { view, workflow, found, isInner } = await loadRequestedWorkflow(deps, request, version);
+    // For a subworkflow, echo the requested id, so that the client's later requests find the same subworkflow.
     return { ...workflowDetails(view, workflow, found), ...(isInner ? { id: workflowId(request), hidden: true } : {}) };
   });
 
-  // How often the caller ran it, by how that went.
+  // Counts the caller's invocations of the workflow by state.
   app.get('/api/workflows/:id/counts', async (request) => {
     const { record } = await workflows.readable(request.caller, workflowId(request));
     const { view } = request.caller;
@@ -177,7 +177,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
 
   const download = async (request: FastifyRequest, reply: FastifyReply) => {
     const query = parse(downloadQuery, request.query);
-    const { view, workflow, found } = await asked(deps, request, query.version);
+    const { view, workflow, found } = await loadRequestedWorkflow(deps, request, query.version);
     const { record } = workflow;
     const { definition } = found;
     switch (query.style ?? 'export') {
@@ -215,13 +215,13 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     }
   };
   app.get('/api/workflows/:id/download', download);
-  // Where BioBlend looks for it.
+  // BioBlend uses this alternative download path.
   app.get('/api/workflows/download/:id', download);
 
-  // What reports, pages and the page "Export" show of it.
+  // Renders the workflow as an SVG image for reports, pages and the "Export" page.
   app.get('/workflow/gen_image', async (request, reply) => {
     const { id, version } = parse(pictureQuery, request.query);
-    const { found } = await asked(deps, request, version, id);
+    const { found } = await loadRequestedWorkflow(deps, request, version, id);
     const tools = stepModelDeps(deps, request.caller);
     const picture = pictureOf(found.definition, (step) => titleOf(step, tools));
     return reply.type('image/svg+xml').header('cache-control', 'private, no-cache').send(picture);
@@ -234,18 +234,18 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const hasContent = ['steps', 'comments', 'yaml_content', '$graph'].some((name) => sent[name] !== undefined);
     const isEmpty = workflow && Object.keys(workflow).length === 0;
     if (!hasContent && !isEmpty && !Object.keys(changeBody.shape).some((name) => Object.hasOwn(sent, name))) {
-      throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send what is to change' });
+      throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send the fields to update' });
     }
-    const definition = hasContent ? saved(deps, view, id, sent) : undefined;
+    const definition = hasContent ? buildUpdatedDefinition(deps, view, id, sent) : undefined;
     const changed = await workflows.update(account, id, changeOf(sent), definition);
     return workflowDetails(view, changed, workflows.definition(view, id));
   });
 
   app.put('/api/workflows/:id/refactor', async (request) => {
     const { account, view, id } = await ownWorkflow(deps, request);
-    const { actions, dry_run: isTrial, style } = parse(refactorBody, request.body);
+    const { actions, dry_run: isDryRun, style } = parse(refactorBody, request.body);
     const { version, definition: before } = workflows.definition(view, id);
-    // A single action may upgrade every step, so what the upgrades bring in is counted as they do.
+    // One action may upgrade every step, so charge each upgrade against the workflow size limit as it happens.
     const budget = workflowBudget();
     const counted = <T>(found: T): T => {
       checkJsonValue(found, budget);
@@ -264,25 +264,25 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
       newestWorkflow: (one) => counted(newestOf(view, one)),
     });
     const definition = readWorkflow(file, findIn(view, before));
-    if (!isTrial) {
+    if (!isDryRun) {
       const { name, annotation } = definition;
       await workflows.update(account, id, { name, annotation }, definition);
     }
-    const changed = isTrial ? { version, definition } : workflows.definition(view, id);
+    const changed = isDryRun ? { version, definition } : workflows.definition(view, id);
     return {
       action_executions: executions,
       workflow:
         style === 'editor'
           ? editorWorkflow(changed, stepModelDeps(deps, request.caller))
           : { ...writeGa(changed.definition), version: changed.version },
-      dry_run: isTrial ?? false,
+      dry_run: isDryRun ?? false,
     };
   });
 
   app.delete('/api/workflows/:id', async (request, reply) => {
     const { account, id } = await ownWorkflow(deps, request);
     const { record } = await workflows.update(account, id, { deleted: true });
-    // BioBlend 1.0, which names JSON in every request, fails unless it can read a text from the answer.
+    // BioBlend 1.0 sends the JSON content type with every request, and fails unless the response has a body.
     if (request.headers['content-type'] === 'application/json') {
       return sendText(reply, `Workflow '${record.name}' successfully deleted`);
     }
@@ -316,17 +316,17 @@ export function stepModelDeps(
   };
 }
 
-/** What a tool sees of somebody who has nothing here. */
+/** Empty tool context for a caller without an account. */
 const NO_CONTEXT = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
 
-async function runHistory({ histories }: Pick<ApiDeps, 'histories'>, { view }: Caller, asked: string | undefined) {
+async function runHistory({ histories }: Pick<ApiDeps, 'histories'>, { view }: Caller, requested: string | undefined) {
   if (view === undefined) return '';
-  const history = asked ? histories.own(view, asked) : histories.pickCurrent(view);
+  const history = requested ? histories.own(view, requested) : histories.pickCurrent(view);
   if (history) await histories.catchUp(view, [history]);
   return history?.id ?? '';
 }
 
-async function asked(
+async function loadRequestedWorkflow(
   { workflows }: Pick<ApiDeps, 'workflows'>,
   request: FastifyRequest,
   number: number | undefined,
@@ -342,18 +342,18 @@ async function asked(
   const inner = workflows.inner(view, record.id, named);
   const found = inner
     ? { version: 0, definition: inner }
-    : workflows.definition(view, record.id, versionAsked(workflow, number, named));
+    : workflows.definition(view, record.id, resolveVersion(workflow, number, named));
   return { view, workflow, found, isInner: inner !== undefined };
 }
 
-/** The number that was asked for; that of the version by whose id the workflow was named; the newest. */
-function versionAsked({ versions }: Workflow, number: number | undefined, named: string): number | undefined {
+/** Returns the requested version number, or the version whose id is `named`. Undefined means the newest. */
+function resolveVersion({ versions }: Workflow, number: number | undefined, named: string): number | undefined {
   const own = versions.findIndex(({ id }) => id === named);
   return number ?? (own < 0 ? undefined : own);
 }
 
-/** A tool that the editor named without a version is the one that it showed. */
-function saved(
+/** Builds the definition to save from an update request. Tools without a version get the installed one. */
+function buildUpdatedDefinition(
   deps: Pick<ApiDeps, 'workflows' | 'toolbox'>,
   view: AccountView,
   id: string,
@@ -361,8 +361,8 @@ function saved(
 ): WorkflowDefinition {
   const { definition: before } = deps.workflows.definition(view, id);
   // Comments may be sent without the steps.
-  const kept = sent.steps === undefined ? writeGa(before) : { name: before.name };
-  const read = readWorkflow({ ...kept, ...sent, uuid: undefined }, findIn(view, before));
+  const base = sent.steps === undefined ? writeGa(before) : { name: before.name };
+  const read = readWorkflow({ ...base, ...sent, uuid: undefined }, findIn(view, before));
   const definition = isFromEditor(sent) ? withUnshown(read, before) : read;
   return { ...definition, steps: definition.steps.map((step) => withVersion(deps, step)) };
 }
@@ -401,8 +401,8 @@ const ORDERS: Record<'create_time' | 'update_time' | 'name', (a: Workflow, b: Wo
   name: (a, b) => a.record.name.localeCompare(b.record.name),
 };
 
-/** In order. What is in them is not read: that takes long, and a page shows few of all that are published. */
-async function listed(
+/** Lists the matching workflows in order, without loading their definitions, which is slow. */
+async function listWorkflows(
   { workflows }: Pick<ApiDeps, 'workflows'>,
   caller: Caller,
   query: z.output<typeof listQuery>,
@@ -411,7 +411,7 @@ async function listed(
   const deleted = query.show_deleted ?? /\bis:deleted\b/.test(query.search ?? '');
   const hidden = query.show_hidden ?? false;
   if (query.show_shared && (query.show_deleted || hidden)) {
-    const reason = 'cannot be true beside show_deleted or show_hidden';
+    const reason = 'cannot be combined with show_deleted or show_hidden';
     throw apiErrors('bad-parameter', { parameter: 'show_shared', reason });
   }
   const shown = await shownTo(caller, workflows.shown, {
@@ -427,11 +427,11 @@ async function listed(
       .map((workflow) => ({ view, workflow, isOwn: view.account === caller.account })),
   );
   const by = query.sort_by ?? 'update_time';
-  const turn = (query.sort_desc ?? by !== 'name') ? -1 : 1;
+  const direction = (query.sort_desc ?? by !== 'name') ? -1 : 1;
   found.sort((a, b) => {
-    // Without a wish one's own come first.
+    // Without an explicit sort order, the caller's own workflows come first.
     if (query.sort_by == null && a.isOwn !== b.isOwn) return a.isOwn ? -1 : 1;
-    return turn * ORDERS[by](a.workflow, b.workflow);
+    return direction * ORDERS[by](a.workflow, b.workflow);
   });
   return found;
 }
