@@ -1,4 +1,4 @@
-/** The tools and reference data that this node has, in the terms in which jobs and workflows state their needs. */
+/** Checks the tools and reference data of this node against the requirements (`Need`) of jobs and workflows. */
 import {
   acceptorOf,
   BUNDLED_CODE,
@@ -29,27 +29,27 @@ export interface CapabilitiesDeps {
   log: Logger;
 }
 
-/** A need that this node does not meet. */
+/** A required tool or reference data that this node cannot provide. */
 export interface Lack {
   need: Need;
-  /** The text of `Capabilities.lack`. */
+  /** Description of the unmet need, as returned by `Capabilities.lack`. */
   text: string;
-  /** Finds a user's own tool, which is in no toolbox. */
+  /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
 }
 
-/** The needs that work waits for are checked this often. */
+/** Interval between checks of the unmet needs that jobs are waiting for. */
 const WATCH_MS = 3000;
-/** Nothing announces an edited `.loc` file or a new program, so they are looked for while somebody listens. */
+/** Interval between polls for edited `.loc` files and new programs. Polling runs only while there are listeners. */
 const POLL_MS = 20_000;
-/** The bytes that one start of the node hashes before anybody needs them. The rest is hashed on first use. */
-const SURVEY_BYTES_MAX = 16 * 1024 ** 3;
-/** Reading a file of CernVM-FS downloads it. */
-const REMOTE_TREE = '/cvmfs/';
+/** Maximum amount of reference data to hash in advance per node start. The rest is hashed on first use. */
+const PREHASH_BYTES_MAX = 16 * 1024 ** 3;
+/** The CernVM-FS mount point. Its files are not hashed in advance, because reading them downloads them. */
+const CVMFS_ROOT = '/cvmfs/';
 
-const LACKS: Record<Exclude<ReferenceState, 'present'>, string> = {
+const UNMET_REASONS: Record<Exclude<ReferenceState, 'present'>, string> = {
   missing: 'which this node does not have',
-  different: 'whose content at this node differs from what the work was accepted with',
+  different: 'whose content on this node differs from the content at the time of submission',
   checking: 'whose content this node is still checking',
   unreadable: 'whose files this node cannot read',
 };
@@ -57,17 +57,17 @@ const LACKS: Record<Exclude<ReferenceState, 'present'>, string> = {
 export class Capabilities implements Part {
   readonly references: ReferenceData;
   private readonly listeners = new Listeners();
-  /** Thousands of jobs may wait for the same need, which is checked once for all of them. */
+  /** Watched needs with their listeners. Thousands of jobs may wait for the same need, which is checked only once. */
   private readonly watched = new Map<string, { lack: Lack; listeners: Listeners }>();
   private readonly watchWakeup: Wakeup;
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly surveyed = new WeakSet<DataTable>();
-  /** The last result of `codeOf`, so that `list` reads no files. */
+  /** Caches each tool's code digest from `codeOf`, so that `list` reads no files. */
   private readonly codes = new WeakMap<Tool, string>();
-  private surveyBytesLeft = SURVEY_BYTES_MAX;
+  private surveyBytesLeft = PREHASH_BYTES_MAX;
   private isSurveying = false;
-  /** The tools and tables of the last look. Both are replaced, not changed, when their files change. */
+  /** The tools and data tables at the last poll. Compared by identity: a file change replaces the object. */
   private seen: (Tool | DataTable)[] = [];
 
   constructor(private readonly deps: CapabilitiesDeps) {
@@ -75,7 +75,7 @@ export class Capabilities implements Part {
     this.background = new Background(deps);
     this.wakeup = new Wakeup(deps.clock);
     this.watchWakeup = new Wakeup(deps.clock);
-    // A survey changes many lines, and announces them together.
+    // Background hashing updates many data table rows, so listeners are notified once, when it finishes.
     deps.references.changes.add(() => {
       this.watchWakeup.wake();
       if (this.isSurveying) this.seen = [];
@@ -84,7 +84,7 @@ export class Capabilities implements Part {
   }
 
   async start(): Promise<void> {
-    this.background.run('checking the needs that work waits for', async (signal) => {
+    this.background.run('checking the requirements of waiting jobs', async (signal) => {
       while (!signal.aborted) {
         for (const { lack, listeners } of [...this.watched.values()]) {
           if (this.lack(lack.need, lack.findTool) !== lack.text) listeners.tell();
@@ -94,7 +94,7 @@ export class Capabilities implements Part {
     });
     this.background.run('watching tools and reference data', async (signal) => {
       while (!signal.aborted) {
-        if (this.listeners.size > 0) this.look();
+        if (this.listeners.size > 0) this.pollForChanges();
         await this.wakeup.wait(signal, this.listeners.size > 0 ? POLL_MS : undefined);
       }
     });
@@ -108,26 +108,29 @@ export class Capabilities implements Part {
     return this.lack(need) === undefined;
   }
 
-  /** Names the need and why this node does not meet it, to follow "waits for". Undefined if the node meets it. */
+  /** Describes an unmet need and its cause, as a phrase to follow "waits for". Undefined if the need is met. */
   lack(need: Need, findTool?: Lack['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
       const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
-      if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
+      if (tool === undefined) return `${describeNeed(need)}, ${UNMET_REASONS.missing}`;
       if (!this.hasCode(tool, need.digest)) {
-        return `${describeNeed(need)}, whose wrapper or scripts at this node differ from what the work was accepted with`;
+        return `${describeNeed(need)}, whose wrapper or scripts on this node differ from those at the time of submission`;
       }
       const programs = toolbox.lacks?.(tool);
-      return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;
+      return programs && `${describeNeed(need)}, which cannot run on this node: ${programs.replace(/\.$/, '')}`;
     }
     const state = this.references.stateOf(need);
     if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST)) {
-      return `${describeNeed(need)}, whose content at this node is not known to be what the work was accepted with`;
+      return `${describeNeed(need)}, whose content on this node is not known to match the content at the time of submission`;
     }
-    return state === 'present' ? undefined : `${describeNeed(need)}, ${LACKS[state]}`;
+    return state === 'present' ? undefined : `${describeNeed(need)}, ${UNMET_REASONS[state]}`;
   }
 
-  /** The `toolCode` for work that this node accepts. Undefined for a tool that is part of the node or of a user's log. */
+  /**
+   * Returns the code digest (`toolCode`) to record for jobs submitted on this node. Undefined for built-in operations,
+   * internal tools and user-defined tools.
+   */
   codeOf(tool: Tool): string | undefined {
     if (tool.confine !== undefined || tool.action === 'operation' || tool.action === 'internal') return undefined;
     const code = `${tool.bundled ? BUNDLED_CODE : codeDigest(tool)}@${this.references.node}`;
@@ -137,13 +140,19 @@ export class Capabilities implements Part {
     return code;
   }
 
-  /** The accepting node always has the right code, so that its administrator can repair a tool for which jobs are queued. */
+  /**
+   * Whether this node's copy of the tool matches the digest recorded for a job. Always true on the node that accepted
+   * the job, so that its administrator can fix a tool while jobs are queued.
+   */
   hasCode(tool: Tool, digest: string | undefined): boolean {
     if (digest === undefined || acceptorOf({ digest }) === this.references.node) return true;
     return bareDigest({ digest }) === bareDigest({ digest: this.codeOf(tool) });
   }
 
-  /** For work that this node accepted: the digest of the tool after a repair, or of reference data after it was hashed. */
+  /**
+   * Returns the updated digest of a need that this node recorded, after the tool was edited or the reference data was
+   * hashed. Undefined if there is no update.
+   */
   newerDigest(need: Need): string | undefined {
     if (acceptorOf(need) !== this.references.node) return undefined;
     if (need.kind === 'reference') return this.references.contentFor(need);
@@ -152,9 +161,9 @@ export class Capabilities implements Part {
     return code === need.digest ? undefined : code;
   }
 
-  /** Reads the files of the tools that were loaded since the last call, so that `list` has their code. */
+  /** Computes the code digests of newly loaded tools, so that `list` can include them. */
   async identifyTools(signal: AbortSignal): Promise<void> {
-    const slices = new Slices('reading the code of tools');
+    const slices = new Slices('hashing tool code');
     for (const tool of this.deps.toolbox.tools()) {
       if (slices.isDue()) await slices.pause();
       signal.throwIfAborted();
@@ -170,7 +179,9 @@ export class Capabilities implements Part {
     return undefined;
   }
 
-  /** Calls the listener when the need is met or lacks for another reason, until the returned function is called. */
+  /**
+   * Calls the listener when the need is met or the cause of its being unmet changes. Returns an unsubscribe function.
+   */
   watch(lack: Lack, listener: () => void): () => void {
     const key = needKey(lack.need) + lack.text;
     const entry = this.watched.get(key) ?? { lack, listeners: new Listeners() };
@@ -183,7 +194,10 @@ export class Capabilities implements Part {
     };
   }
 
-  /** Every need that this node is known to meet. A line is listed without a digest, and once more with each known digest. */
+  /**
+   * Lists the tools and reference data that this node can provide. Each data table row appears once without a digest
+   * and once with each known digest.
+   */
   list(): Need[] {
     const tools = this.runnableTools().flatMap((tool) =>
       [tool.version, ...formerVersions(tool)].map(
@@ -197,13 +211,13 @@ export class Capabilities implements Part {
     return [...new Map([...tools, ...references].map((need) => [needKey(need), need])).values()];
   }
 
-  /** The listener is called when `list` may have changed. */
+  /** Calls the listener whenever the result of `list` may have changed. Returns an unsubscribe function. */
   onChange(listener: () => void): () => void {
     if (this.listeners.size === 0) this.wakeup.wake();
     return this.listeners.add(listener);
   }
 
-  /** Looks for changes now, for a caller that has installed something. */
+  /** Checks for new tools and reference data immediately. Call after installing either. */
   refresh(): void {
     this.watchWakeup.wake();
     this.wakeup.wake();
@@ -222,7 +236,7 @@ export class Capabilities implements Part {
       .filter(({ rows }) => rows.length > 0);
   }
 
-  private look(): void {
+  private pollForChanges(): void {
     const tables = this.tables();
     const [before, now] = [this.seen, [...this.runnableTools(), ...tables]];
     this.seen = now;
@@ -230,7 +244,7 @@ export class Capabilities implements Part {
     const fresh = tables.filter((table) => !this.surveyed.has(table));
     if (this.isSurveying || fresh.length === 0) return;
     this.isSurveying = true;
-    this.background.run('surveying reference data', async (signal) => {
+    this.background.run('hashing reference data in the background', async (signal) => {
       try {
         for (const table of fresh) await this.survey(table, signal);
       } finally {
@@ -244,7 +258,7 @@ export class Capabilities implements Part {
     this.surveyed.add(table);
     for (const [key, lines] of linesByKey(table)) {
       signal.throwIfAborted();
-      if (lines.flat().some((field) => field.startsWith(REMOTE_TREE))) continue;
+      if (lines.flat().some((field) => field.startsWith(CVMFS_ROOT))) continue;
       this.surveyBytesLeft -= await this.references.survey({ table: table.name, key }, this.surveyBytesLeft);
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Datasets that a tool cannot read as they are, and what makes them readable. A table says which converter, a tool as any
- * other, makes which datatype of which; a job is then planned and rendered as if it had been given what that makes. Pure:
- * who runs the converter, and where its result is, is the jobs' side to know (node/jobs/submit/conversions.ts).
+ * Plans implicit datatype conversions for inputs that a tool cannot read directly. A table maps pairs of datatypes to
+ * converter tools, and the job is then planned and rendered with the converted datasets. No I/O:
+ * node/jobs/submit/conversions.ts runs the converters and finds their results.
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
@@ -19,20 +19,23 @@ import type {
   ToolElement,
 } from './tool.js';
 
-/** The names in the record of every implicit conversion. former-names.ts maps them for converters that use others. */
+/**
+ * Input and output names recorded for every implicit conversion. former-names.ts maps them for converters that use
+ * other names.
+ */
 export const CONVERTER_INPUT = 'input1';
 export const CONVERTER_OUTPUT = 'output1';
 
-const UNPACK = 'CONVERTER_gz_to_uncompressed';
-const UNPACK_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
-const PACK = 'CONVERTER_uncompressed_to_gz';
+const DECOMPRESS_GZIP = 'CONVERTER_gz_to_uncompressed';
+const DECOMPRESS_BZIP2 = 'CONVERTER_bz2_to_uncompressed';
+const COMPRESS_GZIP = 'CONVERTER_uncompressed_to_gz';
 const SORT = 'CONVERTER_to_coordinate_sorted_bam';
 const SORT_BY_NAME = 'CONVERTER_to_qname_sorted_bam';
-const BLOCKS = 'CONVERTER_vcf_to_vcf_bgzip_0';
+const VCF_TO_BGZIP = 'CONVERTER_vcf_to_vcf_bgzip_0';
 
 /**
- * From which datatype, to which, by which tool; what is a kind of the first is converted as well. `asked`: only for a tool
- * that names the datatype. SAM is a table, but nobody who wants a table means alignments.
+ * The available conversions, which also apply to subtypes of `from`. Those marked `asked` apply only if the tool
+ * requests exactly the target datatype: SAM is tabular, but a tool that wants a table does not want alignments.
  */
 const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'asked'][] = [
   ['csv', 'tabular', 'csv_to_tabular'],
@@ -60,27 +63,27 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['unsorted.bam', 'sam', 'CONVERTER_bam_to_sam', 'asked'],
   ['qname_sorted.bam', 'sam', 'CONVERTER_bam_to_sam', 'asked'],
   ['bam', 'bai', 'CONVERTER_Bam_Bai_0'],
-  ['vcf', 'vcf_bgzip', BLOCKS],
-  ['vcf.gz', 'vcf_bgzip', PACK],
-  ['vcf_bgzip', 'vcf', UNPACK],
+  ['vcf', 'vcf_bgzip', VCF_TO_BGZIP],
+  ['vcf.gz', 'vcf_bgzip', COMPRESS_GZIP],
+  ['vcf_bgzip', 'vcf', DECOMPRESS_GZIP],
   ['interval', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
   ['gff', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
   ['vcf', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
 ];
 
-type Accepts = Pick<Datatypes, 'accepts' | 'get'>;
+type DatatypeLookup = Pick<Datatypes, 'accepts' | 'get'>;
 
-/** What a dataset of this datatype can become for who takes `formats`; undefined: it is taken as it is, or nothing helps. */
+/** Finds a converter from `extension` to one of `formats`. Returns undefined if none is needed or available. */
 export type FindConverter = (formats: readonly string[], extension: string) => Converter | undefined;
 
 export const NO_CONVERTERS: FindConverter = () => undefined;
 
-/** `isHere`: whether the node has that tool. */
-export function converters(datatypes: Accepts, isHere: (tool: string) => boolean): FindConverter {
+/** Creates a converter lookup that only considers the converter tools installed on this node. */
+export function converters(datatypes: DatatypeLookup, isInstalled: (tool: string) => boolean): FindConverter {
   const oneStep = (formats: readonly string[], extension: string): Converter | undefined => {
-    for (const { to, tool, only } of candidates(datatypes, extension)) {
+    for (const { to, tool, only } of listCandidates(datatypes, extension)) {
       const wanted = only ? formats.filter((format) => only(format.toLowerCase(), to)) : formats;
-      if (datatypes.accepts(wanted, to) && isHere(tool)) return { to, tool };
+      if (datatypes.accepts(wanted, to) && isInstalled(tool)) return { to, tool };
     }
     return undefined;
   };
@@ -89,30 +92,34 @@ export function converters(datatypes: Accepts, isHere: (tool: string) => boolean
     if (datatypes.accepts(formats, extension)) return undefined;
     const direct = oneStep(formats, extension);
     if (direct) return direct;
-    // What is packed is unpacked, and then converted as any other.
-    const plain = unpacking(datatypes, extension);
-    const next = plain && isHere(plain.tool) ? oneStep(formats, plain.to) : undefined;
+    // Try two steps: decompress the dataset, then convert the result.
+    const plain = findDecompressor(datatypes, extension);
+    const next = plain && isInstalled(plain.tool) ? oneStep(formats, plain.to) : undefined;
     return next && { ...next, after: plain };
   };
 }
 
-/** `only`: of the datatypes that a tool names, those for which this is done. */
+/** A possible conversion. If set, `only` selects the requested formats that may trigger it. */
 type Candidate = Converter & { only?: ((format: string, to: string) => boolean) | undefined };
 
-/** Into what a datatype can be converted in one step: what Galaxy's client offers for a whole collection. */
-export function convertersOf(datatypes: Accepts, isHere: (tool: string) => boolean, extension: string): Converter[] {
-  const found = candidates(datatypes, extension.toLowerCase()).filter(({ tool }) => isHere(tool));
+/** Lists the single-step conversions of a datatype, which Galaxy's client offers for whole collections. */
+export function convertersOf(
+  datatypes: DatatypeLookup,
+  isInstalled: (tool: string) => boolean,
+  extension: string,
+): Converter[] {
+  const found = listCandidates(datatypes, extension.toLowerCase()).filter(({ tool }) => isInstalled(tool));
   return [...new Map(found.map(({ to, tool }) => [to, { to, tool }])).values()];
 }
 
-const isItself = (format: string, to: string) => format === to;
-const isPackedToo = (format: string) => format.endsWith('.gz');
+const isExactFormat = (format: string, to: string) => format === to;
+const isGzipFormat = (format: string) => format.endsWith('.gz');
 
-/** Nearest first: what was only packed is unpacked before anything else is made of it. */
-function candidates(datatypes: Accepts, extension: string): Candidate[] {
-  const plain = unpacking(datatypes, extension);
+/** Lists the possible conversions of a datatype in order of preference, with decompression first. */
+function listCandidates(datatypes: DatatypeLookup, extension: string): Candidate[] {
+  const plain = findDecompressor(datatypes, extension);
   if (plain && TABIX_CONTENTS.has(extension)) return [plain];
-  const packed = `${extension}.gz`;
+  const compressed = `${extension}.gz`;
   const kinds = [extension, ...(datatypes.get(extension)?.parents ?? [])];
   return [
     ...(plain ? [plain] : []),
@@ -120,11 +127,11 @@ function candidates(datatypes: Accepts, extension: string): Candidate[] {
       CONVERTERS.filter(([from, to]) => from === kind && to !== extension).map(([, to, tool, when]) => ({
         to,
         tool,
-        only: when === 'asked' ? isItself : undefined,
+        only: when === 'asked' ? isExactFormat : undefined,
       })),
     ),
     // Compressing a `vcf` gives `vcf_bgzip`, which also serves as `vcf.gz`.
-    ...(datatypes.get(packed) ? [{ to: packed, tool: PACK, only: isPackedToo }] : []),
+    ...(datatypes.get(compressed) ? [{ to: compressed, tool: COMPRESS_GZIP, only: isGzipFormat }] : []),
   ];
 }
 
@@ -135,46 +142,50 @@ const TABIX_CONTENTS = new Map([
   ['juicer_medium_tabix.gz', 'tabular'],
 ]);
 
-function unpacking(datatypes: Accepts, extension: string): Converter | undefined {
+function findDecompressor(datatypes: DatatypeLookup, extension: string): Converter | undefined {
   const contents = TABIX_CONTENTS.get(extension);
-  if (contents) return { to: contents, tool: UNPACK };
-  const [, plain = '', packing = ''] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];
+  if (contents) return { to: contents, tool: DECOMPRESS_GZIP };
+  const [, plain = '', compression = ''] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];
   if (datatypes.get(plain) === undefined) return undefined;
-  return { to: plain, tool: packing === 'gz' ? UNPACK : UNPACK_BZIP2 };
+  return { to: plain, tool: compression === 'gz' ? DECOMPRESS_GZIP : DECOMPRESS_BZIP2 };
 }
 
-const PACKED = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zip|tgz|bgzip)$/;
+const COMPRESSED_EXTENSION = /^(?:gz|bz2|xz|zip|tgz|bgzip)$|.[._](?:gz|bz2|xz|zip|tgz|bgzip)$/;
 
 /**
- * Why a dataset must not be given to who takes `formats`, when nothing converts it: compressed as a whole it is noise for
- * a tool that expects anything else, and many a tool ends well with that. Others are given as they are, as in Galaxy.
+ * Creates a check that returns the reason to reject an unconvertible input. Only compressed datasets are rejected,
+ * because many tools would exit successfully with garbage output. Other datasets pass unchanged, as in Galaxy.
  */
-export function hopelessFor(datatypes: Accepts): (formats: readonly string[], extension: string) => string | undefined {
+export function hopelessFor(
+  datatypes: DatatypeLookup,
+): (formats: readonly string[], extension: string) => string | undefined {
   return (formats, extension) => {
     if (datatypes.accepts(formats, extension)) return undefined;
     const kinds = [extension.toLowerCase(), ...(datatypes.get(extension)?.parents ?? [])];
-    return kinds.some((kind) => PACKED.test(kind)) ? 'It is compressed, and no converter leads there.' : undefined;
+    return kinds.some((kind) => COMPRESSED_EXTENSION.test(kind))
+      ? 'The dataset is compressed, and no converter produces that datatype.'
+      : undefined;
   };
 }
 
-/** What has to be converted before the job can run, as far as is known of its inputs. */
+/** Lists the conversions that a job needs, based on the currently known datatypes of its inputs. */
 export function conversionsOf(
   parameters: readonly LoadedParameter[],
   job: ExpandedJob,
   context: ToolContext,
   find: FindConverter,
-  hopelessFor: (formats: readonly string[], extension: string) => string | undefined = () => undefined,
+  checkUnconvertible: (formats: readonly string[], extension: string) => string | undefined = () => undefined,
 ): Conversion[] {
   const found: Conversion[] = [];
   for (const [path, { formats = ['data'] }] of dataParameters(parameters, job.state, '')) {
     const known = new Map<string, Converter | undefined>();
     for (const source of datasetsAt(job.inputs[path] ?? [], context)) {
-      // Nothing is nothing in every datatype.
+      // A dataset in the `empty` state needs no conversion.
       if (source.content?.state === 'empty') continue;
       const extension = extensionOf(source);
       if (!known.has(extension)) known.set(extension, find(formats, extension));
       const converter = known.get(extension);
-      const hopeless = converter ? undefined : hopelessFor(formats, extension);
+      const hopeless = converter ? undefined : checkUnconvertible(formats, extension);
       if (converter) found.push({ path, source, ...converter });
       else if (hopeless !== undefined) found.push({ path, source, to: formats.join(' or '), tool: '', hopeless });
     }
@@ -189,7 +200,7 @@ export function datasetsAt(references: ExpandedJob['inputs'][string], context: T
   });
 }
 
-/** The parameters of datasets that count in this state, by path. */
+/** Yields the dataset and collection parameters that are active in the tool state, with their paths. */
 function* dataParameters(
   parameters: readonly LoadedParameter[],
   state: JsonObject,
@@ -197,20 +208,20 @@ function* dataParameters(
 ): Iterable<[path: string, parameter: LoadedParameter]> {
   for (const parameter of parameters) {
     const { name, type, inputs = [] } = parameter;
-    const held = state[name] ?? null;
-    const inner = isObject(held) ? held : {};
+    const current = state[name] ?? null;
+    const inner = isObject(current) ? current : {};
     if (type === 'data' || type === 'hidden_data' || type === 'data_collection') yield [prefix + name, parameter];
     else if (type === 'section') yield* dataParameters(inputs, inner, `${prefix}${name}|`);
     else if (type === 'conditional') yield* dataParameters(chosenInputs(parameter, inner), inner, `${prefix}${name}|`);
-    else if (type === 'repeat' && Array.isArray(held)) {
-      for (const [index, instance] of held.entries()) {
+    else if (type === 'repeat' && Array.isArray(current)) {
+      for (const [index, instance] of current.entries()) {
         if (isObject(instance)) yield* dataParameters(inputs, instance, `${prefix}${name}_${index}|`);
       }
     }
   }
 }
 
-/** A dataset as its conversion will be, for who plans with it before it is made. */
+/** Returns a placeholder for the result of a conversion, so that outputs can be planned before the converter runs. */
 export function foreseen({ source, to }: Conversion): ToolDataset {
   const { record, hid } = source;
   const genomeBuild = genomeBuildOf(source);
@@ -218,14 +229,14 @@ export function foreseen({ source, to }: Conversion): ToolDataset {
 }
 
 /**
- * The job as if it had been given what the conversions make, and a context that knows these. Each parameter has its own:
- * one may read a dataset as it is, and another what was made of it.
+ * Returns the job with its inputs replaced by their converted datasets, and a context that resolves them. Inputs are
+ * replaced per parameter: one may read the original dataset and another the converted one.
  */
 export function withConversions(
   job: ExpandedJob,
   context: ToolContext,
   conversions: readonly Conversion[],
-  made: (conversion: Conversion) => ToolDataset,
+  getConverted: (conversion: Conversion) => ToolDataset,
 ): { job: ExpandedJob; context: ToolContext } {
   if (conversions.length === 0) return { job, context };
   const datasets = new Map<string, ToolDataset>();
@@ -233,7 +244,7 @@ export function withConversions(
   const byPath = new Map<string, Map<string, ToolDataset>>();
   for (const conversion of conversions) {
     const { path, source, to } = conversion;
-    const dataset = made(conversion);
+    const dataset = getConverted(conversion);
     const { record } = dataset;
     const id = record.id === source.record.id ? `${record.id}/${to}` : record.id;
     const named = { ...dataset, record: { ...record, id } };
@@ -253,7 +264,7 @@ export function withConversions(
       renamed.set(id, other);
       return { kind, id: other };
     });
-    state = changedAt(state, path.split('|'), (held) => renamedIn(held, renamed)) as JsonObject;
+    state = updateAtPath(state, path.split('|'), (current) => replaceIds(current, renamed)) as JsonObject;
   }
   return {
     job: { state, inputs },
@@ -280,25 +291,31 @@ function convertedCollection(
   return { ...rest, id, elements: elements.map(one), ...(tree ? { tree: all(tree) } : {}) };
 }
 
-/** A copy with another value at a path of the state; `name_0` is the first instance of the repeat `name`. */
-function changedAt(
+/**
+ * Returns a copy of the tool state with the value at a path replaced. `name_0` is the first instance of the repeat
+ * `name`.
+ */
+function updateAtPath(
   value: JsonValue | undefined,
   [name = '', ...rest]: readonly string[],
-  change: (held: JsonValue) => JsonValue,
+  change: (current: JsonValue) => JsonValue,
 ): JsonValue {
   if (!isObject(value)) return value ?? null;
   const [, repeat = '', index = ''] = /^(.+)_(\d+)$/.exec(name) ?? [];
   const list = Object.hasOwn(value, name) ? undefined : value[repeat];
   if (Array.isArray(list)) {
-    return { ...value, [repeat]: list.map((one, at) => (at === Number(index) ? changedAt(one, rest, change) : one)) };
+    return {
+      ...value,
+      [repeat]: list.map((one, at) => (at === Number(index) ? updateAtPath(one, rest, change) : one)),
+    };
   }
-  const held = value[name] ?? null;
-  return { ...value, [name]: rest.length === 0 ? change(held) : changedAt(held, rest, change) };
+  const current = value[name] ?? null;
+  return { ...value, [name]: rest.length === 0 ? change(current) : updateAtPath(current, rest, change) };
 }
 
-function renamedIn(held: JsonValue, renamed: ReadonlyMap<string, string>): JsonValue {
-  if (Array.isArray(held)) return held.map((one) => renamedIn(one, renamed));
-  if (!isObject(held) || typeof held.id !== 'string') return held;
-  const id = renamed.get(held.id);
-  return id === undefined ? held : { ...held, id };
+function replaceIds(current: JsonValue, renamed: ReadonlyMap<string, string>): JsonValue {
+  if (Array.isArray(current)) return current.map((one) => replaceIds(one, renamed));
+  if (!isObject(current) || typeof current.id !== 'string') return current;
+  const id = renamed.get(current.id);
+  return id === undefined ? current : { ...current, id };
 }

@@ -1,48 +1,48 @@
 /**
- * Tools whose data is chosen at another site: UCSC's table browser and its like. The user is sent there with the address of
- * this node, and comes back with words that say where the data is and what it is. Pure.
+ * Data source tools, such as the UCSC Table Browser. The user is redirected to an external site with this node's
+ * callback URL, and returns with parameters that locate and describe the selected data. No I/O.
  */
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { LoadedParameter, LoadedTool } from './loaded.js';
 import { noSanitize } from './parameters/sanitizer.js';
 import type { DataSource, SiteWord } from './tool.js';
 
-/** What a site says, by name. */
+/** The parameters that a data source site sends back, by name. */
 export type SiteAnswer = Readonly<Record<string, string>>;
 
-/** Where the user goes. `back`: the whole address of a path of this node. */
-export function siteAddress(source: DataSource, back: (path: string) => string): string {
+/** Builds the URL that sends the user to the data source. `toAbsoluteUrl` resolves a path on this node. */
+export function siteAddress(source: DataSource, toAbsoluteUrl: (path: string) => string): string {
   const url = new URL(source.url);
   for (const { name, value, isAddress } of source.parameters) {
-    url.searchParams.set(name, isAddress ? back(value) : value);
+    url.searchParams.set(name, isAddress ? toAbsoluteUrl(value) : value);
   }
   return url.href;
 }
 
-/** What the site said, with the same in Galaxy's words. */
-export function inOwnWords(source: DataSource, said: SiteAnswer): SiteAnswer {
-  const own = new Map(Object.entries(said));
-  for (const word of source.words) own.set(word.name, wordIn(word, said));
-  return Object.fromEntries(own);
+/** Returns the data source's response parameters plus their translations into Galaxy's names and values. */
+export function inOwnWords(source: DataSource, response: SiteAnswer): SiteAnswer {
+  const translated = new Map(Object.entries(response));
+  for (const translation of source.words) translated.set(translation.name, translateParameter(translation, response));
+  return Object.fromEntries(translated);
 }
 
-function wordIn({ from, missing, values, appended }: SiteWord, said: SiteAnswer): string {
-  const given = saidOr(said, from, missing);
+function translateParameter({ from, missing, values, appended }: SiteWord, response: SiteAnswer): string {
+  const given = getParameter(response, from, missing);
   let text = values.find(([theirs]) => theirs === given)?.[1] ?? given;
   for (const [name, otherwise] of appended?.values ?? []) {
     const { first = '', separator = '', join = '' } = appended ?? {};
-    text += `${first !== '' && !text.includes(first) ? first : separator}${name}${join}${saidOr(said, name, otherwise)}`;
+    text += `${first !== '' && !text.includes(first) ? first : separator}${name}${join}${getParameter(response, name, otherwise)}`;
   }
   return text;
 }
 
-function saidOr(said: SiteAnswer, name: string, otherwise: string): string {
-  return Object.hasOwn(said, name) ? (said[name] ?? otherwise) : otherwise;
+function getParameter(response: SiteAnswer, name: string, otherwise: string): string {
+  return Object.hasOwn(response, name) ? (response[name] ?? otherwise) : otherwise;
 }
 
-/** The label of an output may name whatever the site said. */
-export function withWords(tool: LoadedTool, said: JsonObject): LoadedTool {
-  const inputs = Object.keys(said)
+/** Returns the tool with one hidden input per response parameter, so that output labels can refer to them. */
+export function withWords(tool: LoadedTool, response: JsonObject): LoadedTool {
+  const inputs = Object.keys(response)
     .filter((name) => /^[a-zA-Z]\w*$/.test(name))
     .map(
       (name): LoadedParameter => ({
@@ -50,7 +50,7 @@ export function withWords(tool: LoadedTool, said: JsonObject): LoadedTool {
         ...{ spot: { file: tool.file, line: 1 }, validators: [], sanitize: noSanitize },
       }),
     );
-  // The body of a tool is made when it is asked for, and does not come along by itself.
+  // The tool body is loaded lazily through getters, which a spread does not copy.
   const { outputs, rules, templates } = tool;
   return { ...tool, inputs, outputs, rules, templates };
 }

@@ -1,7 +1,9 @@
-/** What counts of a dataset where its user, its wrapper and its bytes may say different things. */
+/** Resolves dataset attributes for which the user, the wrapper and the content may give different values. */
 import type { ToolDataset } from './tool.js';
 
-/** The extension that counts: what the user or the wrapper said, else what the bytes said. */
+/**
+ * Returns a dataset's datatype: the one set by the user or the wrapper, otherwise the one detected from its content.
+ */
 export function extensionOf({ record, content }: ToolDataset): string {
   const undecided = record.extension === '' || record.extension === 'auto' || record.extension === '_sniff_';
   return undecided ? (content?.extension ?? (record.extension || 'auto')) : record.extension;

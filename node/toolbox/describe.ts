@@ -1,4 +1,4 @@
-/** GET /api/tools/{id}: a tool in Galaxy's words. */
+/** Serialises a tool in Galaxy's format for GET /api/tools/{id}. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { LoadedOutput, LoadedTool } from './loaded.js';
 import { type ModelDeps, ParameterModels } from './parameters/parameter-model.js';

@@ -1,4 +1,6 @@
-/** What can go wrong with tools. A wrapper that is not loaded is a `ToolProblem`, not an error of the process. */
+/**
+ * Toolbox error definitions. A wrapper that fails to load is reported as a `ToolProblem` and does not stop the node.
+ */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { TemplateError } from './cheetah/template.js';
 
@@ -6,53 +8,53 @@ export const toolErrors = defineErrors('toolbox', {
   template: {
     kind: 'bad-request',
     say: 'The template at {file}, line {line}, cannot be rendered: {reason}.',
-    mend: 'Check the parameters; if they are right, the wrapper is wrong: correct it and reload the tools.',
+    mend: 'Check the tool parameters. If they are correct, the administrator needs to fix the wrapper and reload the tools.',
   },
   expression: {
     kind: 'bad-request',
-    say: 'The expression at {file}, line {line}, gives no value for the command: {reason}.',
-    mend: 'Check the parameters; if they are right, correct the tool (docs/TOOLS.md, user tools).',
+    say: 'The expression at {file}, line {line}, cannot be evaluated: {reason}.',
+    mend: 'Check the tool parameters. If they are correct, fix the tool definition (docs/TOOLS.md, user tools).',
   },
   'expression-failed': { kind: 'bad-request', say: '{tool} failed: {reason}.', mend: 'Check the inputs of the job.' },
   'expressions-busy': {
     kind: 'too-many',
-    say: 'Too many tools of users are being prepared at the same time.',
+    say: 'Too many jobs of user-defined tools are being prepared at the same time.',
     mend: 'Run the job again in a moment.',
   },
   'user-tools-off': {
     kind: 'forbidden',
-    say: 'This node does not let you add or run tools of your own.',
-    mend: 'Ask the administrator: the option is tools.userTools.',
+    say: 'You are not allowed to add or run user-defined tools on this node.',
+    mend: 'Ask the administrator to allow it with the option tools.userTools.',
   },
   'user-tool-unknown': {
     kind: 'not-found',
-    say: 'You have no tool of your own with the UUID {uuid}.',
-    mend: 'GET /api/unprivileged_tools lists them.',
+    say: 'You have no user-defined tool with the UUID {uuid}.',
+    mend: 'List your tools with GET /api/unprivileged_tools.',
   },
   'user-tool-large': {
     kind: 'too-large',
-    say: 'The tool has {bytes} bytes as JSON; {max} are possible.',
-    mend: 'Make it smaller: put large data into a dataset.',
+    say: 'The tool definition is {bytes} bytes as JSON; the limit is {max}.',
+    mend: 'Move large data out of the tool definition and into a dataset.',
   },
   'user-tools-many': {
     kind: 'too-many',
-    say: 'You have {max} tools of your own, which is as many as are possible.',
-    mend: 'Delete one that you do not need any more.',
+    say: 'You have reached the limit of {max} user-defined tools.',
+    mend: 'Delete a tool that you no longer need.',
   },
   'dynamic-tool-unknown': {
     kind: 'not-found',
-    say: 'This node has no tool {id} that was added by its administrators.',
-    mend: 'GET /api/dynamic_tools lists them.',
+    say: 'The dynamic tool {id} was not found on this node.',
+    mend: 'List the dynamic tools with GET /api/dynamic_tools.',
   },
   'dynamic-tools-many': {
     kind: 'too-many',
-    say: 'Administrators have added {max} tools to this node, which is as many as are possible.',
-    mend: 'Install others as files: galaxy-node tool install.',
+    say: 'This node has reached the limit of {max} dynamic tools.',
+    mend: 'Install further tools from files with galaxy-node tool install.',
   },
   'tool-there': {
     kind: 'conflict',
-    say: 'This node has the tool {id} in version {version} already.',
-    mend: 'Give the tool another version, or delete the one that is there.',
+    say: 'Version {version} of the tool {id} already exists on this node.',
+    mend: 'Change the version of the new tool, or delete the existing tool.',
   },
   wrapper: {
     kind: 'bad-request',
@@ -62,57 +64,57 @@ export const toolErrors = defineErrors('toolbox', {
   unsupported: {
     kind: 'not-implemented',
     say: 'The wrapper {file}, line {line}, uses {what}, which this node does not support.',
-    mend: 'Leave the construct out of the wrapper, or run the tool on a Galaxy server.',
+    mend: 'Remove the unsupported feature from the wrapper, or run the tool on a standard Galaxy server.',
   },
   profile: {
     kind: 'not-implemented',
-    say: 'The wrapper {file}, line {line}, is written for Galaxy {profile}; this node knows profiles up to {newest}.',
+    say: 'The wrapper {file}, line {line}, is written for Galaxy {profile}; this node supports profiles up to {newest}.',
     mend: 'Update this node, or use an older version of the tool.',
   },
   import: {
     kind: 'bad-request',
-    say: 'The wrapper {file}, line {line}, imports {name}: {reason}.',
-    mend: 'Put the macro file into the folder of the tool, correct its name, and reload the tools.',
+    say: 'The wrapper {file}, line {line}, cannot import {name}: {reason}.',
+    mend: "Check that the macro file is in the tool's folder and that its name is correct, then reload the tools.",
   },
   recursion: {
     kind: 'bad-request',
-    say: 'The wrapper {file}, line {line}, uses a macro inside itself: {chain}.',
-    mend: 'Take the macro out of its own text and reload the tools.',
+    say: 'The wrapper {file}, line {line}, uses a recursive macro: {chain}.',
+    mend: "Remove the macro's reference to itself and reload the tools.",
   },
   growth: {
     kind: 'bad-request',
-    say: 'The macros of the wrapper {file}, line {line}, make too much: {what}.',
-    mend: 'Make its macros and tokens smaller and reload the tools.',
+    say: 'Macro expansion in the wrapper {file}, line {line}, exceeds a limit: {what}.',
+    mend: "Reduce the size of the wrapper's macros and tokens, and reload the tools.",
   },
   folder: {
     kind: 'not-found',
     say: 'The tool folder {folder} cannot be read: {reason}.',
-    mend: 'Create the folder or take it out of the configuration.',
+    mend: 'Create the folder or remove it from the configuration.',
   },
   sections: {
     kind: 'bad-request',
     say: 'The panel sections in {file} cannot be used: {reason}.',
-    mend: 'It is a list of {id, name, tools}; correct it and reload the tools.',
+    mend: 'The file must contain a list of {id, name, tools}. Correct it and reload the tools.',
   },
   'table-line': {
     kind: 'bad-request',
     say: 'Line {line} of {file} cannot be used for the data table {table}: {reason}.',
-    mend: 'Correct the file; it is read again when it has changed.',
+    mend: 'Correct the file; it is reloaded automatically.',
   },
   'table-unknown': {
     kind: 'not-found',
-    say: 'There is no data table {table} on this node; there are {known}.',
-    mend: 'Define it in tool_data_table_conf.xml in the folder tool-data of the data folder.',
+    say: 'There is no data table {table} on this node. Available tables: {known}.',
+    mend: 'Define the table in tool-data/tool_data_table_conf.xml in the data folder.',
   },
   'table-row': {
     kind: 'bad-request',
-    say: 'The line cannot be added to the data table {table}: {reason}.',
-    mend: 'Correct what was given and add it again.',
+    say: 'The row cannot be added to the data table {table}: {reason}.',
+    mend: 'Correct the values and add the row again.',
   },
   path: {
     kind: 'internal',
-    say: 'The path {path} holds a character that no command line can carry safely.',
-    mend: 'Move the data folder to a path without quotes, backslashes, dollar signs or line ends.',
+    say: 'The path {path} contains a character that is not safe in a command line.',
+    mend: 'Move the data folder to a path without quotes, backslashes, dollar signs or line breaks.',
   },
   'reference-unreadable': {
     kind: 'unavailable',
@@ -121,42 +123,42 @@ export const toolErrors = defineErrors('toolbox', {
   },
   'line-missing': {
     kind: 'conflict',
-    say: 'The data table {table} of this node has no line "{key}".',
-    mend: 'Choose other reference data, or ask the administrator to add the line.',
+    say: 'The data table {table} on this node has no entry "{key}".',
+    mend: 'Choose other reference data, or ask the administrator to add the entry.',
   },
   programs: {
     kind: 'bad-request',
-    say: 'The tool {tool} cannot run on this node: {missing} is not installed here.',
-    mend: 'Ask the administrator to install it, or to configure tools.environment or tools.container (docs/TOOLS.md).',
+    say: 'The tool {tool} cannot run on this node: {missing} is not installed.',
+    mend: 'Ask the administrator to install the software, or to set tools.environment or tools.container (docs/TOOLS.md).',
   },
   interactive: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {reason}.',
-    mend: 'Ask the administrator (docs/TOOLS.md, interactive tools).',
+    mend: 'Ask the administrator to set up interactive tools (docs/TOOLS.md, interactive tools).',
   },
   unconfined: {
     kind: 'bad-request',
-    say: 'The tool {tool} only runs confined, and this node has nothing to confine it with.',
+    say: 'The tool {tool} must run in a sandbox, and none is available on this node.',
     mend: 'Ask the administrator to install bubblewrap (the program bwrap), or to configure tools.container (docs/TOOLS.md).',
   },
   image: {
     kind: 'bad-request',
-    say: 'The container image {image} cannot be used: it is no name of an image.',
-    mend: 'Correct it in the wrapper, or in the option tools.container. A name is like quay.io/biocontainers/samtools:1.20.',
+    say: 'The container image name {image} is not valid.',
+    mend: 'Correct the name in the wrapper or in the option tools.container. Example: quay.io/biocontainers/samtools:1.20.',
   },
   install: {
     kind: 'bad-request',
     say: '{path} cannot be installed: {reason}.',
-    mend: 'Nothing was changed. Mend it, and install it again.',
+    mend: 'Nothing was changed. Fix the problem and repeat the installation.',
   },
   foreign: {
     kind: 'internal',
     say: 'The tool {tool} was not loaded by this toolbox.',
-    mend: 'Ask the toolbox for the tool by its id.',
+    mend: 'Look up the tool by its id in this toolbox.',
   },
 });
 
-/** Where in which wrapper. */
+/** A location in a wrapper or macro file. */
 export interface Spot {
   file: string;
   line: number;
@@ -167,7 +169,10 @@ export const unsupported = (what: string, { file, line }: Spot) => toolErrors('u
 export const malformed = (reason: string, { file, line, column }: Spot) =>
   toolErrors('wrapper', { file, line, reason, ...(column === undefined ? {} : { column }) });
 
-/** Runs `work`; a template's own error becomes one of the toolbox's. `loading`: what is unsupported is said as such. */
+/**
+ * Runs `work` and rethrows a `TemplateError` as `toolbox/template`. If `loading` is set, an unsupported construct is
+ * reported as `toolbox/unsupported` instead.
+ */
 export function translated<T>(loading: boolean, work: () => T): T {
   try {
     return work();

@@ -1,4 +1,4 @@
-/** The picture of a tool: `<icon src="static/icon.png"/>`, a file beside its wrapper. */
+/** Loads tool icons: `<icon src="static/icon.png"/>` names a file relative to the wrapper. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import type { Tool } from './tool.js';
@@ -6,7 +6,7 @@ import type { Tool } from './tool.js';
 const BYTES_MAX = 2 ** 20;
 const PNG = Buffer.from([0x89, 0x50, 0x4e, 0x47, 0x0d, 0x0a, 0x1a, 0x0a]);
 
-/** Undefined when there is none, or what the wrapper names is no PNG in its own folder. */
+/** Reads a tool's icon. Returns undefined unless the wrapper names a PNG file inside its own folder. */
 export async function toolIcon({ file, icon }: Pick<Tool, 'file' | 'icon'>): Promise<Buffer | undefined> {
   if (!icon || icon.includes('\0')) return undefined;
   try {

@@ -1,6 +1,6 @@
 /**
- * A tool as the toolbox holds it: the public `Tool` with what only the toolbox needs (compiled templates, checks,
- * failure rules). Its head is in memory for every tool, its body for those in use.
+ * The toolbox's internal tool types: the public `Tool` plus compiled templates, validators and failure rules. The
+ * metadata of every tool stays in memory; the body is loaded only for tools in use.
  */
 
 import type { CompiledExpression, Template } from './cheetah/template.js';
@@ -21,19 +21,19 @@ import type { ToolTest } from './wrapper/test-case.js';
 export interface LoadedParameter extends ToolParameter {
   spot: Spot;
   validators: Validate[];
-  /** What these demand, as data. */
+  /** The constraints of `validators` as plain data. */
   validatorModels?: ValidatorModel[];
   datasetValidators?: ValidateDataset[];
   sanitize: Sanitize;
   /** Choices that depend on tables, datasets or other parameters. */
   dynamic?: DynamicOptions;
-  /** A text that may be empty because nothing forbids it, and not because the wrapper says so. */
+  /** Whether a text parameter is optional only because no validator rejects the empty string. */
   optionalInferred?: boolean;
-  /** Nothing chosen is None for templates (profile 23.0). */
+  /** Whether templates see an empty selection as None (since profile 23.0). */
   emptyIsNone?: boolean;
-  /** data: other formats of the same dataset, by names of their own. */
+  /** For data parameters: explicit conversions of the dataset, each available under its own name. */
   conversions?: { name: string; formats: string[] }[];
-  /** Set for an operation on collections, which may be there to leave out what failed. */
+  /** Whether failed datasets are accepted. Set for collection operations, whose purpose may be to filter them out. */
   takesFailed?: boolean;
   test?: LoadedParameter;
   cases?: { value: string; inputs: LoadedParameter[] }[];
@@ -42,19 +42,19 @@ export interface LoadedParameter extends ToolParameter {
 
 export interface LoadedOutput extends ToolOutput {
   precreateFolder: boolean;
-  /** The elements' formats are those of the collection that it is structured like. */
+  /** Whether the elements inherit their datatypes from the `structured_like` collection. */
   inheritFormat: boolean;
-  /** The elements of a collection that the wrapper writes out. */
+  /** The collection elements that the wrapper declares statically. */
   elements: LoadedOutput[];
   discover: DiscoverRule[];
-  /** Why this output cannot be made. It stops only the jobs whose filters keep the output. */
+  /** The error that prevents this output from being created. Jobs whose filters exclude the output still run. */
   refusal?: Error;
   actions: OutputAction[];
   labelTemplate: Template | undefined;
   filterExpressions: CompiledExpression[];
-  /** `change_format` by a parameter: the template's text decides. */
+  /** `change_format` rules by parameter value: a rule applies if `input` renders to `value`. */
   changeByValue: { input: Template; value: string; format: string }[];
-  /** `change_format` with `input_dataset`: decided by an attribute of that dataset. */
+  /** `change_format` rules with `input_dataset`: a rule applies if that dataset's attribute equals `value`. */
   changeByDataset: { input: string; attribute: string; value: string; format: string }[];
 }
 
@@ -62,16 +62,16 @@ export type ConfigFile =
   | {
       kind: 'template';
       name: string;
-      /** Where the wrapper wants it in the working folder; else it gets a place of its own. */
+      /** File name in the working folder. If undefined, a path is generated. */
       filename: string | undefined;
       template: Template;
     }
   | {
-      /** The state of all parameters as JSON. */
+      /** A config file that contains the values of all parameters as JSON. */
       kind: 'inputs';
       name: string;
       filename: string | undefined;
-      /** How datasets stand in it. */
+      /** How datasets are represented in the JSON file. */
       dataStyle: 'none' | 'paths' | 'staging_path_and_source_path';
       spot: Spot;
     };
@@ -84,27 +84,29 @@ export interface EnvironmentVariable {
 
 export interface Creator {
   kind: 'person' | 'organization';
-  /** As schema.org names them: name, givenName, url, identifier, email, … */
+  /** The creator's schema.org properties: name, givenName, url, identifier, email, … */
   attributes: Record<string, string>;
 }
 
-/** What is known of a tool without reading its wrapper: what lists, searches and the panel need. */
+/** The tool metadata that lists, search and the tool panel need. Available without parsing the wrapper again. */
 export interface ToolHead extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 'source'> {
   license: string | undefined;
   creators: Creator[];
   notes: Note[];
-  /** Where the wrapper says that it is a data manager. */
+  /** Location where the wrapper declares itself a data manager. Absent for other tools. */
   managesData?: Spot;
 }
 
-/** The rest. It is made from the wrapper's text when somebody asks for it. */
+/** The parts of a tool needed to show its form and run it. Parsed from the wrapper on first use. */
 export interface ToolBody {
   inputs: LoadedParameter[];
   outputs: LoadedOutput[];
-  /** Where the tool may say what it made; relative to the working folder. */
+  /** File in which the tool may describe its outputs, relative to the working folder. */
   providedMetadataFile: string;
   command: { template: Template; interpreter: string | undefined; strict: boolean; spot: Spot } | undefined;
-  /** A GalaxyUserTool has this and no `command`: text with JavaScript, evaluated for each job. */
+  /**
+   * The command of a GalaxyUserTool, used instead of `command`: text with JavaScript that is evaluated for each job.
+   */
   userCommand?: UserCommand | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
   expression?: { code: string; spot: Spot } | undefined;
@@ -113,14 +115,14 @@ export interface ToolBody {
   environment: EnvironmentVariable[];
   failureRules: FailureRule[];
   rules: ProfileRules;
-  /** HOME of a job: a folder of its own, or the one that all share. */
+  /** Whether HOME is a per-job folder or is shared by all jobs. */
   home: 'job' | 'shared';
   versionCommand: { text: string; interpreter: string | undefined; spot: Spot } | undefined;
   /** `<template>` macros: text that templates include by name. */
   templates: Record<string, string>;
-  /** The text of all templates of a run, with macros expanded. It shows which of the node's data they can read. */
+  /** The source of all job templates with macros expanded. Used to determine which node data the templates can read. */
   templateText?: string | undefined;
-  /** The `<tests>`, as far as they can be understood. */
+  /** The wrapper's `<tests>`, as far as they could be parsed. */
   tests: ToolTest[];
 }
 
@@ -129,15 +131,15 @@ export interface LoadedTool extends ToolHead, ToolBody {
   source: string;
 }
 
-/** Every tool of a toolbox is one. */
+/** Casts a tool to `LoadedTool`, which is safe for any tool that came from a toolbox. */
 export function loaded(tool: Tool): LoadedTool {
   return tool as LoadedTool;
 }
 
-/** What runs, as far as it is known before a job. */
+/** The parsed command and config files of a user-defined tool, before their expressions are evaluated. */
 export interface UserCommand {
   parts: Part[];
   configFiles: { name: string; filename: string | undefined; parts: Part[] }[];
-  /** JavaScript that all expressions may use, and the line in which each text of it begins. */
+  /** JavaScript libraries available to all expressions, each with its source location. */
   libraries: { code: string; file: string; line: number }[];
 }

@@ -1,4 +1,7 @@
-/** Tools that only say which dataset stands where: the node does them itself (node/jobs/collection-ops), without a process. */
+/**
+ * Ids of the collection operation tools. They only rearrange datasets, so the node runs them in-process
+ * (node/jobs/collection-ops).
+ */
 export const OPERATION_IDS = [
   '__ZIP_COLLECTION__',
   '__UNZIP_COLLECTION__',

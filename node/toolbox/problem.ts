@@ -8,7 +8,7 @@ export function problemOf(file: string, error: unknown): ToolProblem {
   const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
   if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };
   // The wrapper is named too, because a macro file does not show which tools import it.
-  const message = `${place.message} The tool of ${printable(basename(file))} needs it.`;
+  const message = `${place.message} The file is imported by ${printable(basename(file))}.`;
   return { file: named, wrapper: file, ...place, message };
 }
 
@@ -21,7 +21,7 @@ export interface ToolProblem {
   message: string;
 }
 
-/** What a wrapper says that has no effect here, and its author or admin may want to know. */
+/** A non-fatal diagnostic about a wrapper feature that has no effect on this node. */
 export interface Note {
   file: string;
   line: number;

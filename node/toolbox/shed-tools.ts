@@ -1,6 +1,6 @@
 /**
- * Tools that came from a Tool Shed. As in Galaxy, the id of such a tool is its whole address with its version, so two
- * owners may each have a tool `fastqc` beside the bundled one. Pure.
+ * Ids and panel sections of Tool Shed tools. As in Galaxy, the id is the full Tool Shed path with the version, so two
+ * owners can each provide `fastqc` alongside the bundled tool. No I/O.
  */
 
 import { malformed } from './errors.js';
@@ -11,50 +11,54 @@ import type { Tool } from './tool.js';
 import { lineageOf, shortToolId, toolAddress } from './tool-address.js';
 import type { Section } from './wrapper/tool-folder.js';
 
-/** What the record of a job has room for. */
+/** Maximum length of a tool id in a job record. */
 const ID_CHARS_MAX = 255;
 
-/** What a tool has because it is in this repository. Errors: `toolbox/malformed`. */
+/**
+ * Returns the full id and the repository details of a tool installed from a Tool Shed.
+ * @throws `toolbox/wrapper`
+ */
 export function fromRepository(tool: Tool, repository: InstalledRepository): Pick<Tool, 'id' | 'repository'> {
   const { shed, owner, name, revision } = repository;
   const id = `${keyOf(repository)}/${tool.id}/${tool.version}`;
   if (toolAddress(id) === undefined || id.length > ID_CHARS_MAX) {
-    const reason = `its id and version must have no slash, and make an address of at most ${ID_CHARS_MAX} characters`;
+    const reason = `its id and version must not contain a slash, and the full tool id must be at most ${ID_CHARS_MAX} characters`;
     throw malformed(reason, { file: tool.file, line: 1 });
   }
   return { id, repository: { shed: shedHost(shed), owner, name, revision } };
 }
 
 /**
- * The sections for tools of Tool Sheds. `wishes`: by lineage. A tool without a wish stands where a tool of the same short
- * id does. What `known` says of a lineage itself goes first, so a `sections.yml` can move it.
+ * Assigns Tool Shed tools to panel sections. `requests` maps versionless tool ids to the requested section; by default
+ * a tool joins the section of a tool with the same short id. An entry in `known` takes precedence, so `sections.yml`
+ * can move a tool.
  */
 export function shedSections(
-  wishes: ReadonlyMap<string, SectionWish | undefined>,
+  requests: ReadonlyMap<string, SectionWish | undefined>,
   known: readonly Section[],
 ): Section[] {
   const ofTool = new Map(known.flatMap((section) => section.tools.map((tool) => [tool, section])));
   const all = new Map<string, Pick<Section, 'id' | 'name'>>(known.map((section) => [section.id, section]));
-  const wished = ({ id, label }: SectionWish) => {
+  const resolveSection = ({ id, label }: SectionWish) => {
     const name = label ?? id ?? '';
-    const made = id ?? name.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '_');
+    const generatedId = id ?? name.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '_');
     const byName = [...all.values()].find((one) => one.name.toLowerCase() === name.toLowerCase());
-    const section = all.get(id ?? name) ?? byName ?? all.get(made) ?? { id: made, name };
+    const section = all.get(id ?? name) ?? byName ?? all.get(generatedId) ?? { id: generatedId, name };
     all.set(section.id, section);
     return section;
   };
   const placed = new Map<string, Section>();
-  for (const [lineage, wish] of wishes) {
-    const section = wish ? wished(wish) : ofTool.get(lineage.slice(lineage.lastIndexOf('/') + 1));
+  for (const [lineage, request] of requests) {
+    const section = request ? resolveSection(request) : ofTool.get(lineage.slice(lineage.lastIndexOf('/') + 1));
     if (section === undefined || ofTool.has(lineage)) continue;
-    const held = placed.get(section.id) ?? { id: section.id, name: section.name, tools: [] };
-    held.tools.push(lineage);
-    placed.set(section.id, held);
+    const target = placed.get(section.id) ?? { id: section.id, name: section.name, tools: [] };
+    target.tools.push(lineage);
+    placed.set(section.id, target);
   }
   return [...placed.values()];
 }
 
-/** By the id in their wrappers; of each repository the newest first. */
+/** Indexes Tool Shed tools by the id in their wrappers. Each repository's versions are listed newest first. */
 export function byShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<string, LoadedTool[]> {
   const found = new Map<string, LoadedTool[]>();
   for (const list of versions.values()) {
@@ -67,15 +71,15 @@ export function byShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<stri
 }
 
 /**
- * The tools that an id may mean, the best first. An address means that repository's tool, then the same repository's in
- * another Tool Shed, then a wrapper of that id from a folder; never a bundled tool or one of another owner. A short id
- * means a wrapper from a folder, and then one from a Tool Shed.
+ * Lists the tools that an id may refer to, best match first. A full Tool Shed id matches that repository, then the same
+ * repository in another Tool Shed, then a local wrapper; never a bundled tool or another owner's tool. A short id
+ * matches a local wrapper, then a Tool Shed tool.
  */
 export function meantBy(
   id: string,
-  stock: { versions: ReadonlyMap<string, LoadedTool[]>; ofSheds: ReadonlyMap<string, LoadedTool[]> },
+  catalogue: { versions: ReadonlyMap<string, LoadedTool[]>; ofSheds: ReadonlyMap<string, LoadedTool[]> },
 ): LoadedTool[] {
-  const { versions, ofSheds } = stock;
+  const { versions, ofSheds } = catalogue;
   const lineage = lineageOf(id);
   const own = versions.get(id) ?? versions.get(lineage) ?? [];
   const [, owner, name, short] = /^[^/]+\/repos\/([^/]+)\/([^/]+)\/([^/]+)$/.exec(lineage) ?? [];
@@ -84,7 +88,7 @@ export function meantBy(
   return [...own, ...(mirrored ?? []), ...(versions.get(short) ?? []).filter(({ bundled }) => !bundled)];
 }
 
-/** What all versions of a tool have in common. */
+/** Returns the versionless id that all versions of a tool share. */
 export function lineageKey({ id, repository }: Pick<Tool, 'id' | 'repository'>): string {
   return repository === undefined ? id : lineageOf(id);
 }

@@ -1,9 +1,8 @@
 /**
- * A digest of what decides a tool's results. The id and version are not enough: a script beside the wrapper can be edited,
- * and a release can change a bundled tool or the way in which commands are rendered.
- *
- * The digest covers the release, the wrapper, and the files that the wrapper names directly or through other files.
- * Hashing the whole folder was rejected, because unrelated tools often share one.
+ * Computes a digest of the code that determines a tool's results. The id and version are not enough: a script can be
+ * edited, and a release can change a bundled tool or command rendering.
+ * The digest covers the release, the wrapper, and the files that it references directly or indirectly. The whole folder
+ * is not hashed, because unrelated tools often share one.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
@@ -14,7 +13,9 @@ import type { Tool } from './tool.js';
 type DigestedTool = Pick<Tool, 'file' | 'source' | 'confine'>;
 
 const FILES_MAX = 1000;
-/** Files beyond this total count by size and modification time, so that hashing does not block the node. */
+/**
+ * Maximum bytes to hash per tool, to avoid blocking the node. Further files contribute only size and modification time.
+ */
 const HASHED_BYTES_MAX = 32 * 1024 ** 2;
 const SCRIPT_BYTES_MAX = 1024 ** 2;
 const IGNORED = /(?:^|\/)(?:\.\w[^/]*|test-data|static|__pycache__)(?:\/|$)/;
@@ -28,35 +29,39 @@ interface Digests {
 const digests = new WeakMap<DigestedTool, Digests>();
 
 export function toolDigest(tool: DigestedTool): string {
-  return digestsOf(tool).run;
+  return getDigests(tool).run;
 }
 
-/** As `toolDigest` without the release and modification times, so that it is equal at all nodes that have the same files. */
+/**
+ * Like `toolDigest`, but excludes the release and modification times, so nodes with the same files get the same digest.
+ */
 export function codeDigest(tool: DigestedTool): string {
-  return digestsOf(tool).code;
+  return getDigests(tool).code;
 }
 
-/** Scripts are read when a job runs, not when the tool is loaded, so every call checks whether they have changed. */
-function digestsOf(tool: DigestedTool): Digests {
+/**
+ * Returns a tool's cached digests, recomputing them if a file changed: jobs read scripts at run time, not load time.
+ */
+function getDigests(tool: DigestedTool): Digests {
   const known = digests.get(tool);
-  if (known?.stamps.every(([path, stamp]) => stampOf(statOf(path)) === stamp)) return known;
+  if (known?.stamps.every(([path, stamp]) => getFileStamp(tryStat(path)) === stamp)) return known;
   const hash = createHash('sha256').update(`${tool.source}\0`);
   const runHash = createHash('sha256').update(packageVersion());
   const stamps: [string, string][] = [];
   const hasFiles = tool.confine === undefined && Boolean(tool.source) && isAbsolute(tool.file);
-  const paths = new Set(hasFiles ? namedByWrapper(tool.source, dirname(tool.file)) : []);
+  const paths = new Set(hasFiles ? findWrapperReferences(tool.source, dirname(tool.file)) : []);
   let bytesLeft = HASHED_BYTES_MAX;
   for (const path of paths) {
-    const stats = statOf(path);
-    stamps.push([path, stampOf(stats)]);
-    let named = stats?.isDirectory() ? namesIn(path).map((name) => join(path, name)) : [];
+    const stats = tryStat(path);
+    stamps.push([path, getFileStamp(stats)]);
+    let named = stats?.isDirectory() ? listFolder(path).map((name) => join(path, name)) : [];
     if (stats?.isFile()) {
       const bytes = stats.size <= bytesLeft ? ifReadable(() => readFileSync(path)) : undefined;
       bytesLeft -= bytes?.length ?? 0;
       hash.update(`\0${relative(dirname(tool.file), path)}\0${stats.size}\0`).update(bytes ?? '');
       if (bytes === undefined) runHash.update(`\0${stats.mtimeMs}`);
       if (bytes && bytes.length <= SCRIPT_BYTES_MAX) {
-        named = (path.endsWith('.xml') ? namedByWrapper : namedPaths)(bytes.toString(), dirname(path));
+        named = (path.endsWith('.xml') ? findWrapperReferences : findReferencedPaths)(bytes.toString(), dirname(path));
       }
     }
     for (const next of named) if (paths.size < FILES_MAX) paths.add(next);
@@ -69,55 +74,57 @@ function digestsOf(tool: DigestedTool): Digests {
 
 /** The files that the digest covers, besides the wrapper. */
 export function digestedFiles(tool: DigestedTool): string[] {
-  return digestsOf(tool)
+  return getDigests(tool)
     .stamps.map(([path]) => path)
-    .filter((path) => statOf(path)?.isFile());
+    .filter((path) => tryStat(path)?.isFile());
 }
 
-/** The entries of `folder` that a text names, as files or as Python or Perl modules, and the files that it names with `../`. */
-function namedPaths(text: string, folder: string): string[] {
+/**
+ * Lists the entries of `folder` that a text refers to as files or as Python or Perl modules, plus its `../` references.
+ */
+function findReferencedPaths(text: string, folder: string): string[] {
   const words = new Set(text.match(/[\w-]+/g));
   const isNamed = (name: string) =>
     words.has(name.replace(/\.p[ym]$/, '')) || (/[^\w-]/.test(name) && text.includes(name));
   const above = (text.match(/\.\.\/[\w./-]+/g) ?? []).filter(
-    (path) => !IGNORED.test(path) && statOf(join(folder, path))?.isFile(),
+    (path) => !IGNORED.test(path) && tryStat(join(folder, path))?.isFile(),
   );
-  return [...namesIn(folder).filter(isNamed), ...above].map((path) => join(folder, path));
+  return [...listFolder(folder).filter(isNamed), ...above].map((path) => join(folder, path));
 }
 
 /**
- * As `namedPaths`, without the folders of other tools whose names occur only as words, such as `filter`. Otherwise the digest
- * would depend on what else a node has installed.
+ * Like `findReferencedPaths`, but skips other tools' folders whose names occur only as plain words, such as `filter`.
+ * Otherwise the digest would depend on which other tools are installed.
  */
-function namedByWrapper(text: string, folder: string): string[] {
+function findWrapperReferences(text: string, folder: string): string[] {
   const inPaths = new Set(text.match(/(?<=[^<]\/)[\w.-]+|(?<![\w.-])[\w.-]+(?=\/)/g));
-  return namedPaths(text, folder).filter((path) => inPaths.has(basename(path)) || !holdsWrapper(path));
+  return findReferencedPaths(text, folder).filter((path) => inPaths.has(basename(path)) || !containsWrapper(path));
 }
 
-function holdsWrapper(folder: string): boolean {
-  const paths = namesIn(folder).map((name) => join(folder, name));
+function containsWrapper(folder: string): boolean {
+  const paths = listFolder(folder).map((name) => join(folder, name));
   for (const path of paths) {
     if (paths.length < FILES_MAX)
       paths.push(
-        ...namesIn(path)
+        ...listFolder(path)
           .slice(0, FILES_MAX)
           .map((name) => join(path, name)),
       );
-    const stats = path.endsWith('.xml') ? statOf(path) : undefined;
+    const stats = path.endsWith('.xml') ? tryStat(path) : undefined;
     if (!stats?.isFile() || stats.size > SCRIPT_BYTES_MAX) continue;
     if (/<tool[\s>]/.test(ifReadable(() => readFileSync(path, 'utf8')) ?? '')) return true;
   }
   return false;
 }
 
-function namesIn(folder: string): string[] {
+function listFolder(folder: string): string[] {
   return (ifReadable(() => readdirSync(folder)) ?? []).filter((name) => !IGNORED.test(name)).sort();
 }
 
-const statOf = (path: string) => ifReadable(() => statSync(path));
-const stampOf = (stats: Stats | undefined) => `${stats?.ino} ${stats?.size} ${stats?.ctimeMs}`;
+const tryStat = (path: string) => ifReadable(() => statSync(path));
+const getFileStamp = (stats: Stats | undefined) => `${stats?.ino} ${stats?.size} ${stats?.ctimeMs}`;
 
-/** A file that the node cannot read is no error here: a job that needs it fails with its own message. */
+/** Returns undefined if `read` fails with a file system error. A job that needs the file reports the error itself. */
 function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,13 +1,13 @@
-/** Where a data folder keeps what belongs to tools; each a path below it. */
+/** Tool-related paths, relative to the data folder. */
 export const TOOL_FOLDERS = {
-  /** Wrappers that `galaxy-node tool install` put there. */
+  /** Wrappers installed by `galaxy-node tool install`. */
   installed: 'tools',
-  /** Data tables: their configuration and their lines. */
+  /** Data table configuration and `.loc` files. */
   tables: 'tool-data',
-  /** Genomes and indexes that data managers made. */
+  /** Genomes and indexes created by data managers. */
   managed: 'tool-data/managed',
   /** Conda environments, unless `tools.conda` names another installation. */
   conda: 'conda',
-  /** A file: what earlier starts found out about wrappers. */
+  /** The file that caches the results of loading wrappers across restarts. */
   cache: 'cache/tools',
 } as const;

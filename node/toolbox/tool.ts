@@ -1,7 +1,6 @@
 /**
- * What the rest of the node knows of tools. A wrapper (XML) is loaded into a `Tool`; the state of its parameters is a
- * nested JSON object as Galaxy nests it; templates are rendered by an interpreter of our own (cheetah/), without eval
- * and without access to files.
+ * The public types of the toolbox. An XML wrapper is loaded into a `Tool`, whose parameter state is a nested JSON
+ * object in Galaxy's layout. Templates are rendered by our own interpreter (cheetah/), without `eval` or file access.
  */
 
 import type { Content, SampleSheet } from '../../protocol/account/entries.js';
@@ -40,16 +39,16 @@ export interface ToolParameter {
   label: string;
   help: string;
   optional: boolean;
-  /** The wrapper's attributes as written, for what only the form and the renderer need. */
+  /** The parameter's raw XML attributes, for settings that only the form and the renderer need. */
   attributes: Readonly<Record<string, string>>;
-  /** data: accepted extensions; select: options; conditional: cases; repeat and section: inner parameters. */
+  /** For data parameters: the accepted datatypes. */
   formats?: string[];
   multiple?: boolean;
-  /** data_collection: types taken; empty: all. */
+  /** For data_collection parameters: the accepted collection types. An empty list accepts all. */
   collectionTypes?: string[];
   value?: JsonValue;
   options?: ToolOption[];
-  /** drill_down: choices within choices. */
+  /** For drill_down parameters: the tree of options. */
   tree?: ToolOptionNode[];
   test?: ToolParameter;
   cases?: { value: string; inputs: ToolParameter[] }[];
@@ -71,7 +70,7 @@ export interface ToolOptionNode extends ToolOption {
 export interface ToolOutput {
   name: string;
   kind: 'data' | 'collection';
-  /** `input` and format_source are resolved by `planOutputs`. */
+  /** The declared datatype. `planOutputs` resolves the value `input` and `format_source`. */
   format: string;
   formatSource?: string;
   metadataSource?: string;
@@ -83,22 +82,27 @@ export interface ToolOutput {
   hidden: boolean;
   /** The input whose element identifier this output takes over when it becomes an element. */
   defaultIdentifierSource?: string;
-  /** Collections: `list`, `paired`, `list:paired`, …; undefined when `typeSource` or `structuredLike` says it. */
+  /** For collections: `list`, `paired`, `list:paired`, … Undefined if derived from `typeSource` or `structuredLike`. */
   collectionType?: string;
   typeSource?: string;
   structuredLike?: string;
 }
 
-/** `<discover_datasets>`: which files of the working folder become datasets. Plain data, because a runner applies it. */
+/**
+ * A parsed `<discover_datasets>` rule, which selects the files that become datasets. Serialisable for the job runner.
+ */
 export interface DiscoverRule {
-  /** Python's pattern, to match from the beginning; its groups say name, designation, ext, identifier_0, …. */
+  /**
+   * Python regular expression, matched at the start of the file name. Its named groups set name, designation, ext,
+   * identifier_0, …
+   */
   pattern: string;
-  /** Relative to the working folder. */
+  /** The folder to search, relative to the working folder. */
   directory: string;
   recurse: boolean;
-  /** The pattern is for the path below the folder and not for the name. */
+  /** Whether the pattern is matched against the path relative to `directory` instead of the file name. */
   matchRelativePath: boolean;
-  /** Where the pattern has no `ext`. */
+  /** Default datatype, used if the pattern has no `ext` group. */
   format: string;
   /** The datatype that a workflow step sets. It overrides both `format` and the `ext` of the pattern. */
   fixedFormat?: string;
@@ -107,35 +111,39 @@ export interface DiscoverRule {
   sortBy: 'filename' | 'name' | 'designation' | 'dbkey' | 'ext';
   sortReverse: boolean;
   sortNumeric: boolean;
-  /** The files are listed in the tool's own `galaxy.json`. */
+  /** Whether the files are listed in the tool's `galaxy.json` instead of being matched by the pattern. */
   fromProvidedMetadata: boolean;
-  /** The build of what is found, where its name says none. */
+  /** Default genome build for discovered files whose names specify none. */
   genomeBuild?: string;
 }
 
-/** A site where users choose data, and which sends them back with words about it. */
+/** An external site where users select data, and which redirects them back with parameters that describe the data. */
 export interface DataSource {
   url: string;
-  /** What the site is told. */
+  /** Query parameters sent to the external site. */
   parameters: SiteParameter[];
+  /** Translations of the parameters that the site sends back. */
   words: SiteWord[];
 }
 
 export interface SiteParameter {
   name: string;
   value: string;
-  /** The value is a path of this node, and the site is told the whole address. */
+  /** Whether the value is a path on this node that must be sent as an absolute URL. */
   isAddress: boolean;
 }
 
-/** A word of the site's in Galaxy's: `db` is `dbkey`, and `sequence` is `fasta`. */
+/**
+ * Translates a data source parameter into Galaxy's terms: for example the name `db` to `dbkey`, or the value `sequence`
+ * to `fasta`.
+ */
 export interface SiteWord {
   name: string;
   from: string;
   missing: string;
-  /** Theirs and ours. */
+  /** Pairs of the external site's value and the corresponding Galaxy value. */
   values: [string, string][];
-  /** Further words that go to its end, each with what it is when the site does not say it. */
+  /** Further response parameters to append to the value, each with its default. */
   appended?: { first: string; separator: string; join: string; values: [string, string][] };
 }
 
@@ -144,13 +152,13 @@ export interface EntryPoint {
   name: string;
   label?: string;
   port: number;
-  /** The first page, below the entry point's path. */
+  /** The start page, relative to the entry point's path. */
   url: string;
-  /** The server is asked with the whole path, and not with what follows the entry point's. */
+  /** Whether proxied requests keep the entry point's path prefix. */
   keepsPath: boolean;
-  /** The header that tells the server the entry point's path. */
+  /** The HTTP header that passes the entry point's path to the tool's server. */
   pathHeader?: string;
-  /** Variables of the tool that hold the path of the first page. */
+  /** Environment variables that receive the path of the start page. */
   variables: string[];
   spot: { file: string; line: number };
 }
@@ -165,7 +173,7 @@ export interface Tool {
   /** File the wrapper was read from. */
   file: string;
   hidden: boolean;
-  /** Its picture: a path below the wrapper's folder, as written there. */
+  /** Path of the tool's icon, relative to the wrapper's folder. */
   icon?: string;
   inputs: ToolParameter[];
   outputs: ToolOutput[];
@@ -177,20 +185,20 @@ export interface Tool {
   edamOperations: string[];
   edamTopics: string[];
   /**
-   * `internal`: run by the node itself (upload1, __DATA_FETCH__); `operation`: only says what stands where in collections;
-   * `source`: its data is chosen at another site; `expression`: the node evaluates its JavaScript.
+   * How the tool runs. `internal`: implemented by the node (upload1, __DATA_FETCH__); `operation`: rearranges
+   * collections; `source`: imports data from an external site; `expression`: the node evaluates JavaScript.
    */
   action: 'command' | 'internal' | 'operation' | 'source' | 'expression';
   dataSource?: DataSource;
-  /** Only an interactive tool has them. It runs on the machine of its user's node, and nowhere else. */
+  /** The web servers of an interactive tool. Such a tool only runs on the machine of the user's own node. */
   entryPoints?: EntryPoint[];
-  /** Only a data manager has it. Administrators run it, and its jobs fill the data tables of their own node. */
+  /** Set for data managers, which administrators run to populate the data tables of their node. */
   dataManager?: DataManager;
-  /** Only a tool from a Tool Shed has it, and its id is then its whole address there. `shed` is a host. */
+  /** The repository of a tool installed from a Tool Shed; `id` is then the full Tool Shed id. `shed` is a host name. */
   repository?: { shed: string; owner: string; name: string; revision: string };
   /** Set for the tools that come with this product. */
   bundled?: true;
-  /** Written by somebody whom the node does not trust: its processes run confined (jobs/run-spec.ts), or it is refused. */
+  /** Set for untrusted tools, which must run in a sandbox (jobs/run-spec.ts) and are rejected if none is available. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */
   source: string;
@@ -203,7 +211,7 @@ export interface ToolDataset {
   hid: number;
 }
 
-/** A place in a collection: a dataset, or a collection of its own. */
+/** A collection element: a dataset or a nested collection. */
 export type ToolElement =
   | { identifier: string; dataset: ToolDataset; id?: string }
   | { identifier: string; id: string; collectionType: string; elements: ToolElement[] };
@@ -213,40 +221,40 @@ export interface ToolCollection {
   name: string;
   hid: number;
   collectionType: string;
-  /** For tools a sample sheet is a list; an input of a workflow may ask for one with its columns. */
+  /** The collection type of a sample sheet. Tools see a list, but a workflow input may require the sheet's columns. */
   sheetType?: string;
   sheet?: SampleSheet | undefined;
-  /** Its datasets in order, those of inner collections included. */
+  /** The collection's datasets in order, including those of nested collections. */
   elements: { identifier: string; dataset: ToolDataset }[];
-  /** As it is nested; absent where nothing is. */
+  /** The elements with their nesting. Absent for a flat collection. */
   tree?: ToolElement[];
   tags?: readonly string[];
 }
 
-/** What resolving parameters may ask: the histories' datasets. The API layer supplies it from the account's view. */
+/** The datasets, collections and data tables that parameters are resolved against. Supplied by the API layer. */
 export interface ToolContext {
   dataset(id: string): ToolDataset | undefined;
-  /** Also one within another, by its own id. */
+  /** Looks up a collection by id, including nested collections. */
   collection(id: string): ToolCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
   choices(): ToolDataset[];
-  /** The same of collections. */
+  /** The target history's visible collections, offered as choices in the form. */
   collections?(): ToolCollection[];
-  /** A place in a collection, as the client names one (`dce`). */
+  /** Looks up a collection element by the id that the client sends (`dce`). */
   element?(id: string): ToolElement | undefined;
-  /** The first lines of a dataset, when its bytes are on this node and are text. */
+  /** Returns the first lines of a text dataset, if its content is on this node. */
   lines?(dataset: string): readonly string[] | undefined;
-  /** Genomes, indexes and the like that an operator has put on this node. */
+  /** This node's data tables, which list reference data such as genomes and indexes. */
   tables?: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
-  /** Genomes that the user named herself; undefined: none with this key. */
+  /** Returns the user's custom genome builds. */
   ownBuilds?(): { key: string; name: string }[];
-  /** The file with the lengths of the chromosomes of one. */
+  /** Returns the chromosome lengths file of a custom genome build. */
   ownLengths?(build: string): string | undefined;
-  /** In a workflow, a failed or deleted input pauses its own job, and the jobs of the other elements run. */
+  /** Set in workflows: a failed or deleted input pauses only its own job, and the jobs of other elements still run. */
   pausesOnFailedInputs?: boolean;
-  /** Where a dataset comes from, as far as the user's own records say. */
+  /** Returns the history and tool that a dataset came from, according to the user's own records. */
   origin?(dataset: DatasetRecord): Record<'historyName' | 'tool' | 'toolVersion', string | undefined>;
-  /** Whose job it is. */
+  /** The user who runs the job. */
   user?: { id: string; email: string; name: string };
   historyId: string;
 }
@@ -255,15 +263,15 @@ export interface ToolContext {
 export interface ExpandedJob {
   /** Complete nested state: every parameter with a value, datasets as {src: "hda", id}. */
   state: JsonObject;
-  /** `queries_0|input2` → datasets in order. */
+  /** Input datasets and collections in order, keyed by parameter path such as `queries_0|input2`. */
   inputs: Record<string, { kind: 'dataset' | 'collection'; id: string }[]>;
 }
 
-/** What a converter makes, and the tool that it is. */
+/** A datatype conversion: the target datatype and the id of the converter tool. */
 export interface Converter {
   to: string;
   tool: string;
-  /** What has to be made first, and is what the tool reads. */
+  /** A conversion that must run first to produce this converter's input. */
   after?: Converter | undefined;
 }
 
@@ -272,31 +280,33 @@ export interface Conversion extends Converter {
   /** The path of the parameter: `queries_0|input2`. */
   path: string;
   source: ToolDataset;
-  /** Why it cannot be converted; then there is no tool for it, and the job must not run. */
+  /** Why the dataset cannot be converted. If set, there is no converter tool and the job must not run. */
   hopeless?: string | undefined;
 }
 
-/** Jobs that come of collections: how their outputs are to be put together again, one place for each job in order. */
+/** Describes how the outputs of jobs mapped over collections are assembled into collections, one element per job. */
 export interface MapOver {
   collectionType: string;
-  /** For each job the identifiers from the outermost list to its own. */
+  /** For each job, its element identifiers from the outermost list inwards. */
   identifiers: string[][];
   emptyLists?: EmptyList[];
-  /** With the shape that the outputs would have by it alone, where it goes along with the others. */
+  /** The mapped-over inputs. For linked inputs, `shape` is the output structure that the input alone would produce. */
   over: { path: string; id: string; shape?: { collectionType: string; identifiers: string[][] } }[];
 }
 
-/** A workflow expands each job of a step separately. */
+/** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
 export interface ExpandOptions {
   /** The budget for patterns and expressions, shared by several calls. */
   effort?: Effort;
-  /** Returns the job beside its errors, with null for each invalid value. */
+  /** Whether to return an invalid job along with its errors, with null for each invalid value. */
   keepsInvalid?: boolean;
-  /** Galaxy does not call a wrapper's `validate_input` for the steps of a workflow. */
+  /** Whether the job is a workflow step, for which Galaxy skips the wrapper's `validate_input` hook. */
   isWorkflowStep?: boolean;
 }
 
-/** An inner list without elements. It makes no job, but keeps its place in the outputs: before the job `before`. */
+/**
+ * An empty nested list. It creates no job, but keeps its position in the outputs, ahead of the job at index `before`.
+ */
 export interface EmptyList {
   identifiers: string[];
   before: number;
@@ -305,27 +315,30 @@ export interface EmptyList {
 export interface Expansion {
   jobs: ExpandedJob[];
   mapOver?: MapOver;
-  /** What a job would have been like, when the collections have no elements and none is made. */
+  /** A prototype job, set when the mapped-over collections are empty and no real job is created. */
   pattern?: ExpandedJob;
-  /** `queries_0|input2` → sentence. Not empty: nothing is submitted, the API answers 400 with these. */
+  /**
+   * Error messages by parameter path (`queries_0|input2`). If there are any, no job is submitted and the API responds
+   * with 400.
+   */
   errors: Record<string, string>;
 }
 
-/** What a job will make, decided before it runs. */
+/** An output dataset of a job, as determined before the job runs. */
 export interface PlannedOutput {
   name: string;
   label: string;
-  /** An extension, or `auto`/`_sniff_`: decided from the bytes. */
+  /** The datatype, or `auto`/`_sniff_` to detect it from the content. */
   extension: string;
   hidden: boolean;
   fromWorkDir: string | undefined;
   genomeBuild?: string | undefined;
-  /** The element of a planned collection that it is. */
+  /** The position of this output in a planned collection, if it is an element. */
   element?: { collection: string; identifiers: string[] } | undefined;
-  /** The datatype's metadata, as `<actions>` have it; stands above what the bytes say. */
+  /** Metadata set by `<actions>`, which overrides metadata detected from the content. */
   metadata?: JsonObject | undefined;
   discover?: DiscoverRule[] | undefined;
-  /** The folder of its extra files is there before the tool runs. */
+  /** Whether to create the output's extra files folder before the tool runs. */
   precreateFolder?: boolean | undefined;
 }
 
@@ -334,40 +347,40 @@ export interface PlannedCollection {
   label: string;
   collectionType: string;
   hidden: boolean;
-  /** The type of what is discovered. */
+  /** The datatype of discovered elements. */
   extension: string;
   genomeBuild: string | undefined;
-  /** Empty: its elements are the planned outputs that name it. */
+  /** Rules for discovering elements. If empty, the elements are the planned outputs that refer to this collection. */
   discover: DiscoverRule[];
 }
 
 export interface OutputPlan {
-  /** Elements of static collections included, under names of their own. */
+  /** All output datasets, including the elements of static collections under generated names. */
   outputs: PlannedOutput[];
   collections: PlannedCollection[];
 }
 
-/** Everything a runner needs; plain data, because it goes to another process. */
+/** A job's rendered command, config files and environment. Serialisable, because the runner is in another process. */
 export interface PreparedCommand {
-  /** For `sh`, from a file; expects the job's folder as working directory. */
+  /** The script file for `sh`. Expects the job's folder as its working directory. */
   script: string;
-  /** What users are shown as the job's command line; the script where it is absent. */
+  /** The command line shown to users. Defaults to `script`. */
   commandLine?: string;
   configFiles: { path: string; text: string }[];
-  /** The tool's own variables; slots, memory and folders are the runner's to say. */
+  /** Environment variables defined by the tool. The runner adds those for slots, memory and folders. */
   environment: Record<string, string>;
   /** Exit codes and output patterns that mean failure, in order. */
   failureRules: FailureRule[];
   /** A script for the shell whose output is the tool's version. */
   versionScript?: string;
-  /** HOME: a folder of the job's own, or the one that all jobs of this node share. */
+  /** Whether HOME is a per-job folder or is shared by all jobs on this node. */
   home?: 'job' | 'shared';
-  /** File in the working folder in which the tool says what it made. */
+  /** File in the working folder in which the tool describes its outputs. */
   providedMetadataFile?: string;
   entryPoints?: EntryPoint[];
-  /** What is done with the outputs of a data manager. */
+  /** For data managers: how the outputs are added to data tables. */
   dataManager?: DataManager;
-  /** As the tool's own; either is enough. */
+  /** Requires a sandbox, like `Tool.confine`. Setting either is sufficient. */
   confine?: 'sandbox';
 }
 
@@ -382,13 +395,13 @@ export type FailureRule =
   | {
       when: 'output';
       source: 'stdout' | 'stderr' | 'both';
-      /** Python's regular expression as the wrapper has it; searched for ignoring case. */
+      /** The wrapper's Python regular expression, searched for case-insensitively. */
       pattern: string;
       level: 'warning' | 'fatal' | 'fatal_oom' | 'log';
       description: string;
     };
 
-/** A GalaxyUserTool for everybody; it runs confined. */
+/** A GalaxyUserTool that an administrator added for all users. It runs in a sandbox. */
 export interface AddedTool {
   uuid: string;
   hidden: boolean;
@@ -400,57 +413,63 @@ export type ReadStart = (dataset: ToolDataset, bytes: number) => Promise<string>
 
 export interface Toolbox {
   tools(): Tool[];
-  /** Those that are `hidden` are for tests and stand in no panel. */
+  /** Returns the tool panel sections. `hidden` sections contain test tools and are not displayed. */
   sections(): { id: string; name: string; tools: string[]; hidden?: boolean | undefined }[];
-  /** What this node does not have of what the tool needs, in words; undefined when it can run. */
+  /** Describes the tool's requirements that are missing on this node. Undefined if the tool can run. */
   lacks?(tool: Tool): string | undefined;
-  /** Where each package that it needs comes from. */
+  /** Returns how each package that the tool requires is resolved. */
   packages?(tool: Tool): readonly ResolvedPackage[];
-  /** The image of BioContainers that its packages have here. */
+  /** Returns the BioContainers image that provides the tool's packages on this node. */
   packageImage?(tool: Tool): ChosenImage | undefined;
   /**
-   * That version, or the newest when none is said. Ids may hold spaces and slashes; a whole address in a Tool Shed names the
-   * tool too, and the version in it is preferred (shed-tools.ts).
+   * Looks up a tool in the given version, by default the newest. Ids may contain spaces and slashes. A full Tool Shed
+   * id is also accepted, and its version is preferred (shed-tools.ts).
    */
   tool(id: string, version?: string): Tool | undefined;
   /** Wrappers that were not loaded, with the reason: shown at start, in the log and by `galaxy-node status`. */
   problems(): ToolProblem[];
   reload(): Promise<void>;
-  /** Galaxy's legacy (`queries_0|input2`) and structured forms, batch and `{values: [...]}` included. */
+  /**
+   * Validates a request's inputs and expands them into jobs. Accepts Galaxy's legacy (`queries_0|input2`) and nested
+   * formats, including batches and `{values: [...]}`.
+   */
   expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: ExpandOptions): Expansion;
   outputPlan(tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan;
-  /** The datasets of `outputPlan`. */
+  /** Returns only the output datasets of `outputPlan`. */
   plan(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedOutput[];
-  /** Its collections. */
+  /** Returns only the output collections of `outputPlan`. */
   planCollections(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedCollection[];
-  /** What has to be converted for the job, as far as is known of its inputs: see conversions.ts. */
+  /** Lists the implicit datatype conversions that the job's inputs are known to need (conversions.ts). */
   conversions?(tool: Tool, job: ExpandedJob, context: ToolContext): Conversion[];
-  /** Into what a dataset of this datatype can be converted here, in one step. */
+  /** Lists the single-step conversions of a datatype that this node can run. */
   convertersOf?(extension: string): Converter[];
-  /** Renders the command. Errors: `toolbox/template` with file, line and reason. */
+  /**
+   * Renders a job's command.
+   * @throws `toolbox/template`
+   */
   prepare(
     tool: Tool,
     job: ExpandedJob,
     context: ToolContext,
     files: {
-      /** Where the bytes are, by dataset id. */
+      /** Returns the file path of an input dataset, given its id. */
       inputPath(dataset: string): string;
-      /** By output name. */
+      /** Returns the file path of an output, given its name. */
       outputPath(output: string): string;
       workFolder: string;
-      /** Where metadata is that is a file, a BAM's index for one; undefined when there is none. */
+      /** Returns the path of a metadata file, such as a BAM index, or undefined if there is none. */
       metadataPath?(dataset: string, name: string): string | undefined;
-      /** What `outputPlan` said of this job; without it the outputs are planned here. */
+      /** The job's result of `outputPlan`. Computed again if absent. */
       plan?: OutputPlan;
-      /** The time that templates see. */
+      /** The current time as seen by templates. */
       now?: number;
-      /** The target of a link that will be made in the job's folder, so that a template can read it now. */
+      /** Resolves a symlink that is yet to be created in the job's folder, so that a template can read its target. */
       linkTarget?(path: string): string | undefined;
     },
   ): PreparedCommand;
   /**
-   * As `prepare`, for a tool whose command takes time to make: JavaScript, evaluated elsewhere. Undefined: `prepare`
-   * makes it. Errors: `toolbox/expression` with file, line and reason.
+   * Asynchronous `prepare` for tools whose command contains JavaScript. Returns undefined for other tools.
+   * @throws `toolbox/expression`
    */
   evaluate?(
     tool: Tool,
@@ -458,25 +477,36 @@ export interface Toolbox {
     context: ToolContext,
     files: { inputPath(dataset: string): string; workFolder: string; cores?: number; memoryMb?: number },
   ): Promise<PreparedCommand> | undefined;
-  /** The values of an expression tool's outputs, by name. Errors: `toolbox/expression`, `toolbox/expression-failed`. */
+  /**
+   * Computes the output values of an expression tool, by name.
+   * @throws `toolbox/expression`, `toolbox/expression-failed`
+   */
   compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: ReadStart): Promise<JsonObject>;
-  /** Fetches the choices of `<options from_url>`: all of them for a form, or those in the cases that a run chooses. */
+  /**
+   * Fetches `<options from_url>` choices: all of them for a form, or only those in active conditional cases for a run.
+   */
   loadChoices?(tool: Tool, run?: { inputs: JsonObject; context: ToolContext }): Promise<void>;
-  /** A user's own tool (GalaxyUserTool), made of what its owner wrote; undefined when this node takes none. Throws as a loader. */
+  /**
+   * Loads a user-defined tool (GalaxyUserTool). Returns undefined if user tools are disabled, and throws if the
+   * definition is invalid.
+   */
   ofUser?(uuid: string, representation: JsonObject): Tool | undefined;
-  /** What administrators have added by the API (user-tool/dynamic-tools.ts), instead of what it was before. */
+  /** Replaces the set of tools that administrators added through the API (user-tool/dynamic-tools.ts). */
   place?(added: readonly AddedTool[]): void;
-  /** Whether all its expressions are JavaScript. Errors: `toolbox/expression`. */
+  /**
+   * Checks the syntax of a user-defined tool's JavaScript expressions.
+   * @throws `toolbox/expression`
+   */
   checkExpressions?(tool: Tool): Promise<void>;
-  /** The form model for GET/POST /api/tools/{id}/build, in Galaxy's shape. `inputs` as far as the user has filled it. */
+  /** Builds Galaxy's form model for GET/POST /api/tools/{id}/build. `inputs` holds the values entered so far. */
   form(tool: Tool, context: ToolContext, inputs: JsonObject): JsonObject;
-  /** The tests in its wrapper. */
+  /** Returns the tests declared in the tool's wrapper. */
   tests?(tool: Tool): readonly ToolTest[];
-  /** GET /api/tools/{id}: Galaxy's description; `ioDetails` adds inputs and outputs. */
+  /** Serialises a tool for GET /api/tools/{id}. `ioDetails` adds its inputs and outputs. */
   describe(tool: Tool, options: { ioDetails: boolean; linkDetails: boolean }): JsonObject;
-  /** Its parameters as its author defined them, in Galaxy's words: what JSON schemas are made of. */
+  /** Returns the tool's parameter definitions in Galaxy's format, from which JSON schemas are generated. */
   definitions?(tool: Tool): ParameterDefinition[];
-  /** Its picture, a PNG. */
+  /** Returns the tool's PNG icon, if it has one. */
   icon?(tool: Tool): Promise<Uint8Array | undefined>;
 }
 
@@ -484,10 +514,10 @@ export interface ResolvedPackage {
   name: string;
   version: string | undefined;
   by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';
-  /** The folder of its conda environment. */
+  /** The folder of the package's conda environment. */
   prefix?: string;
-  /** Whether that environment was made for the version that the wrapper names. */
+  /** Whether the conda environment was created for exactly the version that the wrapper requires. */
   exact?: boolean;
-  /** On PATH, or looked for in vain. */
+  /** The package's programs that were found on PATH or, for an unresolved package, searched for. */
   programs: string[];
 }

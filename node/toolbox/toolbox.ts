@@ -1,7 +1,8 @@
 /**
- * The tools of this node: loads wrappers from folders and answers everything the rest of the node asks of a tool.
- * Loading is all or nothing per tool, never per toolbox: what cannot be used is a problem with file, line and reason,
- * and the others work. `reload` builds a new set and then swaps it; a `Tool` from before goes on working.
+ * This folder loads Galaxy tool wrappers and turns them into forms, output plans and commands. This file creates the
+ * `Toolbox`, through which the rest of the node uses tools.
+ * An invalid wrapper is reported with file, line and reason, and does not affect other tools. `reload` builds a new set
+ * of tools and swaps it in; `Tool` objects from before the reload remain usable.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -47,29 +48,31 @@ import { Bodies, readWrapper, toolFrom } from './wrapper/wrapper-file.js';
 export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
   log: Logger;
-  /** What tools need and this node does not have is shown with them. */
+  /** Resolves tool requirements, so that missing ones can be shown with each tool. */
   programs?: Pick<RequirementResolver, 'lacks' | 'resolve'> & Partial<Pick<RequirementResolver, 'packageImage'>>;
-  /** Where expressions of user tools are evaluated; by default a thread that begins when it is needed. */
+  /** Evaluates the expressions of user-defined tools. Defaults to a worker thread that starts on demand. */
   isolate?: Isolate;
-  /** Lists the environments again, so that a tool that was just installed finds its programs at once. */
+  /** Called before a reload to rescan environments, so that a newly installed tool finds its programs immediately. */
   beforeReload?(): Promise<void>;
   afterReload?(): void;
 }
 
 export interface ToolboxOptions {
-  /** After the bundled one; a later one's tool of the same id and version replaces an earlier one. A wrapper may be named alone. */
+  /**
+   * Folders or single wrapper files to load after the bundled tools. For the same id and version, the last one wins.
+   */
   folders: string[];
-  /** Last of all, when it is there: what `galaxy-node tool install` put into the data folder. */
+  /** The folder written by `galaxy-node tool install`. Loaded last, if it exists. */
   installed?: string;
-  /** Revisions from Tool Sheds, besides those that `installed` has. */
+  /** Tool Shed revisions to load in addition to those in `installed`. */
   repositories?: readonly InstalledRepository[];
-  /** False: without the tools that this product brings. */
+  /** Whether to load the bundled tools. Default: true. */
   bundled?: boolean;
-  /** A file that may remember what was found out about wrappers until the next start. */
+  /** Path of a file that caches the results of loading wrappers across restarts. */
   cache?: string;
-  /** False: what `cache` holds is used, and the file left as it is: a node may write it at the same time. */
+  /** Whether to update the `cache` file. Set to false if a running node may be writing it concurrently. */
   keepsCache?: boolean;
-  /** False: no tools that users write for themselves. */
+  /** Whether user-defined tools are allowed. Default: true. */
   userTools?: boolean;
   /** The hosts in private networks that `<options from_url>` may reach. */
   privateHosts?: readonly string[];
@@ -80,20 +83,20 @@ interface LoadDeps {
   bodies: Bodies;
 }
 
-/** What one loading gave. */
-interface Stock {
-  /** Id → versions, newest first. The id of a tool from a Tool Shed stands here without its version. */
+/** The tools, panel sections and problems from one load of the toolbox. */
+interface ToolCatalogue {
+  /** Tool versions by versionless id, newest first. */
   versions: Map<string, LoadedTool[]>;
-  /** Those from Tool Sheds once more, by the id in their wrappers. */
+  /** A second index of the Tool Shed tools, by the id in their wrappers. */
   ofSheds: Map<string, LoadedTool[]>;
   sections: Section[];
   problems: ToolProblem[];
 }
 
 const PROBLEMS_MAX = 1000;
-/** Beside the sources and not beside the compiled code: XML is not compiled. */
+/** Folder of the bundled wrappers. It is in the source tree, because the build does not copy XML. */
 export const BUNDLED_TOOLS = join(packageRoot(), 'node', 'toolbox', 'tools');
-/** What `npm ci` has found out about them. */
+/** Cache of the load results of the bundled wrappers, written during `npm ci`. */
 export const BUNDLED_VERDICTS = join(packageRoot(), '.cache', 'bundled-tools');
 
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
@@ -107,11 +110,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   });
   const adopted = new AdoptedTools();
   const known = new WeakMap<Tool, LoadedTool>();
-  let installed: Stock = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
-  /** By UUID. */
+  let installed: ToolCatalogue = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
+  /** Tools that administrators added through the API, by UUID. */
   let added = new Map<string, LoadedTool>();
-  /** Both. */
-  let stock = installed;
+  /** The installed and the added tools combined. */
+  let catalogue = installed;
   let loading: Promise<void> | undefined;
   const loadDeps: LoadDeps = {
     cache: await VerdictCache.open(log, options.cache, { writes: options.keepsCache ?? true, seed: BUNDLED_VERDICTS }),
@@ -125,12 +128,12 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     const unread: ToolProblem[] = [];
     const failed = (file: string, error: unknown) => unread.push(problemOf(file, error));
     const repositories = own === undefined ? [] : await new ShedFolder(own).all(failed);
-    const next = await loadStock(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
+    const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
     installed = next;
-    stock = withAdded(installed, added);
-    for (const problem of next.problems) log.warn({ ...problem }, 'a tool was not loaded');
+    catalogue = mergeAddedTools(installed, added);
+    for (const problem of next.problems) log.warn({ ...problem }, 'failed to load a tool');
     log.debug({ tools: next.versions.size, problems: next.problems.length }, 'tools loaded');
   }
 
@@ -140,11 +143,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     return found;
   }
 
-  const isHere = (tool: string) => stock.versions.has(tool);
-  const converterFor = converters(deps.datatypes, isHere);
-  const hopeless = hopelessFor(deps.datatypes);
+  const isInstalled = (tool: string) => catalogue.versions.has(tool);
+  const converterFor = converters(deps.datatypes, isInstalled);
+  const checkUnconvertible = hopelessFor(deps.datatypes);
   const conversions = (tool: Tool, job: ExpandedJob, context: ToolContext) =>
-    conversionsOf(loaded(tool).inputs, job, context, converterFor, hopeless);
+    conversionsOf(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
   const planDeps = (context: ToolContext) => ({ context, accepts, edamFormat, log });
   const outputPlan = (tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan => {
@@ -154,24 +157,24 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   };
   await load();
   return {
-    tools: () => [...stock.versions.values()].flat(),
-    sections: () => stock.sections,
+    tools: () => [...catalogue.versions.values()].flat(),
+    sections: () => catalogue.sections,
     lacks: (tool) => deps.programs?.lacks(tool),
     packages: (tool) => deps.programs?.resolve(tool).packages ?? [],
     packageImage: (tool) => deps.programs?.packageImage?.(tool),
     tool(id, version) {
       const one = added.get(id);
       if (one) return one;
-      const address = stock.versions.has(id) ? undefined : toolAddress(id);
-      const versions = meantBy(id, stock);
+      const address = catalogue.versions.has(id) ? undefined : toolAddress(id);
+      const versions = meantBy(id, catalogue);
       const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
       if (version === undefined) return named(address?.version) ?? versions[0];
       return named(version) ?? versions.find((tool) => isFormerVersion(tool, version));
     },
-    problems: () => stock.problems,
+    problems: () => catalogue.problems,
     async reload() {
       await deps.beforeReload?.();
-      // Two at once would race to be the last: the second waits for the first and loads again.
+      // Serialise reloads, so that an earlier one cannot overwrite the result of a later one.
       while (loading) await loading.catch(() => {});
       loading = load();
       try {
@@ -199,12 +202,12 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,
     conversions,
-    convertersOf: (extension) => convertersOf(deps.datatypes, isHere, extension),
+    convertersOf: (extension) => convertersOf(deps.datatypes, isInstalled, extension),
     prepare: (tool, job, context, files) => prepareCommand(loaded(tool), job, planDeps(context), files),
     evaluate(tool, job, context, files) {
-      const held = loaded(tool);
-      const { userCommand } = held;
-      return userCommand && prepareUserCommand(isolate, held, userCommand, job, context, files);
+      const loadedTool = loaded(tool);
+      const { userCommand } = loadedTool;
+      return userCommand && prepareUserCommand(isolate, loadedTool, userCommand, job, context, files);
     },
     compute: (tool, ...job) => computeOutputs(isolate, loaded(tool), ...job),
     ofUser(uuid, representation) {
@@ -219,20 +222,20 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
           const tool = { ...adopted.get(uuid, ofOneClass(representation)), hidden, section: ADDED_SECTION };
           return [[uuid, { ...tool, id: nameOf({ uuid, representation }) }]];
         } catch (error) {
-          log.warn({ uuid, error }, 'a tool that an administrator added was not loaded');
+          log.warn({ uuid, error }, 'failed to load a tool added by an administrator');
           return [];
         }
       });
       added = new Map(entries);
       for (const tool of added.values()) known.set(tool, tool);
-      stock = withAdded(installed, added);
+      catalogue = mergeAddedTools(installed, added);
     },
     async checkExpressions(tool) {
       const { userCommand } = loaded(tool);
       if (userCommand) await checkExpressions(isolate, userCommand);
     },
     form: (tool, context, inputs) => {
-      const versions = (stock.versions.get(lineageKey(tool)) ?? [tool]).map(({ version }) => version);
+      const versions = (catalogue.versions.get(lineageKey(tool)) ?? [tool]).map(({ version }) => version);
       const { datatypes } = deps;
       const form = toolForm(loaded(tool), { datatypes, converterFor, context, versions: versions.reverse() }, inputs);
       return shownWithLack(form, deps.programs?.lacks(tool));
@@ -245,32 +248,35 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
 
 const ADDED_SECTION = { id: 'dynamic_tools', name: 'Added tools' };
 
-/** What was installed wins over what was added in the same version. */
-function withAdded(stock: Stock, added: ReadonlyMap<string, LoadedTool>): Stock {
-  if (added.size === 0) return stock;
-  const versions = new Map(stock.versions);
+/** Merges administrator-added tools into the catalogue. An installed tool with the same id and version wins. */
+function mergeAddedTools(catalogue: ToolCatalogue, added: ReadonlyMap<string, LoadedTool>): ToolCatalogue {
+  if (added.size === 0) return catalogue;
+  const versions = new Map(catalogue.versions);
   for (const tool of added.values()) {
-    const there = versions.get(tool.id) ?? [];
-    if (there.some(({ version }) => version === tool.version)) continue;
+    const existing = versions.get(tool.id) ?? [];
+    if (existing.some(({ version }) => version === tool.version)) continue;
     versions.set(
       tool.id,
-      [...there, tool].sort((a, b) => compareVersions(b.version, a.version)),
+      [...existing, tool].sort((a, b) => compareVersions(b.version, a.version)),
     );
   }
   const shown = [...added.values()].filter(({ hidden }) => !hidden).map(({ id }) => id);
   const section = { ...ADDED_SECTION, tools: [...new Set(shown)] };
-  return { ...stock, versions, sections: shown.length > 0 ? [...stock.sections, section] : stock.sections };
+  return { ...catalogue, versions, sections: shown.length > 0 ? [...catalogue.sections, section] : catalogue.sections };
 }
 
-/** Files being read at a time. */
+/** Maximum number of wrapper files read concurrently. */
 const READS_MAX = 16;
 
-/** `repositories`: of each the oldest revision first, so that a later one's tool of the same version takes the place. */
-async function loadStock(
+/**
+ * Loads all tools from the folders and repositories. Revisions must be ordered oldest first, so that a later revision
+ * replaces a tool of the same version.
+ */
+async function loadCatalogue(
   folders: readonly string[],
   repositories: readonly InstalledRepository[],
   { cache, bodies }: LoadDeps,
-): Promise<Stock> {
+): Promise<ToolCatalogue> {
   const problems: ToolProblem[] = [];
   const note = (problem: ToolProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
@@ -278,14 +284,14 @@ async function loadStock(
   const library = new SourceLibrary();
   const tools = new Map<string, LoadedTool>();
   const sections: Section[] = [];
-  const wishes = new Map<string, SectionWish | undefined>();
-  const places = [
+  const sectionRequests = new Map<string, SectionWish | undefined>();
+  const locations = [
     ...folders.map((folder) => ({ folder, repository: undefined })),
     ...repositories.map((repository) => ({ folder: repository.files, repository })),
   ];
-  for (const { folder, repository } of places) {
+  for (const { folder, repository } of locations) {
     try {
-      // A wrapper alone may be named as well.
+      // The path may also name a single wrapper file.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
       if (kind === 'folder' && !repository) sections.push(...(await readSections(folder)));
       const boundary = repository ? folder : importBoundary(folder, kind);
@@ -306,7 +312,7 @@ async function loadStock(
           note(problemOf(wrapper.path, error));
           continue;
         }
-        if (repository) wishes.set(lineageKey(tool), repository.section);
+        if (repository) sectionRequests.set(lineageKey(tool), repository.section);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
     } catch (error) {
@@ -322,32 +328,35 @@ async function loadStock(
   }
   for (const list of versions.values()) list.sort((a, b) => compareVersions(b.version, a.version));
   const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
-  for (const id of managers) wishes.delete(id);
-  const all = [...sections, ...shedSections(wishes, sections), { ...DATA_MANAGERS_SECTION, tools: managers }];
-  return { versions, ofSheds: byShortId(versions), sections: placed(versions, all), problems };
+  for (const id of managers) sectionRequests.delete(id);
+  const all = [...sections, ...shedSections(sectionRequests, sections), { ...DATA_MANAGERS_SECTION, tools: managers }];
+  return { versions, ofSheds: byShortId(versions), sections: assignSections(versions, all), problems };
 }
 
-/** In the order of `files`, a few ahead of whoever asks. A file that cannot be read is told and left out. */
+/** Yields the files in order, with read-ahead. An unreadable file is reported to `failed` and skipped. */
 async function* readAll(
   files: readonly string[],
   library: SourceLibrary,
   failed: (file: string, error: unknown) => void,
 ): AsyncGenerator<SourceFile> {
-  const begun: Promise<SourceFile | undefined>[] = [];
+  const pending: Promise<SourceFile | undefined>[] = [];
   const begin = (file: string) =>
     library.read(file).catch((error: unknown) => {
       failed(file, error);
       return undefined;
     });
-  for (let next = 0; next < files.length || begun.length > 0; ) {
-    while (next < files.length && begun.length < READS_MAX) begun.push(begin(files[next++] as string));
-    const source = await begun.shift();
+  for (let next = 0; next < files.length || pending.length > 0; ) {
+    while (next < files.length && pending.length < READS_MAX) pending.push(begin(files[next++] as string));
+    const source = await pending.shift();
     if (source) yield source;
   }
 }
 
-/** Tells each tool its section, and the panel its order; hidden tools stand in a section and not in the panel. */
-function placed(versions: Map<string, LoadedTool[]>, given: readonly Section[]): Section[] {
+/**
+ * Assigns each tool its section and returns the panel's sections in order. Hidden tools get a section but are not
+ * listed.
+ */
+function assignSections(versions: Map<string, LoadedTool[]>, given: readonly Section[]): Section[] {
   const merged = new Map(mergedSections(given).map((section) => [section.id, section]));
   const named = new Set([...merged.values()].flatMap(({ tools }) => tools));
   const rest = [...versions.keys()].filter((id) => !named.has(id));
@@ -364,7 +373,7 @@ function placed(versions: Map<string, LoadedTool[]>, given: readonly Section[]):
     .filter(({ tools }) => tools.length > 0);
 }
 
-/** `1.0.10` after `1.0.9`, `1.0.0+galaxy1` after `1.0.0`. */
+/** Compares tool versions for sorting: `1.0.10` is after `1.0.9`, and `1.0.0+galaxy1` after `1.0.0`. */
 export function compareVersions(a: string, b: string): number {
   const parts = (version: string) => version.split(/[.+_-]/);
   const [left, right] = [parts(a), parts(b)];

@@ -1,6 +1,6 @@
 /**
- * Which data tables there are and what their columns are called: `tool_data_table_conf.xml` as Galaxy has it, and the
- * tables that everybody has, so that a node without any configuration can be given a genome.
+ * Reads data table definitions from Galaxy's `tool_data_table_conf.xml`. Common tables are predefined, so that a genome
+ * can be added to a node without any configuration.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
@@ -10,19 +10,19 @@ import { element, elements, flag, parseXml, textOf, type XmlElement } from '../w
 
 export interface TableDefinition {
   name: string;
-  /** Column name → its place in a line. */
+  /** Column indexes by name. */
   columns: ReadonlyMap<string, number>;
   comment: string;
   separator: string;
   duplicates: boolean;
-  /** What an empty field of a column stands for. */
+  /** Default values for empty fields, by column name. */
   empty: ReadonlyMap<string, string>;
   files: string[];
 }
 
 const GENOME = ['value', 'dbkey', 'name', 'path'];
 const DATABASE = ['value', 'name', 'path'];
-/** Those that wrappers ask for most; Galaxy's sample configurations name their columns so. */
+/** The most commonly used data tables, with the column names from Galaxy's sample configurations. */
 const WELL_KNOWN: Readonly<Record<string, readonly string[]>> = {
   all_fasta: GENOME,
   fasta_indexes: GENOME,
@@ -50,8 +50,9 @@ export function isConfigurationName(name: string): boolean {
 }
 
 /**
- * Name → definition. `failed` hears of a configuration, table or file that cannot be used; the others count. A table that
- * only `adopted` configurations define gets a first file in `folder`, so that new lines never go into another Galaxy's files.
+ * Loads all data table definitions by name. Invalid entries are reported to `failed` and skipped. A table defined only
+ * by another Galaxy's (`adopted`) configurations gets its first file in `folder`, so that new rows are never written to
+ * that Galaxy's files.
  */
 export function tableDefinitions(
   folder: string,
@@ -67,19 +68,25 @@ export function tableDefinitions(
   for (const file of [...configurations(folder), ...more, ...adopted]) {
     try {
       for (const table of readConfiguration(file, (error) => failed(file, error))) {
-        const held = configured.has(table.name) ? found.get(table.name) : undefined;
-        if (held && String([...held.columns]) !== String([...table.columns])) {
+        const existing = configured.has(table.name) ? found.get(table.name) : undefined;
+        if (existing && String([...existing.columns]) !== String([...table.columns])) {
           failed(
             file,
-            malformed(`the table ${table.name} has other columns in another configuration`, { file, line: 1 }),
+            malformed(`the table ${table.name} is defined with different columns in another configuration`, {
+              file,
+              line: 1,
+            }),
           );
           continue;
         }
-        if (!held && adopted.includes(file)) {
+        if (!existing && adopted.includes(file)) {
           table.files = [...new Set([join(folder, `${table.name.replace(/[^\w.-]/g, '_')}.loc`), ...table.files])];
         }
         // Several configurations add files to one table, as Tool Shed repositories do.
-        found.set(table.name, held ? { ...held, files: [...new Set([...held.files, ...table.files])] } : table);
+        found.set(
+          table.name,
+          existing ? { ...existing, files: [...new Set([...existing.files, ...table.files])] } : table,
+        );
         configured.add(table.name);
       }
     } catch (error) {
@@ -106,7 +113,10 @@ function configurations(folder: string): string[] {
   }
 }
 
-/** Throws when the file cannot be read, or is no list of tables. Without `failed` it also throws for one bad table. */
+/**
+ * Parses a data table configuration file. Throws if it is unreadable or its root is not `<tables>`. An invalid table is
+ * reported to `failed`, or thrown if there is no callback.
+ */
 export function readConfiguration(file: string, failed?: (error: unknown) => void): TableDefinition[] {
   const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
     given.flatMap((one) => {
@@ -119,15 +129,15 @@ export function readConfiguration(file: string, failed?: (error: unknown) => voi
       }
     });
   const root = parseXml(readFileSync(file), file);
-  if (root.name !== 'tables') throw malformed(`<${root.name}> is not a list of <tables>`, root);
+  if (root.name !== 'tables') throw malformed(`the root element is <${root.name}>, expected <tables>`, root);
   return each(elements(root, 'table'), (table) => {
     const { name, type = 'tabular' } = table.attributes;
-    if (!name) throw malformed('a <table> without a name', table);
+    if (!name) throw malformed('a <table> has no name', table);
     if (type !== 'tabular')
-      throw malformed(`the table ${name} is of type "${type}", and only .loc files are read`, table);
+      throw malformed(`the table ${name} has the type "${type}", but only .loc files are supported`, table);
     return {
       name,
-      columns: columnsOf(table),
+      columns: parseColumns(table),
       comment: table.attributes.comment_char ?? '#',
       separator: table.attributes.separator ?? '\t',
       duplicates: flag(table.attributes.allow_duplicate_entries, true),
@@ -137,20 +147,20 @@ export function readConfiguration(file: string, failed?: (error: unknown) => voi
   });
 }
 
-/** `<columns>value, name</columns>` or `<column name="value" index="0"/>`. */
-function columnsOf(table: XmlElement): ReadonlyMap<string, number> {
+/** Parses a table's columns from `<columns>value, name</columns>` or `<column name="value" index="0"/>`. */
+function parseColumns(table: XmlElement): ReadonlyMap<string, number> {
   const listed = element(table, 'columns');
-  const columns = listed ? listedPlaces(textOf(listed)) : columnPlaces(table);
+  const columns = listed ? parseColumnList(textOf(listed)) : columnPlaces(table);
   if (!columns.has('value')) throw malformed('a <table> needs a column "value"', table);
   return withName(columns);
 }
 
-function listedPlaces(text: string): Map<string, number> {
+function parseColumnList(text: string): Map<string, number> {
   const names = text.split(',').map((name, index): [string, number] => [name.trim(), index]);
   return new Map(names.filter(([name]) => name !== ''));
 }
 
-/** A table that names nothing shows its values. */
+/** Makes `name` an alias of the `value` column if the table has no `name` column. */
 function withName(columns: Map<string, number>): Map<string, number> {
   const value = columns.get('value');
   if (!columns.has('name') && value !== undefined) columns.set('name', value);
@@ -165,20 +175,20 @@ function emptyFields(table: XmlElement): Map<string, string> {
   );
   const { empty_field_value: forAll } = table.attributes;
   if (forAll === undefined) return new Map(listed);
-  return new Map([...Array.from(columnsOf(table).keys(), (name): [string, string] => [name, forAll]), ...listed]);
+  return new Map([...Array.from(parseColumns(table).keys(), (name): [string, string] => [name, forAll]), ...listed]);
 }
 
 /**
- * As the file says. Galaxy reads `tool-data/x.loc` from its own root, which is above `config` and above `tool-data`; it
- * also finds a file by its name alone in `tool-data`, and takes the sample of one that is not there.
+ * Resolves the path of a `<file>` as Galaxy does: relative to Galaxy's root (the parent of `config` and `tool-data`),
+ * then by base name in `tool-data`, then with a `.sample` suffix.
  */
 function filePath(given: XmlElement, configuration: string): string {
   const { path } = given.attributes;
-  if (!path) throw malformed('a <file> without a path (url and from_config are not read)', given);
+  if (!path) throw malformed('a <file> has no path (url and from_config are not supported)', given);
   const here = dirname(configuration);
   const written = path.replace(HERE, here);
   if (isAbsolute(written)) return written;
-  if (written.split('/').includes('..')) throw malformed(`the path "${path}" leaves the folder`, given);
+  if (written.split('/').includes('..')) throw malformed(`the path "${path}" must not contain ".."`, given);
   if (basename(here) === 'tool-data') {
     const places = [join(here, written.replace(/^tool-data\//, '')), join(here, basename(written))];
     return places.find((place) => existsSync(place)) ?? (places[0] as string);

@@ -1,4 +1,4 @@
-/** What is in the data tables of a folder, for `galaxy-node data list`. */
+/** Lists data tables and their rows for `galaxy-node data list`. */
 
 import { toolErrors } from '../errors.js';
 import type { ToolProblem } from '../problem.js';
@@ -13,7 +13,7 @@ export interface ListedTable {
   name: string;
   columns: string[];
   files: string[];
-  /** Column → field. */
+  /** The table's rows, each keyed by column name. */
   rows: Record<string, string>[];
   problems: ToolProblem[];
 }
@@ -29,7 +29,10 @@ export function listTables(folder: string, adopted?: readonly string[]): ListedT
   return { tables: listed, problems: tables.problems() };
 }
 
-/** Errors: `toolbox/table-unknown`. */
+/**
+ * Returns the columns, files and rows of one data table.
+ * @throws `toolbox/table-unknown`
+ */
 export function listTable(folder: string, name: string, adopted?: readonly string[]): ListedTable {
   const tables = createDataTables({ folder, adopted });
   const table = tables.table(name);
@@ -43,7 +46,7 @@ export function listTable(folder: string, name: string, adopted?: readonly strin
   return { name, columns: columnsOf(tables, name), files: definition.files, rows, problems: tables.problems() };
 }
 
-/** In the order of a line. */
+/** Returns a table's column names in file order. */
 function columnsOf(tables: DataTables, name: string): string[] {
   return [...(tables.definition(name)?.columns ?? [])].sort(([, a], [, b]) => a - b).map(([column]) => column);
 }

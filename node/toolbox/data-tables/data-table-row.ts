@@ -1,4 +1,4 @@
-/** More lines in a data table, by `galaxy-node data add` or a data manager. The file is written aside and put in place whole. */
+/** Adds rows to data tables for `galaxy-node data add` and data managers. The `.loc` file is replaced atomically. */
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -9,15 +9,16 @@ import { createDataTables, type DataTables } from './data-tables.js';
 
 export interface AddedRow {
   file: string;
-  /** The fields in the order of the line. */
+  /** The row's fields in column order. */
   fields: string[];
 }
 
 const FIELD_CHARS_MAX = 4096;
 
 /**
- * `row`: column → text. `value` is needed, `name` is the value and `dbkey` "?" when they are not given. Running nodes see
- * it at once. Errors: `toolbox/table-unknown`, `toolbox/table-row`.
+ * Adds a row, given by column name, to a data table. `value` is required; `name` defaults to the value and `dbkey` to
+ * "?". Running nodes see the row immediately.
+ * @throws `toolbox/table-unknown`, `toolbox/table-row`
  */
 export async function addDataTableRow(
   folder: string,
@@ -32,56 +33,64 @@ export async function addDataTableRow(
     const known = tables.names().join(', ');
     throw toolErrors('table-unknown', { table, known: problem ? `${known} (${problem.message})` : known });
   }
-  const refuse = (reason: string) => toolErrors('table-row', { table, reason });
+  const rowError = (reason: string) => toolErrors('table-row', { table, reason });
   const [file] = definition.files;
-  if (file === undefined) throw refuse('its configuration names no file');
+  if (file === undefined) throw rowError("the table's configuration lists no .loc file");
   const { columns, separator, comment } = definition;
   const fields: string[] = new Array(Math.max(...columns.values()) + 1).fill('');
   const unknown = Object.keys(row).find((name) => !columns.has(name));
-  if (unknown !== undefined) throw refuse(`it has no column "${unknown}"; it has ${[...columns.keys()].join(', ')}`);
+  if (unknown !== undefined)
+    throw rowError(`the table has no column "${unknown}"; its columns are ${[...columns.keys()].join(', ')}`);
   const value = row.value ?? '';
-  if (value.trim() === '') throw refuse('a value is needed');
+  if (value.trim() === '') throw rowError('the column "value" is required');
   for (const [name, index] of columns) {
     const text = row[name] ?? (name === 'name' ? value : name === 'dbkey' ? '?' : definition.empty.get(name));
-    // `name` may be another word for `value`, at the same place.
-    if (text === undefined) throw refuse(`a ${name} is needed`);
+    // `name` may be an alias of `value`, with the same column index.
+    if (text === undefined) throw rowError(`the column "${name}" is required`);
     if (row[name] === undefined && fields[index] !== '') continue;
-    const wrong = unusable(text, separator);
-    if (wrong !== undefined) throw refuse(`the ${name} ${wrong}`);
+    const wrong = validateField(text, separator);
+    if (wrong !== undefined) throw rowError(`the ${name} ${wrong}`);
     fields[index] = text;
   }
-  if (fields[0]?.startsWith(comment)) throw refuse(`a line that begins with "${comment}" is a comment`);
+  if (fields[0]?.startsWith(comment)) throw rowError(`a row must not begin with the comment character "${comment}"`);
   const place = columns.get('value') ?? 0;
-  if (tables.table(table)?.rows.some((held) => held[place] === value)) throw refuse(`it has a value "${value}"`);
+  if (tables.table(table)?.rows.some((existing) => existing[place] === value))
+    throw rowError(`a row with the value "${value}" already exists`);
   append(file, `${fields.join(separator)}\n`);
   return { file, fields };
 }
 
-function unusable(text: string, separator: string): string | undefined {
+function validateField(text: string, separator: string): string | undefined {
   if (text.length > FIELD_CHARS_MAX) return `is longer than ${FIELD_CHARS_MAX} characters`;
-  if (hasControlCharacters(text)) return 'holds a tab, a line end or another control character';
-  if (text.includes(separator)) return `holds "${separator}", which separates the fields`;
+  if (hasControlCharacters(text)) return 'contains a tab, a line break or another control character';
+  if (text.includes(separator)) return `contains the field separator "${separator}"`;
   return undefined;
 }
 
 /**
- * Adds those lines that the table does not have yet, in one write. Each is its fields in order, checked by the caller.
- * Errors: `toolbox/table-row`.
+ * Appends the rows that are not yet in the table, in one write. The caller must validate their fields.
+ * @throws `toolbox/table-row`
  */
 export function addLines(tables: DataTables, table: string, lines: readonly (readonly string[])[]): void {
   const { files: [file] = [], separator = '\t' } = tables.definition(table) ?? {};
   const width = lines[0]?.length;
-  const held = new Set(tables.table(table)?.rows.map((fields) => fields.slice(0, width).join(separator)));
-  const added = [...new Set(lines.map((fields) => fields.join(separator)))].filter((line) => !held.has(line));
+  const existing = new Set(tables.table(table)?.rows.map((fields) => fields.slice(0, width).join(separator)));
+  const added = [...new Set(lines.map((fields) => fields.join(separator)))].filter((line) => !existing.has(line));
   if (added.length === 0) return;
-  if (file === undefined) throw toolErrors('table-row', { table, reason: 'its configuration names no file' });
+  if (file === undefined)
+    throw toolErrors('table-row', { table, reason: "the table's configuration lists no .loc file" });
   append(file, `${added.join('\n')}\n`);
 }
 
-/** Synchronous, so that two changes in one process cannot lose each other's lines. */
+/** Appends lines to a file. Synchronous, so that concurrent updates in one process cannot overwrite each other. */
 function append(file: string, lines: string): void {
   const folder = dirname(file);
   mkdirSync(folder, { recursive: true });
-  const held = existsSync(file) ? readFileSync(file, 'utf8') : '';
-  writeDurably(folder, basename(file), `${held}${held === '' || held.endsWith('\n') ? '' : '\n'}${lines}`, 0o644);
+  const existing = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  writeDurably(
+    folder,
+    basename(file),
+    `${existing}${existing === '' || existing.endsWith('\n') ? '' : '\n'}${lines}`,
+    0o644,
+  );
 }

@@ -1,7 +1,7 @@
 /**
- * Data tables: what an operator has put on this node for tools to choose from (genomes, indexes, databases), in Galaxy's
- * `.loc` files. A file that changed is read again at the next question; nothing watches. Lines that cannot be used are
- * left out and told with file and line.
+ * This folder manages data tables: Galaxy's `.loc` files, which list the genomes, indexes and databases available to
+ * tools. This file reads them. A changed file is reloaded on the next access, without a watcher. Invalid rows are
+ * skipped and reported with file and line.
  */
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -12,27 +12,27 @@ import { type TableDefinition, tableDefinitions } from './data-table-conf.js';
 export interface DataTable {
   name: string;
   columns: ReadonlyMap<string, number>;
-  /** Fields of each line, at least as many as the last column asks for. */
+  /** The table's rows. Each has enough fields for all declared columns. */
   rows: readonly (readonly string[])[];
 }
 
 export interface DataTables {
-  /** Undefined: nobody has defined it. A table without a file has no rows. */
+  /** Returns a data table, or undefined if it is not defined. A table whose file is missing has no rows. */
   table(name: string): DataTable | undefined;
-  /** Lines of a file in `tool-data` that no table speaks of, as old wrappers read them; undefined when it is not there. */
+  /** Reads the rows of a file in `tool-data` directly, as legacy wrappers do. Undefined if the file does not exist. */
   file(name: string, separator: string): readonly (readonly string[])[] | undefined;
   names(): string[];
   definition(name: string): TableDefinition | undefined;
-  /** Configurations and lines that cannot be used, of the tables asked for so far. */
+  /** Lists the invalid configurations and rows found in the tables accessed so far. */
   problems(): ToolProblem[];
 }
 
 export interface DataTablesOptions {
   /** `tool-data` in the node's data folder. */
   folder: string;
-  /** Further configurations, e.g. those beside wrappers that are being tested. */
+  /** Additional configuration files, such as those next to wrappers under test. */
   configurations?: readonly string[];
-  /** Configurations of another Galaxy, which are read where they are: the option `tools.dataTables`. */
+  /** Configuration files of another Galaxy installation, read in place (the option `tools.dataTables`). */
   adopted?: readonly string[] | undefined;
 }
 
@@ -42,9 +42,9 @@ const PROBLEMS_MAX = 100;
 
 const PLAIN_FILE = { comment: '#', duplicates: true, empty: new Map<string, string>(), files: [] };
 
-interface ReadFile {
+interface ParsedLocFile {
   stamp: string;
-  /** What of the definition decides how a line is read. */
+  /** The serialised parsing settings (columns, separator, comment character, defaults) that the rows were read with. */
   shape: string;
   rows: string[][];
   problems: ToolProblem[];
@@ -55,12 +55,15 @@ export function createDataTables(options: DataTablesOptions): DataTables {
 }
 
 class FileTables implements DataTables {
-  private readonly files = new Map<string, ReadFile>();
-  /** Tables of those very files. */
-  private readonly joined = new Map<string, { definition: TableDefinition; parts: ReadFile[]; table: DataTable }>();
+  private readonly files = new Map<string, ParsedLocFile>();
+  /** Cache of assembled tables, each with the definition and parsed files that it was built from. */
+  private readonly tableCache = new Map<
+    string,
+    { definition: TableDefinition; parts: ParsedLocFile[]; table: DataTable }
+  >();
   private definitions: ReadonlyMap<string, TableDefinition> = new Map();
   private stamp: string | undefined;
-  private wrong: ToolProblem[] = [];
+  private configProblems: ToolProblem[] = [];
 
   constructor(private readonly options: DataTablesOptions) {}
 
@@ -68,65 +71,69 @@ class FileTables implements DataTables {
     const definition = this.definition(name);
     if (!definition) return undefined;
     const parts = definition.files.map((file) => this.read(file, definition));
-    const held = this.joined.get(name);
-    if (held?.definition === definition && held.parts.every((part, index) => part === parts[index])) return held.table;
+    const cached = this.tableCache.get(name);
+    if (cached?.definition === definition && cached.parts.every((part, index) => part === parts[index]))
+      return cached.table;
     const all = parts.flatMap(({ rows }) => rows);
     const table = { name, columns: definition.columns, rows: definition.duplicates ? all : distinct(all) };
-    this.joined.set(name, { definition, parts, table });
+    this.tableCache.set(name, { definition, parts, table });
     return table;
   }
 
   file(name: string, separator: string): readonly (readonly string[])[] | undefined {
     if (isAbsolute(name) || name.includes('\0') || name.split('/').includes('..')) return undefined;
     const path = join(this.options.folder, name);
-    if (stampOf(path) === '') return undefined;
+    if (getFileStamp(path) === '') return undefined;
     const none = new Map<string, number>();
     return this.read(path, { ...PLAIN_FILE, name: `file ${JSON.stringify(separator)}`, columns: none, separator }).rows;
   }
 
   names(): string[] {
-    return [...this.defined().keys()].sort();
+    return [...this.loadDefinitions().keys()].sort();
   }
 
   definition(name: string): TableDefinition | undefined {
-    return this.defined().get(name);
+    return this.loadDefinitions().get(name);
   }
 
   problems(): ToolProblem[] {
-    return [...this.wrong, ...[...this.files.values()].flatMap(({ problems }) => problems)].slice(0, PROBLEMS_MAX);
+    return [...this.configProblems, ...[...this.files.values()].flatMap(({ problems }) => problems)].slice(
+      0,
+      PROBLEMS_MAX,
+    );
   }
 
-  /** The configurations, read again when one of them or their folder is another than before. */
-  private defined(): ReadonlyMap<string, TableDefinition> {
+  /** Returns the table definitions, reloading them if a configuration file or the folder has changed. */
+  private loadDefinitions(): ReadonlyMap<string, TableDefinition> {
     const { folder, configurations = [], adopted = [] } = this.options;
     const usual = ['tool_data_table_conf.xml', 'shed_tool_data_table_conf.xml'].map((name) => join(folder, name));
-    const stamp = [folder, ...usual, ...configurations, ...adopted].map(stampOf).join('|');
+    const stamp = [folder, ...usual, ...configurations, ...adopted].map(getFileStamp).join('|');
     if (stamp !== this.stamp) {
-      this.wrong = [];
-      const failed = (file: string, error: unknown) => this.wrong.push(problemOf(file, error));
+      this.configProblems = [];
+      const failed = (file: string, error: unknown) => this.configProblems.push(problemOf(file, error));
       this.definitions = tableDefinitions(folder, configurations, failed, adopted);
-      this.joined.clear();
+      this.tableCache.clear();
       this.stamp = stamp;
     }
     return this.definitions;
   }
 
-  private read(file: string, definition: TableDefinition): ReadFile {
+  private read(file: string, definition: TableDefinition): ParsedLocFile {
     const key = JSON.stringify([file, definition.name]);
-    const stamp = stampOf(file);
+    const stamp = getFileStamp(file);
     const { columns, separator, comment, empty } = definition;
     const shape = JSON.stringify([[...columns], separator, comment, [...empty]]);
-    const held = this.files.get(key);
-    if (held?.stamp === stamp && held.shape === shape) return held;
-    const read: ReadFile = { stamp, shape, ...readRows(file, definition) };
+    const cached = this.files.get(key);
+    if (cached?.stamp === stamp && cached.shape === shape) return cached;
+    const read: ParsedLocFile = { stamp, shape, ...readRows(file, definition) };
     this.files.set(key, read);
     return read;
   }
 }
 
-function stampOf(file: string): string {
+function getFileStamp(file: string): string {
   try {
-    // Every job asks, most of these files are absent, and an error costs several times as much as the look.
+    // Avoid exceptions, which cost several times the `stat`: every job checks these files, and most are absent.
     const found = statSync(file, { throwIfNoEntry: false });
     return found === undefined ? '' : `${found.mtimeMs}:${found.size}:${found.ino}`;
   } catch {
@@ -134,7 +141,7 @@ function stampOf(file: string): string {
   }
 }
 
-function readRows(file: string, definition: TableDefinition): Pick<ReadFile, 'rows' | 'problems'> {
+function readRows(file: string, definition: TableDefinition): Pick<ParsedLocFile, 'rows' | 'problems'> {
   const rows: string[][] = [];
   const problems: ToolProblem[] = [];
   const fault = (line: number | undefined, reason: string) => {
@@ -166,7 +173,7 @@ function readRows(file: string, definition: TableDefinition): Pick<ReadFile, 'ro
     }
     const fields = line.split(definition.separator).map((field) => field.replaceAll('\u0000', ''));
     if (fields.length <= last) {
-      fault(index + 1, `it has ${fields.length} fields, and ${last + 1} are needed`);
+      fault(index + 1, `the line has only ${fields.length} of the ${last + 1} required fields`);
       continue;
     }
     rows.push(fields.map((field) => field.replace(/\$\{__HERE__\}|\$__HERE__\b/g, () => here)));

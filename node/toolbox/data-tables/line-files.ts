@@ -1,6 +1,6 @@
 /**
- * The files of a data table line, and the digest of its content. The digest does not depend on where the files lie or on the
- * line's display name, so a copy at another institution has the same digest.
+ * Lists the files of a data table row and computes its content digest. The digest ignores file locations and the
+ * display name, so a copy at another institution has the same digest.
  */
 import { createHash, subtle } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
@@ -12,7 +12,7 @@ export type Line = readonly string[];
 export type TableSource = Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
 
 export interface ReferenceDisk {
-  /** Follows links. Undefined if the path does not exist or is closed to the node. */
+  /** Stats a path, following symlinks. Undefined if the path does not exist or access is denied. */
   stat(path: string): Promise<Stats | undefined>;
   list(folder: string): Promise<string[]>;
   hash(file: string, signal: AbortSignal): Promise<string>;
@@ -22,18 +22,20 @@ export interface LineFile {
   /** The index of the field that names the file. */
   column: number;
   path: string;
-  /** The path after the field's text: empty, `.1.bt2` or `/SA`. `*.dict` replaces the field's extension. */
+  /** The part of the file's path after the field value: empty, `.1.bt2` or `/SA`. `*.dict` replaces the extension. */
   suffix: string;
   size: number;
   mtimeMs: number;
   ctimeMs: number;
 }
 
-/** A larger tree is not listed, because the list is compared before every run. */
+/** Maximum number of files and folders listed for a data table row. The listing is repeated before every run. */
 export const LINE_ENTRIES_MAX = 20_000;
-/** Old wrappers read a `.loc` file without a table. Such a file is a table whose name has this prefix. */
+/** Name prefix of the pseudo-table for a `.loc` file that a legacy wrapper reads directly. */
 export const FILE_TABLE = 'file:';
-/** A line of these tables names one file, and these companions. Other indexes beside it must not change the line's digest. */
+/**
+ * Tables whose rows name a single file, with its companion suffixes. Other adjacent indexes must not affect the digest.
+ */
 const COMPANIONS = new Map([
   ['all_fasta', []],
   ['twobit', []],
@@ -79,7 +81,7 @@ export function keyOfLine({ columns }: Pick<DataTable, 'columns'>, line: Line): 
 
 const indexes = new WeakMap<DataTable['rows'], Map<string, Line[]>>();
 
-/** A key may have several lines, for example one for each version of an index. */
+/** Groups a table's rows by key. A key may have several rows, for example one per index version. */
 export function linesByKey(table: DataTable): ReadonlyMap<string, readonly Line[]> {
   let index = indexes.get(table.rows);
   if (index === undefined) {
@@ -93,7 +95,10 @@ export function linesByKey(table: DataTable): ReadonlyMap<string, readonly Line[
   return index;
 }
 
-/** The files that the line's absolute paths name as files, folders or index prefixes. Undefined if there are too many. */
+/**
+ * Lists the files that a row refers to through absolute file paths, folders or index prefixes. Undefined if there are
+ * too many.
+ */
 export async function filesOfLine(table: DataTable, line: Line, disk = systemDisk): Promise<LineFile[] | undefined> {
   const files: LineFile[] = [];
   for (const [column, field] of line.entries()) {
@@ -105,7 +110,7 @@ export async function filesOfLine(table: DataTable, line: Line, disk = systemDis
       if (stats === undefined) continue;
       const { size, mtimeMs, ctimeMs } = stats;
       if (stats.isFile()) files.push({ column, path, suffix, size, mtimeMs, ctimeMs });
-      // A link back to a parent folder would never end.
+      // Track parent folders by inode to avoid symlink cycles.
       const folder = `${stats.dev} ${stats.ino}`;
       if (!stats.isDirectory() || parents.includes(folder)) continue;
       const names = await disk.list(path);
@@ -129,8 +134,8 @@ async function rootsOf(table: DataTable, column: number, path: string, disk: Ref
   const suffixes = names
     .filter((name) => name !== base && name.startsWith(base))
     .map((name) => name.slice(base.length));
-  // The files of `hg38_female` and `hg38.p14` begin with `hg38` too, but belong to their own lines.
-  // A number or `rev` after the dot names a part of this index, whatever the other lines are.
+  // The files of `hg38_female` and `hg38.p14` also begin with `hg38`, but belong to their own rows. A number or `rev`
+  // after the dot always denotes a part of this index.
   const others = table.rows.flatMap(({ [column]: other }) =>
     other?.startsWith(path) ? [other.slice(path.length)] : [],
   );
@@ -145,14 +150,18 @@ async function rootsOf(table: DataTable, column: number, path: string, disk: Ref
   return roots.some((root) => root.path === dictionary) ? roots : [...roots, { path: dictionary, suffix: '*.dict' }];
 }
 
-/** The fields that can change a result. The display name is left out, unless its column has another meaning too. */
+/**
+ * Returns the row's fields that can affect a result: the display name is blanked, unless its column has another role.
+ */
 export function significantFields({ columns }: Pick<DataTable, 'columns'>, line: Line): Line {
   const name = columns.get('name');
   const isOnlyName = [...columns.values()].filter((column) => column === name).length === 1;
   return line.map((field, column) => (isOnlyName && column === name ? '' : field));
 }
 
-/** The digest of all lines of one key. A path without files counts as text, since it may exist only on a cluster. */
+/**
+ * Computes the digest of all rows with one key. A path without files is hashed as text: it may exist only on a cluster.
+ */
 export function contentDigest(
   table: Pick<DataTable, 'columns'>,
   lines: readonly { line: Line; files: readonly LineFile[] }[],

@@ -1,9 +1,9 @@
 /**
- * Identifies this node's reference data by content. File hashes are stored with the files' sizes and times, so a file is
- * read once.
- *
- * Nobody waits for a large index to be hashed. Until then it has a local digest, made of this node's id and the files' paths,
- * sizes and times. Only this node can match that digest, so work that carries it never runs with another node's data.
+ * Identifies this node's reference data by content. File hashes are cached by size and timestamps, so each file is read
+ * once.
+ * Requests do not wait for a large index to be hashed. Until then it has a local digest, computed from this node's id
+ * and the files' paths, sizes and times. Only this node matches that digest, so such a job never runs with another
+ * node's data.
  */
 
 import {
@@ -49,23 +49,23 @@ export interface ReferenceDataDeps {
 
 export type ReferenceState = 'present' | 'missing' | 'different' | 'checking' | 'unreadable';
 
-/** The result of the last listing of a key's files. */
+/** The result of the last scan of the files of one data table entry. */
 interface Listing {
   reference: Reference;
-  /** The digest of the lines' text, which shows that the table was edited. */
+  /** Digest of the rows' text, used to detect edits to the table. */
   text: string;
   local: string;
   content: string | undefined;
   unhashed: LineFile[];
-  /** Monotonic. */
+  /** Monotonic time after which the listing is stale. */
   staleAt: number;
 }
 
-/** A request waits for the hashes of at most this many bytes, and at most this long. */
+/** Maximum size of reference data whose hashing a request waits for (for up to `HASH_WAIT_MS`). */
 const SMALL_BYTES = 256 * 1024 ** 2;
 const HASH_WAIT_MS = 2000;
 const LIST_WAIT_MS = 20_000;
-/** Files that do not match a need are listed again after this time, because somebody may have replaced them. */
+/** Delay before files that do not match a required digest are listed again, in case they were replaced. */
 const RELIST_MS = 3000;
 const RELIST_MS_PER_FILE = 20;
 const RETRY_MS = 60_000;
@@ -74,17 +74,20 @@ const stampOf = ({ size, mtimeMs, ctimeMs }: LineFile) => `${size} ${mtimeMs} ${
 const bytesOf = (files: readonly LineFile[]) => files.reduce((sum, { size }) => sum + size, 0);
 
 export class ReferenceData {
-  /** The `nodeTag` of this node. */
+  /** The short tag (`nodeTag`) that identifies this node in digests. */
   readonly node: string;
   readonly changes = new Listeners();
-  /** How many local digests of accepted work are still being replaced. No other node can run that work yet. */
+  /**
+   * Number of provisional local digests still being replaced by content digests. Their jobs cannot yet run on other
+   * nodes.
+   */
   digestsLeft = 0;
   private readonly listings = new Map<string, Listing>();
   private readonly listing = new Map<string, Promise<void>>();
   private readonly hashing = new Map<string, Promise<void>>();
   private readonly failedAt = new Map<string, number>();
-  /** Small files have their own lane, so that they do not wait behind an index. */
-  private readonly lanes = { small: new Limit(1), large: new Limit(1) };
+  /** Separate hashing queues, so that small files do not wait behind a large index. */
+  private readonly hashQueues = { small: new Limit(1), large: new Limit(1) };
   private readonly background: Background;
   private readonly disk: ReferenceDisk;
 
@@ -101,7 +104,9 @@ export class ReferenceData {
     return this.background.stop();
   }
 
-  /** Answers from the last listing, and starts the listing or hashing that a better answer needs. */
+  /**
+   * Returns the availability of reference data from the cached listing, and starts any listing or hashing still needed.
+   */
   stateOf(reference: Reference): ReferenceState {
     const { digest } = reference;
     if (this.linesOf(reference) === undefined) return 'missing';
@@ -116,14 +121,17 @@ export class ReferenceData {
     return 'checking';
   }
 
-  /** Lists the files now, so that `stateOf` is up to date. A disk that does not respond leaves the data unknown. */
+  /**
+   * Lists the files again, so that `stateOf` is up to date. Discards the cached listing if the disk does not respond.
+   */
   async verify(reference: Reference): Promise<void> {
-    if (!(await this.endsWithin(this.list(reference), LIST_WAIT_MS))) this.listings.delete(lineId(reference));
+    if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS))) this.listings.delete(lineId(reference));
   }
 
   /**
-   * Returns those of the lines that exist, with the digests to record for new work: that of the content if it is known soon, and
-   * otherwise the local one. Errors: `toolbox/reference-unreadable`.
+   * Returns the references that exist, with the digest to record for new jobs: the content digest if it is available
+   * quickly, otherwise the local one.
+   * @throws `toolbox/reference-unreadable`
    */
   pin(lines: readonly Reference[]): Promise<Reference[]> {
     return Promise.all(lines.filter((line) => this.linesOf(line)).map((line) => this.identify(line)));
@@ -134,7 +142,7 @@ export class ReferenceData {
     const unhashed = this.current(reference)?.unhashed ?? [];
     if (unhashed.length > 0) {
       const hashed = this.hash(reference);
-      if (bytesOf(unhashed) <= SMALL_BYTES) await this.endsWithin(hashed, HASH_WAIT_MS);
+      if (bytesOf(unhashed) <= SMALL_BYTES) await this.finishesWithin(hashed, HASH_WAIT_MS);
     }
     const known = this.current(reference);
     const { table, key } = reference;
@@ -142,21 +150,27 @@ export class ReferenceData {
     return { table, key, digest: known.content ?? known.local };
   }
 
-  /** The content digest, however long the hashing takes. Undefined if the line is missing, unreadable or too large to list. */
+  /**
+   * Waits for hashing and returns the content digest. Undefined if the data is missing, unreadable or has too many
+   * files.
+   */
   async digestOf(reference: Reference): Promise<string | undefined> {
     await this.verify(reference);
     await this.hash(reference);
     return this.current(reference)?.content;
   }
 
-  /** Replaces a local digest of this node by the content digest of the same files. Returns any other reference itself. */
+  /**
+   * Replaces this node's provisional local digest with the content digest of the same files. Other references are
+   * unchanged.
+   */
   async complete<T extends Reference>(reference: T, signal: AbortSignal): Promise<T> {
     if (!isProvisional(reference)) return reference;
     const matching = () => (this.current(reference)?.local === reference.digest ? this.current(reference) : undefined);
     this.digestsLeft += 1;
     try {
-      await this.endsWithin(this.list(reference), LIST_WAIT_MS, signal);
-      if (matching()) await this.endsWithin(this.hash(reference), undefined, signal);
+      await this.finishesWithin(this.list(reference), LIST_WAIT_MS, signal);
+      if (matching()) await this.finishesWithin(this.hash(reference), undefined, signal);
     } finally {
       this.digestsLeft -= 1;
     }
@@ -164,14 +178,16 @@ export class ReferenceData {
     return digest === undefined ? reference : { ...reference, digest };
   }
 
-  /** The content digest for a local digest of this node. If it is not known yet, this starts the listing or hashing. */
+  /** Returns the content digest for a provisional local digest. If it is not yet known, starts computing it. */
   contentFor(reference: Reference): string | undefined {
     if (this.stateOf(reference) !== 'present') return undefined;
     void this.hash(reference);
     return this.current(reference)?.content;
   }
 
-  /** Identifies a line that nobody has asked for, if that reads at most `bytesMax`. Returns the bytes that it read. */
+  /**
+   * Hashes reference data in advance, unless that would read more than `bytesMax`. Returns the number of bytes read.
+   */
   async survey(reference: Reference, bytesMax: number): Promise<number> {
     if (this.current(reference) !== undefined || this.hasFailed(reference)) return 0;
     await this.verify(reference);
@@ -181,7 +197,7 @@ export class ReferenceData {
     return bytes;
   }
 
-  /** Every digest that this node is known to match. */
+  /** Lists this node's reference data once for each digest that it is known to match. */
   identified(): Reference[] {
     const found: Reference[] = [];
     const tables = new Map<string, DataTable | undefined>();
@@ -212,7 +228,7 @@ export class ReferenceData {
 
   private list(reference: Reference): Promise<void> {
     const id = lineId(reference);
-    return this.shared(this.listing, reference, async () => {
+    return this.runDeduplicated(this.listing, reference, async () => {
       const before = this.listings.get(id);
       let after: Listing | undefined;
       try {
@@ -261,13 +277,13 @@ export class ReferenceData {
   private async hash(reference: Reference): Promise<void> {
     const files = this.current(reference)?.unhashed ?? [];
     if (files.length === 0 || this.hasFailed(reference)) return;
-    await this.shared(this.hashing, reference, async (signal) => {
-      const lane = bytesOf(files) <= SMALL_BYTES ? this.lanes.small : this.lanes.large;
+    await this.runDeduplicated(this.hashing, reference, async (signal) => {
+      const queue = bytesOf(files) <= SMALL_BYTES ? this.hashQueues.small : this.hashQueues.large;
       for (const file of files) {
-        await lane.run(async () => {
+        await queue.run(async () => {
           signal.throwIfAborted();
           if (this.storedHash(file) !== undefined) return;
-          // A file that changes while it is read gets new times, so this hash is then never used.
+          // If the file changes while it is read, its timestamps change too, so this hash is never used.
           const value = stampOf(file) + (await this.disk.hash(file.path, signal));
           await this.deps.store.commit([{ ns: NODE_NAMESPACE.referenceHashes, key: file.path, value }]);
         });
@@ -277,7 +293,7 @@ export class ReferenceData {
   }
 
   /** Runs `work` once for all concurrent callers. The promise never rejects: a failure makes the data unreadable for a while. */
-  private shared(
+  private runDeduplicated(
     running: Map<string, Promise<void>>,
     reference: Reference,
     work: (signal: AbortSignal) => Promise<void>,
@@ -288,7 +304,7 @@ export class ReferenceData {
         const done = work(signal)
           .catch((err: unknown) => {
             this.failedAt.set(id, this.deps.clock.monotonic());
-            if (!signal.aborted) this.deps.log.warn({ ...reference, err }, 'reference data could not be read');
+            if (!signal.aborted) this.deps.log.warn({ ...reference, err }, 'failed to read reference data');
           })
           .finally(() => running.delete(id));
         running.set(id, done);
@@ -298,7 +314,7 @@ export class ReferenceData {
     return running.get(id) ?? Promise.resolve();
   }
 
-  private async endsWithin(
+  private async finishesWithin(
     work: Promise<void>,
     ms: number | undefined,
     signal = this.background.signal,

@@ -1,7 +1,6 @@
 /**
- * `tool_data_table_conf.xml.sample`: the data tables that the wrappers of a repository choose from. Installing defines
- * those that the node does not have, each with a file of its own in `tool-data`; a table that is there stays as it is,
- * because somebody may have filled it.
+ * Defines the data tables in a repository's `tool_data_table_conf.xml.sample` during installation. Each new table gets
+ * its own file in `tool-data`. Existing tables are left unchanged, because they may contain rows.
  */
 import { basename, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
@@ -10,7 +9,10 @@ import { createDataTables } from './data-tables.js';
 
 export const SAMPLE_NAME = 'tool_data_table_conf.xml.sample';
 
-/** `folder`: tool-data, which is there. `repository` names the file that is written. The tables that are new. */
+/**
+ * Defines the samples' missing tables in a configuration file named after `repository`, and returns their names.
+ * `folder` is `tool-data` and must exist.
+ */
 export function defineSampleTables(
   samples: readonly string[],
   folder: string,
@@ -21,7 +23,7 @@ export function defineSampleTables(
   return defineTables(tables, folder, repository, adopted);
 }
 
-/** As `defineSampleTables`, for definitions that are already read. */
+/** Like `defineSampleTables`, but takes parsed definitions. */
 export function defineTables(
   tables: readonly TableDefinition[],
   folder: string,
@@ -33,7 +35,7 @@ export function defineTables(
   const added = new Map<string, TableDefinition>();
   for (const table of tables) if (!known.has(table.name)) added.set(table.name, table);
   if (added.size === 0) return [];
-  // What an earlier version of the repository defined stays: its tables may hold lines.
+  // Retain the tables of earlier revisions of the repository: they may contain rows.
   const before = existing(join(folder, file));
   writeDurably(folder, file, `<tables>\n${[...before, ...added.values()].map(tableXml).join('')}</tables>\n`);
   return [...added.keys()];

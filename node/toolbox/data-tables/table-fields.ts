@@ -1,6 +1,6 @@
 /**
- * The lines of a data table one by one, as Galaxy's API has them: one is found by its value, its files are those in its
- * folder, and it goes when it is named whole.
+ * Single data table rows for Galaxy's API, which calls them fields: look up a row by value, list its files, or delete
+ * it.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
@@ -12,27 +12,27 @@ import { HERE, type TableDefinition } from './data-table-conf.js';
 import type { DataTable, DataTables } from './data-tables.js';
 
 export interface TableField {
-  /** Column → text. */
+  /** The row's values by column name. */
   fields: Record<string, string>;
-  /** Where its files are; undefined when it names none. */
+  /** The folder that contains the row's files. Undefined if the row has no absolute path. */
   folder: string | undefined;
-  /** Path → bytes. */
+  /** File sizes in bytes, by path. */
   files: ReadonlyMap<string, number>;
-  /** Another one as soon as a field, a file's name or its size is another. */
+  /** A hash that changes whenever a field, file name or file size changes. */
   fingerprint: string;
 }
 
 const FILES_MAX = 1000;
 
-/** Column names in the order of a line; a place without a name is "". */
+/** Returns the column names in file order, with "" for unnamed columns. */
 export function columnNames(table: Pick<DataTable, 'columns'>): string[] {
   const names: string[] = new Array(Math.max(...table.columns.values()) + 1).fill('');
-  // `name` may be another word for `value`, at the same place: the first one counts.
+  // `name` may be an alias of `value`, with the same index; the first name wins.
   for (const [name, place] of table.columns) if (names[place] === '') names[place] = name;
   return names;
 }
 
-/** Undefined: no line has that value. */
+/** Returns the row with the given value and its files, or undefined if there is none. */
 export async function tableField(table: DataTable, value: string): Promise<TableField | undefined> {
   const place = table.columns.get('value') ?? 0;
   const row = table.rows.find((fields) => fields[place] === value);
@@ -45,7 +45,7 @@ export async function tableField(table: DataTable, value: string): Promise<Table
   return { fields, folder, files, fingerprint };
 }
 
-/** A folder's files, or for an index those that begin with its path. */
+/** Lists the files in a folder or, for an index prefix, the files whose names begin with it. */
 async function filesOf(path: string | undefined): Promise<Pick<TableField, 'folder' | 'files'>> {
   if (path === undefined || !isAbsolute(path)) return { folder: undefined, files: new Map() };
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
@@ -57,29 +57,32 @@ async function filesOf(path: string | undefined): Promise<Pick<TableField, 'fold
   return { folder, files: new Map(sizes) };
 }
 
-/** Takes every line with these fields out of the table's files. Errors: `toolbox/table-row`. */
+/**
+ * Removes every row with exactly these fields from the table's files.
+ * @throws `toolbox/table-row`
+ */
 export function removeDataTableRow(tables: DataTables, name: string, fields: readonly string[]): void {
   const definition = tables.definition(name);
   const table = tables.table(name);
   if (definition === undefined || table === undefined) throw new Error(`there is no table ${name}`);
   const columns = columnNames(table);
   if (fields.length !== columns.length) {
-    const reason = `a line of it has ${columns.length} fields (${columns.join(', ')}), and ${fields.length} were given`;
+    const reason = `a row needs ${columns.length} fields (${columns.join(', ')}), not ${fields.length}`;
     throw toolErrors('table-row', { table: name, reason });
   }
-  for (const file of definition.files) withoutLine(file, definition, fields);
+  for (const file of definition.files) removeRowFromFile(file, definition, fields);
 }
 
-function withoutLine(file: string, { separator, comment }: TableDefinition, fields: readonly string[]): void {
+function removeRowFromFile(file: string, { separator, comment }: TableDefinition, fields: readonly string[]): void {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return;
   const lines = readFileSync(file, 'utf8').split('\n');
   const expanded = (field: string) => field.replace(HERE, () => dirname(file));
-  const isIt = (line: string) => {
+  const matches = (line: string) => {
     const found = line.replace(/\r$/, '').split(separator);
     return (
       !line.startsWith(comment) && fields.every((field, index) => expanded(found[index] ?? '') === expanded(field))
     );
   };
-  const kept = lines.filter((line) => line === '' || !isIt(line));
+  const kept = lines.filter((line) => line === '' || !matches(line));
   if (kept.length < lines.length) writeDurably(dirname(file), basename(file), kept.join('\n'), 0o644);
 }

@@ -1,4 +1,4 @@
-/** Finds the data table lines that a tool reads with given parameters. Pure. */
+/** Finds the data table rows that a tool reads with the given parameters. No I/O. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Reference } from '../../../protocol/account/needs.js';
 import { type LoadedParameter, loaded } from '../loaded.js';
@@ -9,13 +9,13 @@ import { FILE_TABLE, keyOfLine, linesByKey, type TableSource, tableNamed } from 
 interface TableUse {
   /** The tables that parameters choose from. */
   selected: Set<string>;
-  /** The quoted texts of templates that read `tool_data_tables`, which may name tables and keys. */
+  /** String literals in templates that use `tool_data_tables`. They may be table names or row keys. */
   literals: string[] | undefined;
   readsLengths: boolean;
 }
 
 const BUILDS_TABLE = '__dbkeys__';
-/** If nothing tells which line a template will take, all lines of a table up to this size count as used. */
+/** If the row that a template reads cannot be determined, all rows of a table up to this size count as used. */
 const WHOLE_TABLE_MAX = 50;
 const uses = new WeakMap<Tool, TableUse>();
 
@@ -49,27 +49,31 @@ export function readsTables(tool: Tool): boolean {
   return tableUse(tool).selected.size > 0 || looksUpLines(tool);
 }
 
-/** Whether a template finds lines by itself, and not only through a parameter's `fields`. */
+/** Whether a template looks up data table rows directly, rather than only through a parameter's `fields`. */
 export function looksUpLines(tool: Tool): boolean {
   const { literals, readsLengths } = tableUse(tool);
   return literals !== undefined || readsLengths;
 }
 
-/** The lines that the parameters name, including those that `tables` lacks. */
+/** Returns the data table rows selected by the parameters, including rows missing from `tables`. */
 export function chosenLines(tool: Tool, state: JsonObject, tables: TableSource): Reference[] {
   if (tableUse(tool).selected.size === 0) return [];
   const found: Reference[][] = [];
-  mapState(loaded(tool).inputs, state, (parameter, held) => void found.push(linesOfChoice(parameter, held, tables)));
+  mapState(
+    loaded(tool).inputs,
+    state,
+    (parameter, selection) => void found.push(linesOfChoice(parameter, selection, tables)),
+  );
   return distinctLines(found.flat());
 }
 
-export function linesOfChoice(parameter: LoadedParameter, held: JsonValue, tables: TableSource): Reference[] {
+export function linesOfChoice(parameter: LoadedParameter, selection: JsonValue, tables: TableSource): Reference[] {
   const { dynamic, options = [] } = parameter;
   const name = tableOfSelect(parameter);
   if (name === undefined || dynamic === undefined) return [];
   const table = tableNamed(tables, name);
   const column = dynamic.columns.get('value') ?? table?.columns.get('value') ?? 0;
-  return [held].flat().flatMap((value) => {
+  return [selection].flat().flatMap((value) => {
     if (typeof value !== 'string' || value === '') return [];
     const isChosen = (field = '') => (dynamic.splitsValues ? field.includes(value) : field === value);
     const lines = table?.rows.filter((line) => isChosen(line[column])) ?? [];
@@ -80,8 +84,8 @@ export function linesOfChoice(parameter: LoadedParameter, held: JsonValue, table
 }
 
 /**
- * The lines that templates may look up: those whose key or dbkey is a parameter's value, an input's genome build or a text in
- * the template. A command cannot be rendered before its inputs exist, so this errs on the side of too many.
+ * Returns the rows that templates may look up: those whose key or dbkey equals a parameter value, an input's genome
+ * build or a template literal. This overestimates, because a command cannot be rendered before its inputs exist.
  */
 export function lookedUpLines(
   tool: Tool,
@@ -101,7 +105,7 @@ export function lookedUpLines(
   return found;
 }
 
-/** The lines whose key or dbkey is one of `words`. */
+/** Returns the table rows whose key or dbkey is one of `words`. */
 export function linesMatching(tables: TableSource, name: string, words: readonly string[]): Reference[] {
   const table = tableNamed(tables, name);
   if (table === undefined) return [];
@@ -111,7 +115,7 @@ export function linesMatching(tables: TableSource, name: string, words: readonly
     .map((line) => ({ table: name, key: keyOfLine(table, line) }));
 }
 
-/** The genome builds that the lines belong to. */
+/** Returns the genome builds of the given data table rows. */
 export function buildsOfLines(tables: TableSource, lines: readonly Reference[]): string[] {
   return lines.flatMap(({ table: name, key }) => {
     const table = tableNamed(tables, name);
@@ -132,7 +136,7 @@ export function distinctLines(lines: readonly Reference[]): Reference[] {
   return [...new Map(lines.map((line) => [lineId(line), line])).values()];
 }
 
-/** `tables` with only the given lines. `others` says what becomes of the tables that none of them is in. */
+/** Returns a view of `tables` restricted to the given rows. `others` controls the tables that contain none of them. */
 export function onlyLines(tables: TableSource, lines: readonly Reference[], others: 'kept' | 'emptied'): TableSource {
   const keeps = (name: string) => {
     const keys = new Set(lines.flatMap(({ table, key }) => (table === name ? [key] : [])));

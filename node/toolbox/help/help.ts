@@ -1,7 +1,7 @@
 /**
- * A wrapper's help as HTML: reStructuredText (the default) by our own renderer, of which there is none for Node that
- * would be worth its weight; Markdown by markdown-it. Nothing that a wrapper wrote becomes markup by itself: no script,
- * no handler, no picture, and links go to the web or to a mailbox.
+ * This folder renders wrapper help as HTML: reStructuredText (the default) with our own renderer, since Node has no
+ * lightweight one, and Markdown with markdown-it. Raw HTML, scripts and images are never emitted, and only web and
+ * mailto links are allowed.
  */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { markdownHtml } from '../../formats/markup/markdown.js';

@@ -1,4 +1,4 @@
-/** What lint has to say, in the form of a good compiler: where, what, and what to do. */
+/** Lint findings in compiler style: location, problem and suggested fix. */
 import type { Spot } from '../errors.js';
 
 export type LintLevel = 'error' | 'warning' | 'info';
@@ -8,9 +8,10 @@ export interface Finding {
   file: string;
   line: number;
   column?: number;
-  /** Stable, for scripts: `unknown-attribute`. */
+  /** Stable identifier of the lint rule, for scripts, such as `unknown-attribute`. */
   code: string;
   message: string;
+  /** The suggested fix. */
   mend: string;
 }
 
@@ -21,19 +22,19 @@ export class Findings {
   private readonly seen = new Set<string>();
 
   add(level: LintLevel, code: string, { file, line, column }: Spot, message: string, mend: string): void {
-    // A macro that is expanded ten times is wrong once.
+    // Report a problem in a macro once, however often the macro is expanded.
     const key = `${file}\0${line}\0${column ?? ''}\0${code}\0${message}`;
     if (this.seen.has(key) || this.list.length >= FINDINGS_MAX) return;
     this.seen.add(key);
     this.list.push({ level, file, line, ...(column === undefined ? {} : { column }), code, message, mend });
   }
 
-  /** Whether something is said of that line already. */
+  /** Whether the line already has a finding. */
   has({ file, line }: Spot): boolean {
     return this.list.some((finding) => finding.file === file && finding.line === line);
   }
 
-  /** In the order of the files' lines; the wrapper's own first. */
+  /** Returns the findings sorted by file and position, starting with the file `first`. */
   sorted(first: string): Finding[] {
     const rank = (file: string) => (file === first ? 0 : 1);
     return [...this.list].sort(

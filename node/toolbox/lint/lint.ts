@@ -1,6 +1,6 @@
 /**
- * Everything that is wrong with a wrapper, in one go: the loader stops at the first thing that it cannot do, an author
- * wants the whole list. Errors are what this node refuses or Galaxy would; warnings are what will surprise somebody.
+ * This folder lints tool wrappers; this file runs all the checks. Unlike the loader, the linter does not stop at the
+ * first problem. Errors are constructs that this node or Galaxy rejects; warnings are likely mistakes.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -28,7 +28,7 @@ import { lintStructure } from './structure.js';
 
 export type { Finding, LintLevel } from './finding.js';
 
-/** Rejects when the file cannot be read. */
+/** Lints an XML wrapper or a YAML user tool. Rejects if the file cannot be read. */
 export async function lintFile(
   file: string,
   isolate: Isolate = new ThreadIsolate({ clock: systemClock }),
@@ -37,7 +37,7 @@ export async function lintFile(
   return lintWrapper(await readFile(file), file);
 }
 
-/** `file`: where it is or would be; imports are looked for beside it. Never rejects for what the wrapper says. */
+/** Lints wrapper source, resolving imports relative to `file`. Invalid content produces findings, never a rejection. */
 export async function lintWrapper(source: string | Uint8Array, file: string): Promise<Finding[]> {
   const findings = new Findings();
   const wrapper: SourceFile = sourceOf(file, Buffer.from(source));
@@ -46,12 +46,12 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
     const expanded = await expandWrapper(wrapper, importBoundary(file, 'file'), new SourceLibrary());
     root = expanded.root;
     if (root.name !== 'tool') {
-      findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'A wrapper is a <tool>.');
+      findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'Use <tool> as the root element.');
       return findings.sorted(file);
     }
     lintStructure(root, findings);
     lintNames(root, findings);
-    refusals(root, findings, file);
+    collectLoaderErrors(root, findings, file);
     attempt(findings, file, () => {
       for (const note of readTool(expanded, { file, check: true }).head.notes) addNote(findings, note);
     });
@@ -67,7 +67,7 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
   return findings.sorted(file);
 }
 
-/** A GalaxyUserTool: the first thing that is wrong with it, or what will surprise somebody. */
+/** Lints a GalaxyUserTool. Returns its first error or, if it is valid, its warnings. */
 async function lintUserTool(text: string, file: string, isolate: Isolate): Promise<Finding[]> {
   const findings = new Findings();
   const top = { file, line: 1 };
@@ -76,8 +76,8 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
       'error',
       'no-tool',
       top,
-      'its class is not GalaxyUserTool',
-      'A tool in YAML says so in its first line.',
+      "the tool's class is not GalaxyUserTool",
+      'Start the YAML file with "class: GalaxyUserTool".',
     );
     return findings.sorted(file);
   }
@@ -85,11 +85,18 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
     const { head, body } = readUserTool(text, { file, check: true });
     if (body.userCommand) await checkExpressions(isolate, body.userCommand);
     if (head.help.trim() === '')
-      findings.add('warning', 'help', top, 'the tool has no help', 'Say what it does in help.');
+      findings.add('warning', 'help', top, 'the tool has no help', 'Describe the tool under the key "help".');
     if (containersOf(head).length === 0) {
-      findings.add('warning', 'container', top, 'the tool names no container', 'Users can add it only with one.');
+      findings.add(
+        'warning',
+        'container',
+        top,
+        'the tool has no container',
+        'Set "container": users cannot add a tool without one.',
+      );
     }
-    if (body.tests.length === 0) findings.add('warning', 'tests', top, 'the tool has no tests', 'Add one to tests.');
+    if (body.tests.length === 0)
+      findings.add('warning', 'tests', top, 'the tool has no tests', 'Add a test under the key "tests".');
     for (const test of body.tests) {
       for (const problem of test.problems) {
         findings.add('warning', 'test', problem, `test ${test.number}: ${problem.message}`, 'Correct the test.');
@@ -101,8 +108,8 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
   return findings.sorted(file);
 }
 
-/** A profile that is no good is told elsewhere. */
-function pythonOf(root: XmlElement): 2 | 3 {
+/** Returns the templates' Python version. Falls back to 3 for an invalid profile, which is reported separately. */
+function getPythonVersion(root: XmlElement): 2 | 3 {
   try {
     return profileOf(root.attributes.profile, root.attributes.python_template_version, root).python;
   } catch {
@@ -110,10 +117,10 @@ function pythonOf(root: XmlElement): 2 | 3 {
   }
 }
 
-/** What the loader refuses, part by part: one refusal does not hide the next. */
-function refusals(root: XmlElement, findings: Findings, file: string): void {
+/** Parses each part of the wrapper separately, so that one loader error does not hide the others. */
+function collectLoaderErrors(root: XmlElement, findings: Findings, file: string): void {
   const sanitize = flag(element(root, 'options')?.attributes.sanitize, true);
-  const rendering: Rendering = { check: true, python: pythonOf(root) };
+  const rendering: Rendering = { check: true, python: getPythonVersion(root) };
   const inputs = element(root, 'inputs');
   for (const child of elements(inputs)) {
     attempt(findings, file, () => parseInputs({ ...(inputs as XmlElement), children: [child] }, { sanitize }));
@@ -149,14 +156,14 @@ function attempt(findings: Findings, file: string, work: () => unknown): void {
   }
 }
 
-/** What the loader leaves out; most of it has been said in stronger words. */
+/** Adds a loader warning about an ignored feature, unless its line already has a finding. */
 function addNote(findings: Findings, { file, line, message, mend }: Note): void {
   if (findings.has({ file, line })) return;
   if (mend !== undefined) {
     findings.add('warning', 'no-effect', { file, line }, message, mend);
     return;
   }
-  findings.add('info', 'no-effect', { file, line }, message, 'Nothing must be done for this node.');
+  findings.add('info', 'no-effect', { file, line }, message, 'No change is needed to run the tool on this node.');
 }
 
 function addError(findings: Findings, file: string, error: unknown): void {
@@ -167,7 +174,7 @@ function addError(findings: Findings, file: string, error: unknown): void {
     line: typeof data.line === 'number' ? data.line : 1,
     ...(typeof data.column === 'number' ? { column: data.column } : {}),
   };
-  const said = data.reason ?? (data.what === undefined ? undefined : `${data.what} is not supported by this node`);
-  const message = code === 'toolbox/wrapper' || code === 'toolbox/unsupported' ? String(said) : error.message;
+  const detail = data.reason ?? (data.what === undefined ? undefined : `${data.what} is not supported by this node`);
+  const message = code === 'toolbox/wrapper' || code === 'toolbox/unsupported' ? String(detail) : error.message;
   findings.add('error', code.replace('toolbox/', ''), spot, message, mend);
 }

@@ -1,11 +1,11 @@
-/** Names: parameters that are used and not there, twice there, outputs without one, texts that a shell would read. */
+/** Lints names in a wrapper: undeclared or duplicate parameters, unnamed outputs, and unquoted text parameters. */
 import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { writtenName } from '../parameters/parameter-xml.js';
 import { element, elements, flag, spotOfLine, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { Findings } from './finding.js';
 
-/** What every template has. */
-const GIVEN = new Set(
+/** Variables that are predefined in every template. */
+const PREDEFINED = new Set(
   (
     'tool input_values input output on_string dbkey chromInfo userId userEmail GALAXY_DATA_INDEX_DIR GALAXY_ROOT_DIR ' +
     'GALAXY_URL GALAXY_SLOTS __tool_directory__ __table_program__ __galaxy_url__ __user__ __user_id__ __user_email__ __user_name__ ' +
@@ -24,37 +24,37 @@ const BUILTIN = new Set(
 );
 const PLACEHOLDER = /(?<!\\)\$(?:\{\s*)?([A-Za-z_]\w*)/g;
 
-interface Declared {
+interface DeclaredNames {
   names: Set<string>;
   texts: Set<string>;
-  /** Those that take several datasets: `$input1` is the first of `input`. */
+  /** Parameters that accept multiple datasets, for which `$input1` is the first dataset of `input`. */
   several: Set<string>;
 }
 
 export function lintNames(root: XmlElement, findings: Findings): void {
-  const declared: Declared = { names: new Set(), texts: new Set(), several: new Set() };
+  const declared: DeclaredNames = { names: new Set(), texts: new Set(), several: new Set() };
   collect(element(root, 'inputs'), declared, findings);
-  outputs(root, declared, findings);
+  lintOutputs(root, declared, findings);
   for (const file of elements(element(root, 'configfiles'))) {
     const name = file.attributes.name ?? file.attributes.filename;
     if (name !== undefined) declared.names.add(name);
     else if (file.name === 'inputs') declared.names.add('inputs');
   }
-  // Names that a template makes itself count everywhere: order and scope are the interpreter's business.
+  // Treat variables assigned in any template as declared everywhere; the linter does not track order or scope.
   const templates = [element(root, 'command'), ...elements(element(root, 'configfiles'), 'configfile')].filter(
     (one): one is XmlElement => one !== undefined,
   );
   for (const template of [...templates, ...elements(element(root, 'environment_variables'))]) {
-    for (const name of assigned(textOf(template))) declared.names.add(name);
+    for (const name of findAssignedNames(textOf(template))) declared.names.add(name);
   }
   for (const name of Object.keys(root.attributes)) if (name.startsWith('token_')) declared.names.add(name);
-  for (const template of templates) undeclared(template, declared, findings);
+  for (const template of templates) lintUndeclared(template, declared, findings);
   const command = element(root, 'command');
-  if (command) unquoted(command, declared, findings);
+  if (command) lintUnquoted(command, declared, findings);
 }
 
-function collect(parent: XmlElement | undefined, declared: Declared, findings: Findings): void {
-  const here = new Map<string, XmlElement>();
+function collect(parent: XmlElement | undefined, declared: DeclaredNames, findings: Findings): void {
+  const siblings = new Map<string, XmlElement>();
   for (const child of elements(parent)) {
     if (child.name === 'when' || child.name === 'page') {
       collect(child, declared, findings);
@@ -63,20 +63,20 @@ function collect(parent: XmlElement | undefined, declared: Declared, findings: F
     if (!['param', 'conditional', 'repeat', 'section'].includes(child.name)) continue;
     const name = writtenName(child);
     if (name === undefined) {
-      findings.add('error', 'no-name', child, `a <${child.name}> without a name`, 'Give it one.');
+      findings.add('error', 'no-name', child, `a <${child.name}> has no name`, 'Add a name attribute.');
       continue;
     }
-    const twin = here.get(name);
-    if (twin) {
+    const previous = siblings.get(name);
+    if (previous) {
       findings.add(
         'warning',
         'name-twice',
         child,
-        `"${name}" is there twice, first in line ${twin.line}`,
-        'Give one of them another name.',
+        `"${name}" is already declared on line ${previous.line}`,
+        'Rename one of the parameters.',
       );
     }
-    here.set(name, child);
+    siblings.set(name, child);
     declared.names.add(name);
     for (const conversion of elements(child, 'conversion')) declared.names.add(conversion.attributes.name ?? '');
     if (flag(child.attributes.multiple, false)) declared.several.add(name);
@@ -88,7 +88,7 @@ function collect(parent: XmlElement | undefined, declared: Declared, findings: F
         'no-type',
         child,
         `the parameter "${name}" has no type`,
-        'Give it one: type="text", "integer", "data", …',
+        'Add a type attribute, such as type="text", "integer" or "data".',
       );
     }
     if (child.name === 'param' && child.attributes.type === 'boolean' && flag(child.attributes.optional, false)) {
@@ -97,7 +97,7 @@ function collect(parent: XmlElement | undefined, declared: Declared, findings: F
         'optional-boolean',
         child,
         `the boolean "${name}" is optional`,
-        'A boolean always has a value: take optional out.',
+        'Remove the optional attribute: a boolean always has a value.',
       );
     }
     if (child.name === 'conditional') lintConditional(child, name, findings);
@@ -123,44 +123,50 @@ function lintConditional(given: XmlElement, name: string, findings: Findings): v
   for (const when of elements(given, 'when')) {
     const { value } = when.attributes;
     if (value === undefined)
-      findings.add('error', 'no-value', when, 'a <when> without a value', 'Say for which choice it is.');
+      findings.add(
+        'error',
+        'no-value',
+        when,
+        'a <when> has no value',
+        'Add a value attribute that matches one of the options.',
+      );
     else if (!values.has(value)) {
       findings.add(
         'warning',
         'unknown-when',
         when,
-        `"${name}" has no choice "${value}"`,
-        'Correct the value, or take it out.',
+        `"${name}" has no option "${value}"`,
+        'Correct the value, or remove the <when>.',
       );
     }
   }
 }
 
-function outputs(root: XmlElement, declared: Declared, findings: Findings): void {
+function lintOutputs(root: XmlElement, declared: DeclaredNames, findings: Findings): void {
   const seen = new Map<string, XmlElement>();
   const inputs = new Set(declared.names);
   for (const output of elements(element(root, 'outputs'))) {
     const { name } = output.attributes;
     if (!name) {
-      findings.add('error', 'no-name', output, `a <${output.name}> among the outputs without a name`, 'Give it one.');
+      findings.add('error', 'no-name', output, `a <${output.name}> in <outputs> has no name`, 'Add a name attribute.');
       continue;
     }
-    const twin = seen.get(name);
-    if (twin) {
+    const previous = seen.get(name);
+    if (previous) {
       findings.add(
         'warning',
         'name-twice',
         output,
-        `the output "${name}" is there twice, first in line ${twin.line}`,
-        'Give one of them another name.',
+        `the output "${name}" is already declared on line ${previous.line}`,
+        'Rename one of the outputs.',
       );
     } else if (inputs.has(name)) {
       findings.add(
         'warning',
         'name-of-input',
         output,
-        `the output "${name}" is named like a parameter`,
-        'Give it another name.',
+        `the output "${name}" has the same name as a parameter`,
+        'Rename the output.',
       );
     }
     seen.set(name, output);
@@ -168,8 +174,8 @@ function outputs(root: XmlElement, declared: Declared, findings: Findings): void
   }
 }
 
-/** Names that a template makes: #set, #for, #import, #def, lambda, comprehensions. */
-function assigned(text: string): string[] {
+/** Returns the variables that a template defines through #set, #for, #import, #def, lambdas and comprehensions. */
+function findAssignedNames(text: string): string[] {
   const names: string[] = [];
   const add = (list: string | undefined) => {
     for (const name of (list ?? '').matchAll(/[A-Za-z_]\w*/g)) names.push(name[0]);
@@ -185,28 +191,28 @@ function assigned(text: string): string[] {
   return names;
 }
 
-function undeclared(template: XmlElement, declared: Declared, findings: Findings): void {
+function lintUndeclared(template: XmlElement, declared: DeclaredNames, findings: Findings): void {
   for (const [index, line] of templateLines(template)) {
     for (const found of line.matchAll(PLACEHOLDER)) {
       const name = found[1] as string;
-      if (declared.names.has(name) || GIVEN.has(name) || BUILTIN.has(name) || name.startsWith('__')) continue;
+      if (declared.names.has(name) || PREDEFINED.has(name) || BUILTIN.has(name) || name.startsWith('__')) continue;
       if (declared.several.has(name.replace(/\d+$/, ''))) continue;
       const near = nearMiss(name, declared.names);
       findings.add(
         'error',
         'undeclared',
         spotOfLine(template, index),
-        `$${name} is used, and nothing declares it`,
+        `$${name} is used but not declared`,
         near === undefined
-          ? `Declare it among the inputs, or write \\$${name} if the shell shall read it.`
+          ? `Declare it in <inputs>, or write \\$${name} if it is a shell variable.`
           : `Write $${near}.`,
       );
     }
   }
 }
 
-/** A text of the user outside quotes is split by the shell at its blanks. */
-function unquoted(command: XmlElement, declared: Declared, findings: Findings): void {
+/** Warns about unquoted text parameters in the command, which the shell would split at spaces. */
+function lintUnquoted(command: XmlElement, declared: DeclaredNames, findings: Findings): void {
   for (const [index, line] of templateLines(command)) {
     if (/^\s*#/.test(line)) continue;
     let quote = '';
@@ -223,7 +229,7 @@ function unquoted(command: XmlElement, declared: Declared, findings: Findings): 
           'warning',
           'unquoted-text',
           { ...spotOfLine(command, index), column: at + 1 },
-          `the text $${path?.[1]} stands outside quotes`,
+          `the text parameter $${path?.[1]} is not quoted`,
           `Write '$${path?.[1]}'.`,
         );
       }
@@ -231,7 +237,7 @@ function unquoted(command: XmlElement, declared: Declared, findings: Findings): 
   }
 }
 
-/** Lines of a template without its comments, by their number. */
+/** Returns a template's lines with their indexes, without comments. */
 function templateLines(template: XmlElement): [number, string][] {
   return textOf(template)
     .replace(/#\*[\s\S]*?\*#/g, (comment) => comment.replace(/[^\n]/g, ' '))

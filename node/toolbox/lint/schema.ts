@@ -1,15 +1,18 @@
 /**
- * Which elements and attributes a wrapper may have: the names of Galaxy's schema (galaxy.xsd), without its types. What
- * this node does with them is said elsewhere; this table is there to find slips of the pen.
+ * The element and attribute names allowed by Galaxy's schema (galaxy.xsd), without their types. Used to detect typos; a
+ * listed feature is not necessarily supported by this node.
  */
 
 export interface Kind {
   attributes: ReadonlySet<string>;
-  /** Child element → its kind. Undefined: whatever stands in it. */
+  /** The schema name of each allowed child element. Undefined allows any children. */
   children: ReadonlyMap<string, string> | undefined;
 }
 
-/** Kind → attributes, children. `name:kind` where a child's kind is not named as the child. `*`: anything. */
+/**
+ * Allowed attributes and children per element kind. `name:kind` gives a child another kind than its name; `*` allows
+ * anything.
+ */
 const TABLE: Readonly<Record<string, readonly [attributes: string, children: string]>> = {
   tool: [
     'id name version hidden display_interface tool_type profile license python_template_version workflow_compatible URL_method require_login force_history_refresh refresh_on_change',
@@ -154,7 +157,7 @@ const TABLE: Readonly<Record<string, readonly [attributes: string, children: str
   assertions: ['', '*'],
 };
 
-/** Assertions of tests; their attributes are many, and checked when the test runs. */
+/** The element names of test assertions. Their attributes are only checked when the test runs. */
 export const ASSERTIONS: ReadonlySet<string> = new Set(
   (
     'has_text not_has_text has_text_matching has_line has_line_matching has_n_lines has_n_columns has_size ' +

@@ -1,11 +1,11 @@
-/** Elements and attributes that no wrapper has, and those that each should have. */
+/** Lints a wrapper for unknown or missing elements and attributes. */
 import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { compareProfiles, NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../wrapper/profile.js';
 import { element, elements, isElement, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { Findings } from './finding.js';
 import { ASSERTIONS, KINDS } from './schema.js';
 
-/** Profiles older than this have habits that surprise. */
+/** Profiles older than this are reported, because they enable surprising legacy behaviour. */
 const RECENT_PROFILE = '20.09';
 const TOKEN = /@[A-Z][A-Z0-9_]{1,60}@/;
 
@@ -26,8 +26,8 @@ function walk(given: XmlElement, kindName: string, findings: Findings): void {
       'warning',
       'unknown-attribute',
       given,
-      `<${given.name}> has no attribute "${name}"`,
-      near === undefined ? 'Take it out.' : `Write ${near}=.`,
+      `unknown attribute "${name}" on <${given.name}>`,
+      near === undefined ? 'Remove the attribute.' : `Did you mean ${near}=?`,
     );
   }
   for (const child of elements(given)) {
@@ -39,15 +39,15 @@ function walk(given: XmlElement, kindName: string, findings: Findings): void {
     const next = kind.children.get(child.name);
     if (next !== undefined) walk(child, next, findings);
     else if (child.name === 'yield') {
-      findings.add('info', 'empty-yield', child, '<yield> stands where no macro is expanded', 'Take it out.');
+      findings.add('info', 'empty-yield', child, '<yield> is outside a macro', 'Remove the <yield>.');
     } else {
       const near = nearMiss(child.name, kind.children.keys());
       findings.add(
         'warning',
         'unknown-element',
         child,
-        `<${child.name}> is no element of <${given.name}>`,
-        near === undefined ? 'Take it out, or move it to where it belongs.' : `Write <${near}>.`,
+        `<${child.name}> is not allowed in <${given.name}>`,
+        near === undefined ? 'Remove the element, or move it to the correct parent.' : `Write <${near}>.`,
       );
     }
   }
@@ -60,7 +60,7 @@ function lintAssertion(given: XmlElement, findings: Findings): void {
       'warning',
       'unknown-assertion',
       given,
-      `<${given.name}> is no assertion`,
+      `<${given.name}> is not a known assertion`,
       near === undefined ? 'Use one of has_text, has_line, has_n_lines, has_size, …' : `Write <${near}>.`,
     );
   }
@@ -71,30 +71,30 @@ function lintHead(root: XmlElement, findings: Findings): void {
   const { id, name, version, profile } = root.attributes;
   const missing = (level: 'error' | 'warning', what: string, mend: string) =>
     findings.add(level, `no-${what.replace(/[<>]/g, '')}`, root, `the tool has no ${what}`, mend);
-  if (!id) missing('error', 'id', 'Give it one: id="my_tool".');
+  if (!id) missing('error', 'id', 'Add an id, such as id="my_tool".');
   else if (/\s/.test(id))
-    findings.add('warning', 'id-blank', root, `the id "${id}" holds a blank`, 'Use letters, digits and _.');
-  if (!name) missing('warning', 'name', 'Give it one: it is what users look for.');
+    findings.add('warning', 'id-blank', root, `the id "${id}" contains whitespace`, 'Use letters, digits and _.');
+  if (!name) missing('warning', 'name', 'Add a name attribute: users search for tools by name.');
   if (!version) {
     const isLoaded = isOlder(profile, '16.04');
-    missing(isLoaded ? 'warning' : 'error', 'version', 'Give it one: version="1.0+galaxy0".');
+    missing(isLoaded ? 'warning' : 'error', 'version', 'Add a version, such as version="1.0+galaxy0".');
   }
   if (!element(root, 'command') && root.attributes.tool_type === undefined) {
-    missing('error', '<command>', 'Say what it runs.');
+    missing('error', '<command>', 'Add a <command> with the command line to run.');
   }
   if (textOf(element(root, 'description')).trim() === '')
-    missing('warning', '<description>', 'Say in a few words what it does.');
+    missing('warning', '<description>', 'Add a short <description> of what the tool does.');
   if (textOf(element(root, 'help')).trim() === '')
-    missing('warning', '<help>', 'Say what it does, with what, and what comes out.');
-  // The data of a data source is another site's.
+    missing('warning', '<help>', 'Add a <help> that describes the tool, its inputs and its outputs.');
+  // Data source tools need no tests, because their data comes from an external site.
   if (
     !['node', 'data_source'].includes(root.attributes.tool_type ?? '') &&
     elements(element(root, 'tests'), 'test').length === 0
   )
-    missing('warning', '<tests>', 'Add a test: it is how anybody knows that the tool works.');
+    missing('warning', '<tests>', 'Add a <test> to verify that the tool works.');
   if (root.attributes.tool_type !== 'node' && elements(element(root, 'citations'), 'citation').length === 0)
-    missing('warning', '<citations>', 'Say whom to cite: <citation type="doi">.');
-  if (!element(root, 'outputs')) missing('warning', '<outputs>', 'Say what comes out.');
+    missing('warning', '<citations>', 'Add a citation, such as <citation type="doi">.');
+  if (!element(root, 'outputs')) missing('warning', '<outputs>', "Declare the tool's results in <outputs>.");
   lintProfile(root, profile, findings);
   for (const child of new Set(elements(root).map((one) => one.name))) {
     const [, second] = elements(root, child);
@@ -103,14 +103,14 @@ function lintHead(root: XmlElement, findings: Findings): void {
         'warning',
         'twice',
         second,
-        `<${child}> is there twice; the first one counts`,
-        'Bring them together.',
+        `<${child}> appears more than once; only the first is used`,
+        'Merge the duplicate elements.',
       );
     }
   }
 }
 
-/** Whether a profile does not yet ask for what came with another one. */
+/** Whether a wrapper's profile is valid and older than `since`. */
 function isOlder(profile: string | undefined, since: string): boolean {
   const written = profile?.trim() || OLDEST_PROFILE;
   return /^\d+(?:\.\d+)+$/.test(written) && compareProfiles(written, since) < 0;
@@ -127,12 +127,12 @@ function lintProfile(root: XmlElement, profile: string | undefined, findings: Fi
     'info',
     'old-profile',
     root,
-    `${profile === undefined ? 'there is no profile, so it is' : 'the profile is'} ${written}`,
-    `Since then: ${since.map(({ what }) => what).join('; ')}. Write profile="${RECENT_PROFILE}" or a later one up to ${NEWEST_PROFILE}.`,
+    `${profile === undefined ? 'no profile is set, so it defaults to' : 'the profile is'} ${written}`,
+    `Changes in later profiles: ${since.map(({ what }) => what).join('; ')}. Set profile="${RECENT_PROFILE}" or later, up to ${NEWEST_PROFILE}.`,
   );
 }
 
-/** `@VERSION@` that no `<token>` defines. */
+/** Warns about tokens such as `@VERSION@` that no `<token>` defines. */
 function lintTokens(root: XmlElement, findings: Findings): void {
   const visit = (node: XmlElement, inTests: boolean): void => {
     const report = (text: string, line: number, file: string) => {
@@ -142,7 +142,7 @@ function lintTokens(root: XmlElement, findings: Findings): void {
         'warning',
         'token-left',
         { file, line },
-        `nothing defines the token ${found}`,
+        `the token ${found} is not defined`,
         `Add <token name="${found}"> to <macros>, or correct its name.`,
       );
     };

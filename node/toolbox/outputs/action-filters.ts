@@ -13,7 +13,7 @@ type Lookup = (name: string, attribute?: string) => string | undefined;
 export type ActionFilter = (rows: Rows, lookup: Lookup) => Rows;
 type Cell = string | number;
 
-/** Splitters multiply the rows, and users write the text that is split. */
+/** Maximum number of rows from a splitter filter, whose input may be user-supplied text. */
 const ROWS_MAX = 100_000;
 const SEARCH_STEPS_MAX = 1_000_000;
 
@@ -21,7 +21,7 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
   if (given.name !== 'filter') throw unsupported(`<${given.name}> in an <option>`, given);
   const { attributes } = given;
   const { type = '', ref = '', value, name = '' } = attributes;
-  const column = columnOf(given, 'column');
+  const column = parseColumn(given, 'column');
   const each =
     (change: (text: string, row: readonly string[]) => string): ActionFilter =>
     (rows) =>
@@ -33,10 +33,10 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
   switch (type) {
     case 'param_value':
       if (attributes.compare === 're_search' && value !== undefined) pythonPattern(value, given);
-      return comparing(given, (lookup) => (ref ? lookup(ref, attributes.param_attribute) : value));
+      return createComparisonFilter(given, (lookup) => (ref ? lookup(ref, attributes.param_attribute) : value));
     case 'metadata_value':
       if (!ref || !name) throw malformed('the filter "metadata_value" needs ref and name', given);
-      return comparing(given, (lookup) => lookup(ref, `metadata.${name}`) ?? 'None');
+      return createComparisonFilter(given, (lookup) => lookup(ref, `metadata.${name}`) ?? 'None');
     case 'boolean': {
       if (column === undefined) throw malformed('the filter "boolean" needs a column', given);
       const keep = flag(attributes.keep, true);
@@ -67,7 +67,7 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
         return rows.flatMap((row) => {
           const parts = row.at(column ?? 0)?.split(attributes.separator ?? ',') ?? [];
           count += parts.length;
-          if (count > ROWS_MAX) throw exceeded(`${ROWS_MAX} rows`, given);
+          if (count > ROWS_MAX) throw limitError(`${ROWS_MAX} rows`, given);
           return parts.map((part) => row.with(column ?? 0, part));
         });
       };
@@ -76,27 +76,27 @@ export function parseActionFilter(given: XmlElement): ActionFilter {
   }
 }
 
-function exceeded(limit: string, { file, line }: XmlElement): TemplateError {
+function limitError(limit: string, { file, line }: XmlElement): TemplateError {
   return new TemplateError('limit', `the filter of an output action needs more than ${limit}`, file, line);
 }
 
-function columnOf(given: XmlElement, attribute: string): number | undefined {
+function parseColumn(given: XmlElement, attribute: string): number | undefined {
   const written = given.attributes[attribute];
   if (written === undefined) return undefined;
-  if (!Number.isInteger(Number(written))) throw malformed(`${attribute}="${written}" is no number`, given);
+  if (!Number.isInteger(Number(written))) throw malformed(`${attribute}="${written}" is not an integer`, given);
   return Number(written);
 }
 
 function operand(given: XmlElement, side: 'old' | 'new'): (row: readonly string[]) => string {
-  const column = columnOf(given, `${side}_column`);
+  const column = parseColumn(given, `${side}_column`);
   const value = given.attributes[`${side}_value`] ?? given.attributes[side];
   return (row) => (column === undefined ? value : row.at(column)) ?? '';
 }
 
-/** A row that cannot be compared is dropped whatever `keep` says, as in Galaxy. */
-function comparing(given: XmlElement, wantedOf: (lookup: Lookup) => string | undefined): ActionFilter {
+/** Creates a comparison filter. As in Galaxy, a row that cannot be compared is dropped regardless of `keep`. */
+function createComparisonFilter(given: XmlElement, wantedOf: (lookup: Lookup) => string | undefined): ActionFilter {
   const { type, compare = 'eq', cast: castType } = given.attributes;
-  const column = columnOf(given, 'column');
+  const column = parseColumn(given, 'column');
   if (column === undefined) throw malformed(`the filter "${type}" needs a column`, given);
   const comparison = COMPARISONS.get(compare);
   if (!comparison) throw unsupported(`the filter "${type}" with compare="${compare}"`, given);
@@ -112,7 +112,7 @@ function comparing(given: XmlElement, wantedOf: (lookup: Lookup) => string | und
       });
     } catch (error) {
       if (error instanceof PatternRefused) return [];
-      throw error instanceof PatternExhausted ? exceeded(`${SEARCH_STEPS_MAX} steps`, given) : error;
+      throw error instanceof PatternExhausted ? limitError(`${SEARCH_STEPS_MAX} steps`, given) : error;
     }
   };
 }

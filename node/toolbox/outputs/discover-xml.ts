@@ -1,12 +1,12 @@
-/** `<discover_datasets>` → a rule that a runner applies to the files a tool left. */
+/** Parses `<discover_datasets>` into a rule that the runner applies to the tool's output files. */
 import { isAbsolute } from 'node:path';
 import { malformed, unsupported } from '../errors.js';
 import { pythonPattern } from '../parameters/python-pattern.js';
 import type { DiscoverRule } from '../tool.js';
 import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-/** Patterns that have names, as Galaxy has them. */
-const NAMED: Readonly<Record<string, string>> = {
+/** Galaxy's predefined discovery patterns, by name. */
+const NAMED_PATTERNS: Readonly<Record<string, string>> = {
   __default__: 'primary_DATASET_ID_(?P<designation>[^_]+)_(?P<visible>[^_]+)_(?P<ext>[^_]+)(_(?P<dbkey>[^_]+))?',
   __name__: '(?P<name>.*)',
   __designation__: '(?P<designation>.*)',
@@ -14,22 +14,22 @@ const NAMED: Readonly<Record<string, string>> = {
   __designation_and_ext__: '(?P<designation>.*)\\.(?P<ext>[^\\._]+)?',
 };
 
-/** What is found is of the genome of the inputs, unless the wrapper says otherwise. */
+/** The dbkey value that makes discovered datasets inherit the inputs' genome build (the default). */
 const INPUT_BUILD = '__input__';
-/** As Galaxy writes it: `reverse_numeric_name`. */
+/** Syntax of Galaxy's `sort_by` attribute, such as `reverse_numeric_name`. */
 const SORT = /^(reverse_)?(?:(lexical|numeric)_)?(filename|name|designation|dbkey|ext)$/;
 
 export function parseDiscover(given: XmlElement, outer: { format: string }): DiscoverRule {
   const { attributes } = given;
   const fromProvidedMetadata = flag(attributes.from_provided_metadata, false);
   const written = attributes.pattern ?? '__default__';
-  const pattern = NAMED[written] ?? written;
+  const pattern = NAMED_PATTERNS[written] ?? written;
   if (/^__\w+__$/.test(pattern)) throw unsupported(`the pattern "${pattern}" of <discover_datasets>`, given);
-  // The runner compiles it again, with the dataset's id in it; that it can be read is found out here.
+  // Only validate the pattern here; the runner compiles it again with the dataset id substituted.
   pythonPattern(pattern, given);
   const directory = (attributes.directory ?? '').trim();
   if (isAbsolute(directory) || directory.split('/').includes('..')) {
-    throw malformed(`directory="${directory}" of <discover_datasets> leaves the working folder`, given);
+    throw malformed(`directory="${directory}" of <discover_datasets> is outside the working folder`, given);
   }
   const [, reverse, how, key = 'filename'] = sortOf(attributes.sort_by ?? 'filename', given);
   return {
@@ -50,6 +50,6 @@ export function parseDiscover(given: XmlElement, outer: { format: string }): Dis
 
 function sortOf(text: string, given: XmlElement): RegExpExecArray {
   const found = SORT.exec(text.trim());
-  if (!found) throw malformed(`sort_by="${text}" of <discover_datasets> is not understood`, given);
+  if (!found) throw malformed(`sort_by="${text}" of <discover_datasets> is not valid`, given);
   return found;
 }

@@ -1,6 +1,6 @@
 /**
- * `<actions>` of an output: a datatype, a build or other metadata that a wrapper gives it, often by what was chosen. All
- * of it follows from the parameters, so it is decided with the outputs, before the job runs.
+ * Output `<actions>`, which set an output's datatype, genome build or other metadata. They depend only on the
+ * parameters, so they are evaluated while outputs are planned, before the job runs.
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -28,7 +28,7 @@ export type OutputAction =
   | { kind: 'case'; parameter: string; whens: ActionWhen[] };
 
 interface ActionWhen {
-  /** Undefined: a dataset's datatype decides. */
+  /** The parameter value to match. Undefined if the case matches on `datatype` instead. */
   value: string | undefined;
   datatype: string[] | undefined;
   actions: OutputAction[];
@@ -48,7 +48,7 @@ export interface ActionFacts {
   job: ExpandedJob;
   context: ToolContext;
   accepts: Accepts;
-  /** Bounds of templates in them. */
+  /** Resource limits for rendering the actions' templates. */
   bounds?: RenderOptions;
   /** The output with its datatype before the actions; a `<conditional>` may test it. */
   output?: { name: string; extension: string };
@@ -74,9 +74,9 @@ export function parseActions(parent: XmlElement, rendering: Rendering, depth = 0
 function parseAction(given: XmlElement, rendering: Rendering): OutputAction {
   const { type, name = '', default: otherwise } = given.attributes;
   if (type !== 'metadata' && type !== 'format') throw unsupported(`the action "${type ?? ''}"`, given);
-  if (type === 'metadata' && name === '') throw malformed('an <action> on metadata without a name', given);
+  if (type === 'metadata' && name === '') throw malformed('a metadata <action> has no name', given);
   const [option, more] = elements(given);
-  if (more) throw malformed('an <action> with more than one <option>', more);
+  if (more) throw malformed('an <action> has more than one <option>', more);
   if (option && option.name !== 'option') throw unsupported(`<${option.name}> in an <action>`, option);
   const place = { file: given.file, line: given.line };
   return {
@@ -90,11 +90,11 @@ function parseAction(given: XmlElement, rendering: Rendering): OutputAction {
 
 function parseCase(given: XmlElement, rendering: Rendering, depth: number): OutputAction {
   const { name } = given.attributes;
-  if (!name) throw malformed('a <conditional> in <actions> without a name', given);
+  if (!name) throw malformed('a <conditional> in <actions> has no name', given);
   const whens = elements(given).map((when): ActionWhen => {
     if (when.name !== 'when') throw unsupported(`<${when.name}> in a <conditional> of <actions>`, when);
     const { value, datatype_isinstance: datatype } = when.attributes;
-    if (value === undefined && datatype === undefined) throw malformed('a <when> in <actions> without value', when);
+    if (value === undefined && datatype === undefined) throw malformed('a <when> in <actions> has no value', when);
     return {
       value,
       datatype: datatype?.split(',').map((one) => one.trim()),
@@ -108,7 +108,7 @@ function parseOption(given: XmlElement): ActionOption {
   const { type, name = '', param_attribute: attribute, column, offset } = given.attributes;
   const numbers = { column: Number(column ?? 0), offset: Number(offset ?? -1) };
   if (!Number.isInteger(numbers.column) || !Number.isInteger(numbers.offset)) {
-    throw malformed('column and offset of an <option> are whole numbers', given);
+    throw malformed('column and offset of an <option> must be integers', given);
   }
   const filters = elements(given).map(parseActionFilter);
   switch (type) {
@@ -123,55 +123,65 @@ function parseOption(given: XmlElement): ActionOption {
   }
 }
 
-/** In order: a later action overrides an earlier one. `names`: what defaults, which are templates, may say. */
+/**
+ * Runs output actions in order; later ones override earlier ones. `names` supplies the variables for `default`
+ * templates.
+ */
 export function runActions(
   actions: readonly OutputAction[],
-  facts: ActionFacts,
+  actionContext: ActionFacts,
   names: () => Map<string, Value>,
   into: ActionsResult = { format: undefined, genomeBuild: undefined, metadata: {} },
 ): ActionsResult {
   for (const action of actions) {
     if (action.kind === 'case') {
-      // Every case that fits applies: a dataset is an instance of several datatypes.
+      // Apply every matching case: a dataset can be an instance of several datatypes.
       for (const when of action.whens) {
-        if (fits(when, action.parameter, facts, names, into.format)) runActions(when.actions, facts, names, into);
+        if (matchesWhen(when, action.parameter, actionContext, names, into.format))
+          runActions(when.actions, actionContext, names, into);
       }
       continue;
     }
     const value =
-      (action.option && optionValue(action.option, facts, names)) ?? action.default?.render(names(), facts.bounds);
+      (action.option && optionValue(action.option, actionContext, names)) ??
+      action.default?.render(names(), actionContext.bounds);
     if (value === undefined || value === '') continue;
     if (action.what === 'format') into.format = value;
     else if (action.name === 'dbkey') into.genomeBuild = value;
-    else into.metadata[action.name] = typed(action.name, value);
+    else into.metadata[action.name] = parseMetadataValue(action.name, value);
   }
   return into;
 }
 
-function fits(
+function matchesWhen(
   when: ActionWhen,
   parameter: string,
-  facts: ActionFacts,
+  actionContext: ActionFacts,
   names: () => Map<string, Value>,
   format: string | undefined,
 ): boolean {
   if (when.datatype !== undefined) {
-    if (parameter === facts.output?.name) return facts.accepts(when.datatype, format ?? facts.output.extension);
-    const dataset = datasetNamed(parameter, facts);
-    return dataset !== undefined && facts.accepts(when.datatype, extensionOf(dataset));
+    if (parameter === actionContext.output?.name)
+      return actionContext.accepts(when.datatype, format ?? actionContext.output.extension);
+    const dataset = datasetNamed(parameter, actionContext);
+    return dataset !== undefined && actionContext.accepts(when.datatype, extensionOf(dataset));
   }
-  if (booleanText(parameter, facts, names) === when.value) return true;
-  const held = stateAt(parameter, facts.job.state);
-  const text = pythonText(held);
-  // Old wrappers write a truth value as Python prints it, newer ones as XML does.
-  return text === when.value || (typeof held === 'boolean' && String(held) === when.value?.toLowerCase());
+  if (booleanText(parameter, actionContext, names) === when.value) return true;
+  const current = stateAt(parameter, actionContext.job.state);
+  const text = pythonText(current);
+  // Old wrappers spell booleans as in Python (`True`), newer ones as in XML (`true`).
+  return text === when.value || (typeof current === 'boolean' && String(current) === when.value?.toLowerCase());
 }
 
-function optionValue(option: ActionOption, facts: ActionFacts, names: () => Map<string, Value>): string | undefined {
+function optionValue(
+  option: ActionOption,
+  actionContext: ActionFacts,
+  names: () => Map<string, Value>,
+): string | undefined {
   const { source } = option;
-  const { tables } = facts.context;
+  const { tables } = actionContext.context;
   const lookup = (name: string, attribute?: string) =>
-    (attribute ? undefined : booleanText(name, facts, names)) ?? namedValue(name, attribute, facts);
+    (attribute ? undefined : booleanText(name, actionContext, names)) ?? namedValue(name, attribute, actionContext);
   let rows: Rows;
   if (source.from === 'table') rows = tables?.table(source.name)?.rows ?? [];
   else if (source.from === 'file') rows = tables?.file?.(source.name, source.separator) ?? [];
@@ -183,7 +193,7 @@ function optionValue(option: ActionOption, facts: ActionFacts, names: () => Map<
   return rows.at(option.offset)?.at(option.column);
 }
 
-/** Actions see a boolean as templates do: as its `truevalue` or `falsevalue`. */
+/** Returns a boolean parameter's `truevalue` or `falsevalue`, as templates see it. Undefined for other types. */
 function booleanText(path: string, { job }: ActionFacts, names: () => Map<string, Value>): string | undefined {
   if (typeof stateAt(path, job.state) !== 'boolean') return undefined;
   const [first = '', ...rest] = path.split(/[.|]/);
@@ -192,22 +202,27 @@ function booleanText(path: string, { job }: ActionFacts, names: () => Map<string
   return value === undefined ? undefined : str(value);
 }
 
-/** A parameter's text, or an attribute of the dataset that it names. */
-function namedValue(name: string, attribute: string | undefined, facts: ActionFacts): string | undefined {
-  const held = stateAt(name, facts.job.state);
-  const { value, left } = below(held, attribute === undefined ? [] : attribute.split('.'));
+/** Returns a parameter's value as text, or an attribute of its dataset. */
+function namedValue(name: string, attribute: string | undefined, actionContext: ActionFacts): string | undefined {
+  const current = stateAt(name, actionContext.job.state);
+  const { value, left } = descend(current, attribute === undefined ? [] : attribute.split('.'));
   if (left.length === 0) return value === undefined || value === null ? undefined : pythonText(value);
-  // `forward.ext`: of an element of a collection.
+  // A path such as `forward.ext` names an attribute of a collection element.
   const [first = '', ...rest] = left;
-  const element = rest.length > 0 ? elementNamed(value, first, facts) : undefined;
-  if (element) return attributeOf(element, rest.join('.'), facts);
-  const dataset = datasetOf(value, facts);
-  return dataset && attributeOf(dataset, left.join('.'), facts);
+  const element = rest.length > 0 ? elementNamed(value, first, actionContext) : undefined;
+  if (element) return attributeOf(element, rest.join('.'), actionContext);
+  const dataset = datasetOf(value, actionContext);
+  return dataset && attributeOf(dataset, left.join('.'), actionContext);
 }
 
-/** Into groups: `choice` of a conditional, `first.input.ext` of a repeat. What is left is asked of a dataset. */
-function below(held: JsonValue | undefined, path: readonly string[]): { value: JsonValue | undefined; left: string[] } {
-  let value = held;
+/**
+ * Follows a path into conditionals and repeats, as in `first.input.ext`. `left` is the remainder: a dataset attribute.
+ */
+function descend(
+  current: JsonValue | undefined,
+  path: readonly string[],
+): { value: JsonValue | undefined; left: string[] } {
+  let value = current;
   let at = 0;
   for (; at < path.length; at++) {
     const key = path[at] ?? '';
@@ -220,35 +235,35 @@ function below(held: JsonValue | undefined, path: readonly string[]): { value: J
   return { value, left: path.slice(at) };
 }
 
-function attributeOf(dataset: ToolDataset, attribute: string, facts: ActionFacts): string | undefined {
+function attributeOf(dataset: ToolDataset, attribute: string, actionContext: ActionFacts): string | undefined {
   if (attribute === 'dbkey' || attribute === 'metadata.dbkey') return genomeBuildOf(dataset);
-  const value = new DatasetValue(dataset, '', undefined, facts.accepts, (text) => text);
+  const value = new DatasetValue(dataset, '', undefined, actionContext.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
   if (direct !== undefined && direct !== null) return String(direct);
   const metadata = metadataOf(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];
   return metadata === undefined ? undefined : pythonText(metadata);
 }
 
-/** `a|b_0|c`, as the form has it, or `a.b_0.c`. */
+/** Returns the value in a tool state at a path such as `a|b_0|c` or `a.b_0.c`. */
 export function stateAt(path: string, state: JsonObject): JsonValue | undefined {
   return within(state, path.split(/[.|]/));
 }
 
-/** The first that the parameter holds, be it in a collection. */
-function datasetNamed(name: string, facts: ActionFacts): ToolDataset | undefined {
-  return datasetOf(stateAt(name, facts.job.state), facts);
+/** Returns a parameter's first dataset, looking inside collections too. */
+function datasetNamed(name: string, actionContext: ActionFacts): ToolDataset | undefined {
+  return datasetOf(stateAt(name, actionContext.job.state), actionContext);
 }
 
-function datasetOf(held: JsonValue | undefined, { context }: ActionFacts): ToolDataset | undefined {
-  return isObject(held) || Array.isArray(held) ? datasetsIn(held, context)[0] : undefined;
+function datasetOf(current: JsonValue | undefined, { context }: ActionFacts): ToolDataset | undefined {
+  return isObject(current) || Array.isArray(current) ? datasetsIn(current, context)[0] : undefined;
 }
 
 function elementNamed(
-  held: JsonValue | undefined,
+  current: JsonValue | undefined,
   identifier: string,
   { context }: ActionFacts,
 ): ToolDataset | undefined {
-  const read = isObject(held) ? readReferences(held) : undefined;
+  const read = isObject(current) ? readReferences(current) : undefined;
   const [reference] = read && 'references' in read ? read.references : [];
   const elements = (reference && collectionOf(reference, context)?.elements) ?? [];
   return elements.find((element) => element.identifier === identifier)?.dataset;
@@ -263,7 +278,7 @@ function pythonText(value: JsonValue | undefined): string {
 
 const LISTS = new Set(['column_names', 'column_types']);
 
-function typed(name: string, value: string): JsonValue {
+function parseMetadataValue(name: string, value: string): JsonValue {
   if (LISTS.has(name)) return value.split(',').map((one) => one.trim());
   return /^\d{1,15}$/.test(value) && (name === 'columns' || name.endsWith('Col')) ? Number(value) : value;
 }

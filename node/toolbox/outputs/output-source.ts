@@ -1,4 +1,7 @@
-/** Which input an output takes its format, build or shape from: `input1`, `cond|pair['forward']`, `list[0]`, `a.b`. */
+/**
+ * Resolves the input that an output inherits its datatype, build or structure from: `input1`, `cond|pair['forward']`,
+ * `list[0]`, `a.b`.
+ */
 import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
 
 export interface SourceCollection {
@@ -6,7 +9,7 @@ export interface SourceCollection {
   leaves: { identifiers: string[]; dataset: ToolDataset }[];
 }
 
-/** The dataset input of that name, or one element of a collection; its first where none is named. */
+/** Returns the input dataset or collection element that `source` names. Defaults to a collection's first element. */
 export function datasetAt(source: string, job: ExpandedJob, context: ToolContext): ToolDataset | undefined {
   const { name, keys } = split(source);
   const [first, ...more] = references(name, job);
@@ -17,7 +20,7 @@ export function datasetAt(source: string, job: ExpandedJob, context: ToolContext
     return context.dataset((at ?? first).id);
   }
   const leaves = leavesOf(first.id, context);
-  return (leaves.find(({ identifiers }) => fits(identifiers, keys)) ?? leaves[0])?.dataset;
+  return (leaves.find(({ identifiers }) => matchesKeys(identifiers, keys)) ?? leaves[0])?.dataset;
 }
 
 export function collectionAt(source: string, job: ExpandedJob, context: ToolContext): SourceCollection | undefined {
@@ -27,20 +30,20 @@ export function collectionAt(source: string, job: ExpandedJob, context: ToolCont
   return found && { collectionType: found.collectionType, leaves: leavesOf(found.id, context) };
 }
 
-/** Datasets of a collection with all that leads to them. */
+/** Lists a collection's datasets, each with its path of element identifiers. */
 export function leavesOf(id: string, context: ToolContext): SourceCollection['leaves'] {
   const found = context.collection(id);
-  return found ? inside(found.tree ?? found.elements, []) : [];
+  return found ? flatten(found.tree ?? found.elements, []) : [];
 }
 
-function inside(elements: readonly ToolElement[], outer: readonly string[]): SourceCollection['leaves'] {
+function flatten(elements: readonly ToolElement[], outer: readonly string[]): SourceCollection['leaves'] {
   return elements.flatMap((element) => {
     const identifiers = [...outer, element.identifier];
-    return 'dataset' in element ? [{ identifiers, dataset: element.dataset }] : inside(element.elements, identifiers);
+    return 'dataset' in element ? [{ identifiers, dataset: element.dataset }] : flatten(element.elements, identifiers);
   });
 }
 
-function fits(identifiers: readonly string[], keys: readonly (string | number)[]): boolean {
+function matchesKeys(identifiers: readonly string[], keys: readonly (string | number)[]): boolean {
   return keys.length > 0 && keys.every((key, index) => typeof key === 'number' || identifiers[index] === key);
 }
 
@@ -55,7 +58,7 @@ function split(source: string): { name: string; keys: (string | number)[] } {
   return { name, keys };
 }
 
-/** By the whole path, or by its last part: `input1` finds `cond|input1`. */
+/** Finds a job's inputs by full parameter path or by its last component: `input1` matches `cond|input1`. */
 function references(name: string, job: ExpandedJob): ExpandedJob['inputs'][string] {
   const paths = Object.keys(job.inputs);
   const path = paths.find((candidate) => candidate === name) ?? paths.find((one) => one.split('|').at(-1) === name);

@@ -1,4 +1,4 @@
-/** `<outputs>` → what a tool makes: datasets, collections, and what is found after the run. */
+/** Parses a wrapper's `<outputs>`: datasets, collections and discovery rules. */
 
 import { isAbsolute } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -14,14 +14,14 @@ import { parseActions } from './output-actions.js';
 
 export interface OutputOptions extends Rendering {
   trimFromWorkDir: boolean;
-  /** Only an expression tool has outputs that are values. */
+  /** Whether outputs may be plain values, which only expression tools allow. */
   takesValues?: boolean;
-  /** What is wrong and has no effect. */
+  /** Collects warnings about invalid constructs that are ignored. */
   notes?: Note[];
 }
 
-/** What elements have from their collection. */
-interface Inherited {
+/** Attributes that elements inherit from their output collection. */
+interface InheritedAttributes {
   format?: string | undefined;
   formatSource?: string | undefined;
   metadataSource?: string | undefined;
@@ -32,13 +32,13 @@ const NAME_CHARS_MAX = 200;
 
 export function parseOutputs(parent: XmlElement | undefined, options: OutputOptions): LoadedOutput[] {
   const parsed = elements(parent).flatMap((child) => parseOutput(child, options) ?? []);
-  // When two have one name the later counts, as in Galaxy.
+  // If two outputs share a name, the later one wins, as in Galaxy.
   const outputs = [...new Map(parsed.map((output) => [output.name, output])).values()];
-  if (parent && outputs.length > OUTPUTS_MAX) throw malformed(`more than ${OUTPUTS_MAX} outputs`, parent);
+  if (parent && outputs.length > OUTPUTS_MAX) throw malformed(`the tool has more than ${OUTPUTS_MAX} outputs`, parent);
   return outputs;
 }
 
-/** Where the tool may say what it made; Galaxy's name for it unless the wrapper has another. */
+/** Returns the name of the file in which the tool may describe its outputs, by default `galaxy.json`. */
 export function providedMetadataFile(parent: XmlElement | undefined): string {
   const written = parent?.attributes.provided_metadata_file;
   if (parent === undefined || written === undefined) return 'galaxy.json';
@@ -46,7 +46,7 @@ export function providedMetadataFile(parent: XmlElement | undefined): string {
   return written;
 }
 
-/** Undefined for an element that Galaxy does not read either. */
+/** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
 function parseOutput(child: XmlElement, options: OutputOptions): LoadedOutput | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
@@ -59,14 +59,14 @@ function parseOutput(child: XmlElement, options: OutputOptions): LoadedOutput | 
   return undefined;
 }
 
-function parseData(child: XmlElement, options: OutputOptions, inherited: Inherited): LoadedOutput {
-  return { ...common(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
+function parseData(child: XmlElement, options: OutputOptions, inherited: InheritedAttributes): LoadedOutput {
+  return { ...parseCommonSettings(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
 }
 
 function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutput {
   const { type, type_source: typeSource, structured_like: structuredLike } = child.attributes;
   const name = outputName(child);
-  const base = common(child, options, {});
+  const base = parseCommonSettings(child, options, {});
   const inherited = {
     format: child.attributes.format,
     formatSource: base.formatSource,
@@ -74,7 +74,7 @@ function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutpu
   };
   const members = elements(child, 'data').map((one) => parseElement(one, options, inherited));
   if (new Set(members.map((one) => one.name)).size < members.length) {
-    throw malformed(`two elements of ${name} have one name`, child);
+    throw malformed(`two elements of ${name} have the same name`, child);
   }
   if (type === undefined && typeSource === undefined && structuredLike === undefined) {
     throw malformed(`the collection ${name} has neither type, type_source nor structured_like`, child);
@@ -83,7 +83,7 @@ function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutpu
     type !== undefined &&
     !/^(?:list|paired|paired_or_unpaired|record)(?::(?:list|paired|paired_or_unpaired|record))*$/.test(type)
   ) {
-    throw malformed(`"${type}" is no type of a collection`, child);
+    throw malformed(`"${type}" is not a valid collection type`, child);
   }
   return {
     ...base,
@@ -96,28 +96,30 @@ function parseCollection(child: XmlElement, options: OutputOptions): LoadedOutpu
   };
 }
 
-/** An element's name is its identifier, and need not be one for templates: `$pair['my.reads']` is possible. */
-function parseElement(child: XmlElement, options: OutputOptions, inherited: Inherited): LoadedOutput {
+/** Parses a static collection element. Its name need not be a Python identifier: `$pair['my.reads']` works. */
+function parseElement(child: XmlElement, options: OutputOptions, inherited: InheritedAttributes): LoadedOutput {
   const { name } = child.attributes;
   if (!name || name.length > NAME_CHARS_MAX || name.includes('/')) {
-    throw malformed(`"${name ?? ''}" cannot be an element's name`, child);
+    throw malformed(`"${name ?? ''}" is not a valid element name`, child);
   }
-  return { ...common(child, options, inherited), name, kind: 'data', elements: [] };
+  return { ...parseCommonSettings(child, options, inherited), name, kind: 'data', elements: [] };
 }
 
-/** Most are names of Python's too; one with a hyphen, say, templates cannot reach, and `from_work_dir` needs no template. */
+/**
+ * Validates and returns an output's name. It need not be a Python identifier, since `from_work_dir` needs no template.
+ */
 function outputName(child: XmlElement): string {
   const { name = '' } = child.attributes;
   const impossible = name === '' || name.length > NAME_CHARS_MAX || /[|/\\]/.test(name) || hasControlCharacters(name);
-  if (impossible || name === '__proto__') throw malformed(`"${name}" cannot be an output's name`, child);
+  if (impossible || name === '__proto__') throw malformed(`"${name}" is not a valid output name`, child);
   return name;
 }
 
-/** What data and collections are both told. */
-function common(
+/** Parses the settings shared by dataset and collection outputs. */
+function parseCommonSettings(
   child: XmlElement,
   { trimFromWorkDir, notes, ...rendering }: OutputOptions,
-  inherited: Inherited,
+  inherited: InheritedAttributes,
 ): Omit<LoadedOutput, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
   const formatSource = child.attributes.format_source ?? inherited.formatSource;
@@ -131,7 +133,7 @@ function common(
   const filters = elements(child, 'filter').filter((filter) => textOf(filter).trim() !== '');
   const changes = elements(child, 'change_format').flatMap((change) => elements(change, 'when'));
   const labelText = label ?? (element(child, 'label') ? textOf(element(child, 'label')) : undefined);
-  const { discover, refusal } = discoveryOf(child, format, filters.length > 0);
+  const { discover, refusal } = parseDiscoveryRules(child, format, filters.length > 0);
   return {
     format,
     ...(refusal && { refusal }),
@@ -147,7 +149,7 @@ function common(
     actions: elements(child, 'actions').flatMap((one) => parseActions(one, rendering)),
     labelTemplate:
       labelText === undefined ? undefined : templateAt(labelText, { file: child.file, line: child.line }, rendering),
-    filterExpressions: filters.flatMap((filter) => filterIn(filter, rendering.check, notes) ?? []),
+    filterExpressions: filters.flatMap((filter) => compileFilter(filter, rendering.check, notes) ?? []),
     changeByValue: changes
       .filter((when) => when.attributes.input_dataset === undefined)
       .map((when) => {
@@ -170,14 +172,17 @@ function common(
   };
 }
 
-/** One that is no Python keeps its output, as in Galaxy; what this node does not have is refused. */
-function filterIn(filter: XmlElement, check: boolean, notes: Note[] = []): CompiledExpression | undefined {
+/**
+ * Compiles an output filter. As in Galaxy, invalid Python is ignored and the output is created; unsupported Python
+ * throws.
+ */
+function compileFilter(filter: XmlElement, check: boolean, notes: Note[] = []): CompiledExpression | undefined {
   try {
     return expressionIn(filter, check);
   } catch (error) {
     if (!isDomainError(error) || error.code !== 'toolbox/template') throw error;
-    const message = `the output is always made, because its filter is no expression: ${String(error.data.reason)}`;
-    const mend = 'Correct the filter, or take it out.';
+    const message = `the output is always created, because its filter is not a valid expression: ${String(error.data.reason)}`;
+    const mend = 'Correct or remove the filter.';
     notes.push({ file: filter.file, line: filter.line, message, mend });
     return undefined;
   }
@@ -185,18 +190,21 @@ function filterIn(filter: XmlElement, check: boolean, notes: Note[] = []): Compi
 
 function checkInside(path: string, attribute: string, at: XmlElement): void {
   if (isAbsolute(path) || path.split('/').includes('..') || path.includes('\u0000')) {
-    throw malformed(`${attribute}="${path}" leaves the working folder`, at);
+    throw malformed(`${attribute}="${path}" is outside the working folder`, at);
   }
 }
 
 function required(when: XmlElement, name: string): string {
   const value = when.attributes[name];
-  if (value === undefined) throw malformed(`<when> in <change_format> without ${name}`, when);
+  if (value === undefined) throw malformed(`a <when> in <change_format> has no ${name} attribute`, when);
   return value;
 }
 
-/** Galaxy compiles a pattern when it is used, so published wrappers have invalid ones on outputs that few users choose. */
-function discoveryOf(
+/**
+ * Parses discovery rules, deferring pattern errors of filtered outputs until they are used. Galaxy compiles patterns
+ * lazily, so published wrappers have invalid ones on rarely selected outputs.
+ */
+function parseDiscoveryRules(
   output: XmlElement,
   format: string,
   isFiltered: boolean,

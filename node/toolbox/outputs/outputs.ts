@@ -1,4 +1,6 @@
-/** What a job will make, decided before it runs: which outputs, under which labels, in which formats. */
+/**
+ * This folder parses and plans tool outputs. This file determines a job's outputs, labels and datatypes before it runs.
+ */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
@@ -26,17 +28,17 @@ export interface PlanDeps {
 
 const LABEL_CHARS_MAX = 1024;
 const PAIR = ['forward', 'reverse'];
-/** Elements of a collection that is structured like another one. */
+/** Maximum number of elements in a `structured_like` output collection. */
 const ELEMENTS_MAX = 10_000;
 
 /**
- * Labels, filters and actions are rendered while a request waits and the node does nothing else: so many steps for one
- * of them, some hundredths of a second, and for all of a job.
+ * Step limits for one label, filter or action (tens of milliseconds) and for all of a job's. They are rendered during a
+ * request and block the event loop.
  */
 const STEPS_MAX = 100_000;
 const JOB_STEPS_MAX = 400_000;
 
-/** As Galaxy names the element of an output collection. */
+/** Returns Galaxy's output name for an element of an output collection. */
 export function partName(collection: string, identifiers: readonly string[]): string {
   return [collection, ...identifiers].join('|__part__|');
 }
@@ -53,13 +55,13 @@ export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: PlanDeps):
   return plan;
 }
 
-/** The label is for people, and takes rendering: elements are called by their identifiers. */
+/** A planned output without its label, which is costly to render and not needed for collection elements. */
 type Unlabelled = Omit<PlannedOutput, 'label'>;
 
 class Planner {
   private readonly labelNames: () => Map<string, Value>;
   private readonly filterNames: () => Map<string, Value>;
-  /** The build of the first input that has one: what is made of it is of the same genome. */
+  /** The genome build of the first input that has one, which outputs inherit by default. */
   private readonly genomeBuild: string | undefined;
   private readonly bounds: RenderOptions = { stepsMax: STEPS_MAX, effort: new Effort(JOB_STEPS_MAX) };
 
@@ -76,17 +78,17 @@ class Planner {
       .find((build) => build !== '?');
   }
 
-  /** A filter that cannot be evaluated keeps its output, as in Galaxy: a missing output is worse than an empty one. */
+  /**
+   * Whether an output passes its filters. As in Galaxy, a failing filter passes: a missing output is worse than an
+   * empty one.
+   */
   keeps(output: LoadedOutput): boolean {
     const isKept = output.filterExpressions.every((filter) => {
       try {
         return truth(filter.evaluate(this.filterNames(), this.bounds));
       } catch (error) {
-        refuseLimit(error);
-        this.deps.log.debug(
-          { tool: this.tool.id, output: output.name, error },
-          'an output filter could not be evaluated',
-        );
+        rethrowLimitError(error);
+        this.deps.log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to evaluate an output filter');
         return true;
       }
     });
@@ -95,13 +97,16 @@ class Planner {
   }
 
   data(output: LoadedOutput): PlannedOutput {
-    const { own } = this.decided(output);
+    const { own } = this.resolveAttributes(output);
     const discover = output.discover.map((rule) => this.rule(rule, output));
     return { ...own, label: this.label(output), ...(discover.length > 0 ? { discover } : {}) };
   }
 
-  /** Once for each output, because templates and whole collections are asked: itself, and as it is where it inherits. */
-  private decided(output: LoadedOutput): { own: Unlabelled; inheriting(dataset: ToolDataset): Unlabelled } {
+  /**
+   * Resolves an output's attributes once, because that is costly. `inheriting` derives them for an element that
+   * inherits from an input dataset.
+   */
+  private resolveAttributes(output: LoadedOutput): { own: Unlabelled; inheriting(dataset: ToolDataset): Unlabelled } {
     const changed = this.changedFormat(output);
     const extension = changed ?? this.baseFormat(output);
     const set = this.actions(output, extension);
@@ -155,8 +160,8 @@ class Planner {
     const leaves = (like?.leaves ?? []).slice(0, ELEMENTS_MAX);
     const isPair = output.elements.length === 0 && output.discover.length === 0 && output.collectionType === 'paired';
     if (leaves.length === 0 && !isPair) return;
-    const { own, inheriting } = this.decided(output);
-    // A pair has its two elements, whether the wrapper writes them out or not.
+    const { own, inheriting } = this.resolveAttributes(output);
+    // A paired collection always has two elements, even if the wrapper does not declare them.
     if (leaves.length === 0) for (const one of PAIR) plan.outputs.push(part([one], own));
     for (const { identifiers, dataset } of leaves) {
       plan.outputs.push(part(identifiers, output.inheritFormat ? inheriting(dataset) : own));
@@ -165,11 +170,17 @@ class Planner {
 
   private rule(rule: DiscoverRule, output: LoadedOutput): DiscoverRule {
     const build = rule.genomeBuild ?? this.build(output, undefined);
-    return { ...rule, format: this.foundFormat(rule, output), ...(build === undefined ? {} : { genomeBuild: build }) };
+    return {
+      ...rule,
+      format: this.discoveredFormat(rule, output),
+      ...(build === undefined ? {} : { genomeBuild: build }),
+    };
   }
 
-  /** A rule that says nothing has the format of its output, which may be that of an input. */
-  private foundFormat({ format }: DiscoverRule, output: LoadedOutput): string {
+  /**
+   * Returns the datatype of discovered datasets. It defaults to the output's datatype, which may come from an input.
+   */
+  private discoveredFormat({ format }: DiscoverRule, output: LoadedOutput): string {
     if (format === 'input') return this.firstFormat();
     if (format !== output.format) return format;
     const { structuredLike } = output;
@@ -184,11 +195,8 @@ class Planner {
       const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
       return runActions(output.actions, facts, this.labelNames);
     } catch (error) {
-      refuseLimit(error);
-      log.debug(
-        { tool: this.tool.id, output: output.name, error },
-        'the actions of an output could not be carried out',
-      );
+      rethrowLimitError(error);
+      log.debug({ tool: this.tool.id, output: output.name, error }, 'failed to run output actions');
       return { format: undefined, genomeBuild: undefined, metadata: {} };
     }
   }
@@ -201,15 +209,15 @@ class Planner {
     return (label || plain).slice(0, LABEL_CHARS_MAX);
   }
 
-  /** What `change_format` makes of it; undefined where nothing fits. */
+  /** Returns the datatype selected by `change_format`, or undefined if no rule matches. */
   private changedFormat(output: LoadedOutput): string | undefined {
     const { context, accepts } = this.deps;
     let format: string | undefined;
     for (const { input, attribute, value, format: other } of output.changeByDataset) {
       const dataset = datasetAt(input, this.job, context);
       if (!dataset) continue;
-      const held = new DatasetValue(dataset, '', undefined, accepts).attribute(attribute);
-      if (String(held ?? '') === value) format = other;
+      const actual = new DatasetValue(dataset, '', undefined, accepts).attribute(attribute);
+      if (String(actual ?? '') === value) format = other;
     }
     for (const { input, value, format: other } of output.changeByValue) {
       if (this.textOf(input) === value) format = other;
@@ -217,12 +225,15 @@ class Planner {
     return format;
   }
 
-  /** Undefined when it speaks of a parameter of a case that was not chosen: then the format stays, as in Galaxy. */
+  /**
+   * Renders a `change_format` input. Undefined if it uses a parameter of an inactive case; Galaxy then skips the rule
+   * too.
+   */
   private textOf(input: Template): string | undefined {
     try {
       return input.render(this.labelNames(), this.bounds);
     } catch (error) {
-      refuseLimit(error);
+      rethrowLimitError(error);
       if (!(error instanceof TemplateError)) throw error;
       return undefined;
     }
@@ -240,7 +251,9 @@ class Planner {
     return first ? extensionOf(first) : 'data';
   }
 
-  /** The bytes of an interval file do not say which column is which, so it takes that from its metadata source. */
+  /**
+   * Copies an interval output's column assignments from its metadata source, since the content does not reveal them.
+   */
   private intervalColumns({ metadataSource }: LoadedOutput, extension: string): JsonObject {
     const source = extension === 'interval' && metadataSource && datasetAt(metadataSource, this.job, this.deps.context);
     if (!source || !this.deps.accepts(['interval'], extensionOf(source))) return {};
@@ -256,8 +269,10 @@ class Planner {
   }
 }
 
-/** What takes too long for one job does so for the next: the request is refused, where other errors are forgiven. */
-function refuseLimit(error: unknown): void {
+/**
+ * Rethrows template limit errors to reject the request, since every further job would be as slow. Ignores other errors.
+ */
+function rethrowLimitError(error: unknown): void {
   if (!(error instanceof TemplateError) || error.fault !== 'limit') return;
   translated(false, () => {
     throw error;
@@ -265,9 +280,9 @@ function refuseLimit(error: unknown): void {
 }
 
 function once<T>(make: () => T): () => T {
-  let made: { value: T } | undefined;
+  let cached: { value: T } | undefined;
   return () => {
-    made ??= { value: make() };
-    return made.value;
+    cached ??= { value: make() };
+    return cached.value;
   };
 }

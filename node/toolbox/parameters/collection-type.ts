@@ -4,7 +4,7 @@ export function isSheetType(type: string): boolean {
   return type === 'sample_sheet' || type.startsWith('sample_sheet:');
 }
 
-/** For tools a sample sheet is a list. */
+/** Converts a sample sheet collection type to the list type that tools see. */
 export function asList(type: string): string {
   return isSheetType(type) ? type.replace('sample_sheet', 'list') : type;
 }
@@ -14,7 +14,7 @@ export function asSheet(type: string): string | undefined {
   return /^list(?::paired(?:_or_unpaired)?)?$/.test(type) ? type.replace('list', 'sample_sheet') : undefined;
 }
 
-/** The types that fit a parameter or a workflow input: a pair also serves as `paired_or_unpaired`. */
+/** Expands declared collection types to all accepted ones: `paired_or_unpaired` also accepts `paired`. */
 export function fittingTypes(declared: readonly string[] = []): string[] {
   return [...new Set(declared.flatMap((type) => [type, type.replace(/paired_or_unpaired$/, 'paired')]))];
 }

@@ -1,4 +1,4 @@
-/** What the client offers for a parameter of datasets: those of the history that fit, and collections of them. */
+/** Builds the form's choices for data parameters: the compatible datasets and collections in the history. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -10,19 +10,19 @@ import { fittingTypes } from './collection-type.js';
 import { choicesOf, datasetTexts, type OptionSource } from './dynamic-options.js';
 import { CHOICES_MAX } from './option-model.js';
 
-/** What a parameter may take: as it is, or after a conversion. */
+/** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
 export interface Fitting {
   datatypes: Pick<Datatypes, 'accepts'>;
   converterFor: FindConverter;
 }
 
-/** `as`: the datatype that it will be converted to. */
+/** Builds the form option for a dataset. `as` is the datatype that it would be converted to. */
 export function datasetChoice({ record, hid }: ToolDataset, as?: string): JsonObject {
   const name = as === undefined ? record.name : `${record.name} (as ${as})`;
   return { id: record.id, hid, name, tags: [...(record.tags ?? [])], src: 'hda', keep: false };
 }
 
-/** `mapOver`: the part of it that one job gets, when it is more than a tool takes. */
+/** Builds the form option for a collection. `mapOver` is the subcollection type that each job would receive. */
 export function collectionChoice(
   { id, hid, name, tags }: Pick<ToolCollection, 'id' | 'hid' | 'name' | 'tags'>,
   mapOver: string | null,
@@ -52,7 +52,7 @@ export function fittingDatasets(
     .slice(0, CHOICES_MAX);
 }
 
-/** Collections that the parameter takes whole or in parts, the fitting first as they are. */
+/** Lists the collections that a parameter accepts, either whole or by mapping over them. */
 export function fittingCollections(
   parameter: LoadedParameter,
   all: readonly ToolCollection[],
@@ -74,10 +74,10 @@ export function fittingCollections(
         const inner = parameter.multiple && type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : null;
         return [{ collection, mapOver: inner }];
       }
-      const taken = fittingTypes(parameter.collectionTypes);
-      const isWhole = [type, collection.sheetType].some((one) => one !== undefined && taken.includes(one));
-      if (taken.length === 0 || isWhole) return [{ collection, mapOver: null }];
-      const part = taken.find((one) => type.endsWith(`:${one}`));
+      const accepted = fittingTypes(parameter.collectionTypes);
+      const isWhole = [type, collection.sheetType].some((one) => one !== undefined && accepted.includes(one));
+      if (accepted.length === 0 || isWhole) return [{ collection, mapOver: null }];
+      const part = accepted.find((one) => type.endsWith(`:${one}`));
       return part === undefined ? [] : [{ collection, mapOver: part }];
     })
     .slice(0, CHOICES_MAX);

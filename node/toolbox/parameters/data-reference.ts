@@ -1,21 +1,23 @@
-/** The many ways in which Galaxy's clients name datasets, read into one. */
+/** Normalises the many forms in which Galaxy clients refer to datasets and collections. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 
 export interface Reference {
-  /** `dce`: a place in a collection, or a collection within another. */
+  /**
+   * The kind of item: a dataset (`hda`), a collection (`hdca`), or a collection element or nested collection (`dce`).
+   */
   src: 'hda' | 'hdca' | 'dce';
   id: string;
-  /** What the dataset is called in the collection that it came from. */
+  /** The dataset's identifier in the collection that it came from. */
   elementIdentifier?: string;
-  /** The kind of collection that one job is to get, when the collection is mapped over. */
+  /** The subcollection type that each job receives when the collection is mapped over. */
   mapOver?: string;
 }
 
 export type ReadReferences = { references: Reference[] } | { wrong: string };
 
-/** `{batch: true, values}` and `{__class__: "Batch", values}`: one job per value. */
+/** Parses a batch value (`{batch: true, values}` or `{__class__: "Batch", values}`), which runs one job per value. */
 export function batchOf(raw: JsonValue | undefined): { values: JsonValue[]; linked: boolean } | undefined {
   if (!isObject(raw) || !Array.isArray(raw.values)) return undefined;
   if (raw.__class__ === 'Batch') return { values: raw.values, linked: raw.linked !== false };
@@ -23,19 +25,20 @@ export function batchOf(raw: JsonValue | undefined): { values: JsonValue[]; link
   return { values: raw.values, linked: raw.product !== true && raw.linked !== false };
 }
 
-/** References in `raw`, whatever its form; none for null, "" and "None". */
+/** Parses dataset and collection references in any supported form. Null, "" and "None" give an empty list. */
 export function readReferences(raw: JsonValue | undefined, depth = 0): ReadReferences {
-  if (depth > 5) return { wrong: 'The dataset is named in a form that is nested too deeply.' };
+  if (depth > 5) return { wrong: 'The dataset reference is nested too deeply.' };
   if (raw === undefined || raw === null || raw === '' || raw === 'None' || raw === 'null') return { references: [] };
   if (typeof raw === 'string') return fromText(raw, depth);
   if (Array.isArray(raw)) return fromList(raw, depth);
-  if (!isObject(raw)) return { wrong: 'A dataset is named by {"src": "hda", "id": "…"}.' };
+  if (!isObject(raw)) return { wrong: 'A dataset reference must have the form {"src": "hda", "id": "…"}.' };
   if (Array.isArray(raw.values)) return fromList(raw.values, depth);
   if (raw.__class__ === 'RuntimeValue' || raw.__class__ === 'ConnectedValue') return { references: [] };
   const { src = 'hda', id } = raw;
-  if (typeof id !== 'string') return { wrong: 'A dataset is named by {"src": "hda", "id": "…"}; the id is missing.' };
+  if (typeof id !== 'string')
+    return { wrong: 'The dataset reference has no id. Use the form {"src": "hda", "id": "…"}.' };
   if (src !== 'hda' && src !== 'hdca' && src !== 'dce') {
-    return { wrong: `"${String(src).slice(0, 40)}" is not a source that this node knows: use hda or hdca.` };
+    return { wrong: `"${String(src).slice(0, 40)}" is not a supported dataset source: use hda or hdca.` };
   }
   const { element_identifier: identifier, map_over_type: mapOver } = raw;
   return {
@@ -55,7 +58,7 @@ function fromText(text: string, depth: number): ReadReferences {
   if (trimmed.startsWith('{') || trimmed.startsWith('[')) {
     const parsed = parseJson(trimmed);
     return parsed === undefined
-      ? { wrong: 'The dataset is named by text that is not JSON.' }
+      ? { wrong: 'The dataset reference is not valid JSON.' }
       : readReferences(parsed, depth + 1);
   }
   const reduced = /^__collection_reduce__\|(.+)$/.exec(trimmed);
@@ -73,7 +76,10 @@ function fromList(list: JsonValue[], depth: number): ReadReferences {
   return { references };
 }
 
-/** Undefined for what is no JSON. Error: `json/too-deep`. */
+/**
+ * Parses JSON in a parameter value. Returns undefined if the text is not valid JSON.
+ * @throws `json/too-deep`
+ */
 export function parseJson(text: string): JsonValue | undefined {
   return parseNestedJson(text, 'The JSON in the value of a parameter') as JsonValue | undefined;
 }
@@ -82,7 +88,7 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** A reference as it stands in a job's state. */
+/** Serialises a dataset or collection reference for a job's tool state. */
 export function referenceState({ src, id, elementIdentifier }: Reference): JsonObject {
   return { src, id, ...(elementIdentifier === undefined ? {} : { element_identifier: elementIdentifier }) };
 }

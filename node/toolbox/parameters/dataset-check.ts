@@ -1,4 +1,4 @@
-/** Whether a dataset can be an input at all, and of this parameter. */
+/** Checks whether a dataset is a valid input for a parameter. */
 
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import { extensionOf } from '../dataset-facts.js';
@@ -9,7 +9,7 @@ import type { Reference } from './data-reference.js';
 export type FoundDataset = { reference: Reference } | { wrong: string };
 export type { FoundDataset as Dataset };
 
-/** The sentence that says what is wrong, or undefined. */
+/** Returns an error message if the dataset is not a valid input for the parameter, otherwise undefined. */
 export function wrongWith(
   dataset: ToolDataset,
   parameter: LoadedParameter,
@@ -20,13 +20,13 @@ export function wrongWith(
   if (parameter.takesFailed) return record.purged ? `Dataset ${hid} was purged.` : undefined;
   if (context.pausesOnFailedInputs && (record.deleted || content?.state === 'error')) return undefined;
   if (record.purged || record.deleted) return `Dataset ${hid} was deleted.`;
-  if (content?.state === 'error') return `Dataset ${hid} is in error and cannot be used.`;
+  if (content?.state === 'error') return `Dataset ${hid} is in an error state and cannot be used.`;
   if (content?.state === 'discarded') return `Dataset ${hid} was discarded and cannot be used.`;
-  // What the tool gets is not made yet, and validators speak of that.
+  // Skip the validators: they apply to the converted dataset, which does not exist yet.
   if (converterFor(parameter.formats ?? ['data'], extensionOf(dataset))) return undefined;
   for (const validate of parameter.datasetValidators ?? []) {
-    const wrong = validate(dataset, context);
-    if (wrong !== undefined) return `Dataset ${hid}: ${wrong}`;
+    const problem = validate(dataset, context);
+    if (problem !== undefined) return `Dataset ${hid}: ${problem}`;
   }
   return undefined;
 }

@@ -1,4 +1,4 @@
-/** `<validator>`s of data parameters: what a dataset must be. One that is still being made, or deferred, is not judged yet. */
+/** `<validator>` elements of data parameters. Unfinished and deferred datasets are not validated. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
@@ -8,14 +8,14 @@ import type { ToolContext, ToolDataset } from '../tool.js';
 import { flag, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { bound, inRange, inTable } from './value-rules.js';
 
-/** The sentence that says what is wrong, or undefined. */
+/** Returns an error message if the dataset is invalid, otherwise undefined. */
 export type ValidateDataset = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => string | undefined;
 
-type Passes = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => boolean;
+type DatasetPredicate = (dataset: ToolDataset, context: Pick<ToolContext, 'tables'>) => boolean;
 
-/** Undefined: a validator of plain values. */
+/** Parses a dataset `<validator>`. Returns undefined for validator types that apply to plain values. */
 export function datasetValidator(given: XmlElement): ValidateDataset | undefined {
-  const rule = ruleOf(given, given.attributes.type ?? '');
+  const rule = parseRule(given, given.attributes.type ?? '');
   if (!rule) return undefined;
   const { message } = given.attributes;
   const negate = flag(given.attributes.negate, false);
@@ -25,21 +25,21 @@ export function datasetValidator(given: XmlElement): ValidateDataset | undefined
   };
 }
 
-function ruleOf(given: XmlElement, type: string): { passes: Passes; otherwise: string } | undefined {
+function parseRule(given: XmlElement, type: string): { passes: DatasetPredicate; otherwise: string } | undefined {
   switch (type) {
     case 'unspecified_build':
       return { passes: (dataset) => genomeBuildOf(dataset) !== '?', otherwise: 'The dataset needs a genome build.' };
     case 'dataset_ok_validator':
       return {
         passes: ({ content }) => content?.state === 'ok' || content?.state === 'empty',
-        otherwise: 'The dataset is not in the state ok.',
+        otherwise: 'The dataset has not finished successfully.',
       };
     case 'empty_dataset':
       return { passes: ({ content }) => (content?.size ?? 0) > 0, otherwise: 'The dataset is empty.' };
     case 'empty_extra_files_path':
       return {
         passes: ({ content }) => content?.files.some(({ role }) => role === 'extra') ?? false,
-        otherwise: 'The dataset has no further files.',
+        otherwise: 'The dataset has no extra files.',
       };
     case 'metadata':
       return metadataRule(given);
@@ -73,7 +73,7 @@ function required(given: XmlElement, name: string): string {
 
 function metadatum(dataset: ToolDataset, name: string): JsonValue | undefined {
   if (name === 'dbkey') return genomeBuildOf(dataset);
-  // An index is a metadatum that is a file.
+  // Some metadata, such as an index, is stored as a file.
   const file = dataset.content?.files.find(({ role, path }) => role === 'metadata' && path === name);
   if (file) return file.path;
   const value = metadataOf(dataset.content, dataset.record)[name];
@@ -87,21 +87,24 @@ function names(written: string | undefined): string[] {
     .filter((name) => name !== '');
 }
 
-/** `check`: these must be there. `skip`: those that a datatype might name need not; which ones it does is not known. */
-function metadataRule(given: XmlElement): { passes: Passes; otherwise: string } {
+/**
+ * Builds the `metadata` validator, which requires the names in `check` except those in `skip`. The datatype's own
+ * required metadata is not known, so it is not checked.
+ */
+function metadataRule(given: XmlElement): { passes: DatasetPredicate; otherwise: string } {
   const skip = new Set(names(given.attributes.skip));
   const check = names(given.attributes.check).filter((name) => !skip.has(name));
-  const isThere = (dataset: ToolDataset, name: string) => {
+  const hasMetadata = (dataset: ToolDataset, name: string) => {
     const value = metadatum(dataset, name);
     return value !== undefined && !(name === 'dbkey' && value === '?');
   };
   return {
-    passes: (dataset) => check.every((name) => isThere(dataset, name)),
+    passes: (dataset) => check.every((name) => hasMetadata(dataset, name)),
     otherwise: `The dataset lacks metadata${check.length > 0 ? ` (${check.join(', ')})` : ''}.`,
   };
 }
 
-function equalRule(given: XmlElement): { passes: Passes; otherwise: string } {
+function equalRule(given: XmlElement): { passes: DatasetPredicate; otherwise: string } {
   const name = required(given, 'metadata_name');
   const { value, value_json: json } = given.attributes;
   if (value === undefined && json === undefined) {
@@ -117,21 +120,21 @@ function equalRule(given: XmlElement): { passes: Passes; otherwise: string } {
   }
   return {
     passes: (dataset) => {
-      const held = metadatum(dataset, name);
-      if (json === undefined) return held !== undefined && String(held) === wanted;
-      return JSON.stringify(held) === JSON.stringify(wanted);
+      const actual = metadatum(dataset, name);
+      if (json === undefined) return actual !== undefined && String(actual) === wanted;
+      return JSON.stringify(actual) === JSON.stringify(wanted);
     },
     otherwise: `The dataset's ${name} is not ${value ?? json}.`,
   };
 }
 
-function tableRule(given: XmlElement, wanted: boolean): { passes: Passes; otherwise: string } {
+function tableRule(given: XmlElement, wanted: boolean): { passes: DatasetPredicate; otherwise: string } {
   const [table, name] = [required(given, 'table_name'), required(given, 'metadata_name')];
   const { metadata_column: column = '0' } = given.attributes;
   return {
     passes: (dataset, context) => {
-      const held = metadatum(dataset, name);
-      const values = Array.isArray(held) ? held : [held ?? null];
+      const actual = metadatum(dataset, name);
+      const values = Array.isArray(actual) ? actual : [actual ?? null];
       return values.every((value) => inTable(context, table, column, String(value ?? ''))) === wanted;
     },
     otherwise: wanted

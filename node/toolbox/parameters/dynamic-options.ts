@@ -1,4 +1,4 @@
-/** Choices that come from a data table, from a dataset's lines or from other parameters, as they are now. */
+/** Computes dynamic select options from a data table, a dataset's lines or other parameters. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
@@ -15,20 +15,20 @@ import { datasetsIn, type Find } from './scope.js';
 export interface OptionSource {
   context: ToolContext | undefined;
   scope: Find;
-  /** What has been found with it. Absent where it outlives what is around its parameters. */
+  /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
   readonly found?: Map<DynamicOptions, { rows?: Rows; choices?: Choices }>;
 }
 
-/** For one parameter, while it is checked or rendered: nothing that its choices follow from changes meanwhile. */
+/** Creates a caching option source. Use it only while one parameter is validated or rendered and the state is fixed. */
 export function optionSource(context: ToolContext | undefined, scope: Find): OptionSource {
   return { context, scope, found: new Map() };
 }
 
 export interface Choices {
   options: ToolOption[];
-  /** False while they cannot be known: a dataset is still being made, or its bytes are elsewhere. */
+  /** Whether the choices could be determined. False while a source dataset is unfinished or not on this node. */
   known: boolean;
-  /** Why there are none, for the form. */
+  /** Message for the form that explains why there are no choices. */
   missing?: string;
 }
 
@@ -41,55 +41,55 @@ export interface Rows {
 
 const OPTIONS_MAX = 20_000;
 
-/** The choices of a select: what the wrapper wrote, or what its `<options>` give now. */
+/** Returns a select parameter's choices: its static options plus the current result of `<options>`. */
 export function choicesOf(parameter: LoadedParameter, source: OptionSource): Choices {
   const { dynamic, options = [] } = parameter;
   if (!dynamic) return { options, known: true };
-  const held = source.found?.get(dynamic)?.choices;
-  if (held) return held;
-  const choices = choicesNow(dynamic, options, source);
+  const stored = source.found?.get(dynamic)?.choices;
+  if (stored) return stored;
+  const choices = computeChoices(dynamic, options, source);
   source.found?.set(dynamic, { ...source.found.get(dynamic), choices });
   return choices;
 }
 
-function choicesNow(dynamic: DynamicOptions, options: readonly ToolOption[], source: OptionSource): Choices {
+function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[], source: OptionSource): Choices {
   let found: Rows;
   try {
     found = rowsOf(dynamic, source);
   } catch (error) {
-    // The wrapper names a column that the table of this node has not: nothing to choose, and the reason with it.
+    // The wrapper refers to a column that this node's table lacks. Offer no dynamic options, and show the reason.
     if (!isDomainError(error)) throw error;
     return { options: [...options], known: true, missing: describeError(error) };
   }
   const { rows, columns, known, missing } = found;
-  const made = rows.slice(0, OPTIONS_MAX).map((row) => {
+  const generated = rows.slice(0, OPTIONS_MAX).map((row) => {
     const value = row[columns.value] ?? '';
     return { value, label: row[columns.name] ?? value, selected: dynamic.source.kind === 'url' && row[2] === 'true' };
   });
-  return { options: [...options, ...made], known, ...(missing === undefined ? {} : { missing }) };
+  return { options: [...options, ...generated], known, ...(missing === undefined ? {} : { missing }) };
 }
 
 export function rowsOf(dynamic: DynamicOptions, source: OptionSource): Rows {
-  const held = source.found?.get(dynamic)?.rows;
-  if (held) return held;
-  const rows = rowsNow(dynamic, source, true);
+  const stored = source.found?.get(dynamic)?.rows;
+  if (stored) return stored;
+  const rows = computeRows(dynamic, source, true);
   source.found?.set(dynamic, { ...source.found.get(dynamic), rows });
   return rows;
 }
 
-/** What there is before a filter leaves anything out. */
+/** Returns the rows of a dynamic option source before any filter is applied. */
 export function allRowsOf(dynamic: DynamicOptions, source: OptionSource): readonly Row[] {
-  return rowsNow(dynamic, source, false).rows;
+  return computeRows(dynamic, source, false).rows;
 }
 
-function rowsNow(dynamic: DynamicOptions, source: OptionSource, filtered: boolean): Rows {
+function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: boolean): Rows {
   const { rows, tableColumns, known, missing } = sourceRows(dynamic, source);
   const columns = columnsOf(dynamic, tableColumns);
-  const world = filterWorld(source);
+  const filterContext = createFilterContext(source);
   let result = rows.filter(
     (row) => row.length > Math.max(columns.value, columns.name) || dynamic.source.kind === 'filters',
   );
-  if (filtered) for (const filter of dynamic.filters) result = [...filter.apply(result, columns, world)];
+  if (filtered) for (const filter of dynamic.filters) result = [...filter.apply(result, columns, filterContext)];
   return { rows: result, columns, known, ...(missing === undefined ? {} : { missing }) };
 }
 
@@ -108,9 +108,9 @@ function sourceRows(
     if (!table) {
       return { rows: [], known: true, missing: `There is no data table ${source.table} on this node.` };
     }
-    const nothing = `The data table ${source.table} of this node is empty.`;
+    const emptyMessage = `The data table ${source.table} on this node is empty.`;
     const { rows, columns } = table;
-    return { rows, tableColumns: columns, known: true, ...(rows.length === 0 ? { missing: nothing } : {}) };
+    return { rows, tableColumns: columns, known: true, ...(rows.length === 0 ? { missing: emptyMessage } : {}) };
   }
   if (source.kind === 'file') {
     const rows = context?.tables?.file?.(source.file, separator);
@@ -149,22 +149,22 @@ function columnsOf(
   };
 }
 
-function filterWorld({ context, scope }: OptionSource): FilterWorld {
+function createFilterContext({ context, scope }: OptionSource): FilterWorld {
   return {
     effort: scope.effort,
     texts(reference, attributes) {
-      const held = scope.find(reference);
-      if (held === undefined || held === null) return undefined;
-      const datasets = datasetsIn(isObject(held) || Array.isArray(held) ? held : undefined, context);
+      const stored = scope.find(reference);
+      if (stored === undefined || stored === null) return undefined;
+      const datasets = datasetsIn(isObject(stored) || Array.isArray(stored) ? stored : undefined, context);
       if (datasets.length > 0) return datasets.flatMap((dataset) => datasetTexts(dataset, attributes));
-      if (isObject(held)) return undefined;
-      return (Array.isArray(held) ? held : [held]).map(textOf);
+      if (isObject(stored)) return undefined;
+      return (Array.isArray(stored) ? stored : [stored]).map(textOf);
     },
     metadata(reference, key) {
       const datasets = datasetsIn(scope.find(reference), context);
       if (datasets.length === 0) return undefined;
       const texts = datasets.flatMap((dataset) => datasetTexts(dataset, ['metadata', key]));
-      // "?" is how a genome build that nobody has said is written.
+      // "?" means that the genome build is unspecified.
       return key === 'dbkey' ? texts.filter((text) => text !== '?') : texts;
     },
     table: (name) => context?.tables?.table(name),
@@ -177,7 +177,7 @@ function textOf(value: JsonValue): string {
   return String(value ?? '');
 }
 
-/** An attribute of a dataset as `ref_attribute` and `options_filter_attribute` write it. */
+/** Returns the values of a dataset attribute, given as a path from `ref_attribute` or `options_filter_attribute`. */
 export function datasetTexts(dataset: ToolDataset, attributes: readonly string[]): string[] {
   const [first, second] = attributes[0] === 'dataset' ? attributes.slice(1) : attributes;
   switch (first) {

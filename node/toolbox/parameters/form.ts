@@ -1,4 +1,4 @@
-/** GET and POST /api/tools/{id}/build: the form that the client draws, filled as far as the user has filled it. */
+/** Builds the tool form model for GET and POST /api/tools/{id}/build, with the values that the user has entered. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { describeTool } from '../describe.js';
 import { helpHtml } from '../help/help.js';
@@ -19,7 +19,7 @@ export function toolForm(
     ...describeTool(tool, deps, { ioDetails: false, linkDetails: true }),
     inputs: parameters,
     help: helpHtml(tool.help, tool.helpFormat),
-    // As Galaxy says of help that it made HTML of: the client shows any other kind as plain text.
+    // Galaxy labels rendered HTML help with this format; the client shows other formats as plain text.
     help_format: 'restructuredtext',
     citations: tool.citations.length > 0,
     sharable_url: null,

@@ -1,9 +1,9 @@
 /** The parameter names and values of bundled tools in earlier releases, by tool id. former.ts applies these tables. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 
-/** In a path, `_#` stands for the number of a repeat's instance: `queries_#|input2`. */
+/** The legacy names of one bundled tool. In a path, `_#` stands for a repeat index: `queries_#|input2`. */
 export interface FormerNames {
-  /** Other versions that the current wrapper answers for. */
+  /** Other tool versions that resolve to the current wrapper. */
   versions?: readonly string[];
   /** Former path of a parameter (not of a group) → current path. */
   paths?: Readonly<Record<string, string>>;
@@ -15,7 +15,10 @@ export interface FormerNames {
   outputs?: Readonly<Record<string, string>>;
 }
 
-/** Implicit conversions are still recorded with `input1` and `output1`, which nodes of every release look for. */
+/**
+ * Maps `input1` and `output1` to a converter's own names. Implicit conversions are recorded with these in every
+ * release.
+ */
 function converter(input: string, output: string): FormerNames {
   return { paths: { input1: input }, outputs: { output1: output } };
 }

@@ -11,11 +11,11 @@ import { FORMER_NAMES, type FormerNames } from './former-names.js';
 import { defaultValue } from './parameter-value.js';
 import { chosenCase } from './parameters.js';
 
-type Named = Pick<Tool, 'id' | 'bundled'>;
+type ToolIdentity = Pick<Tool, 'id' | 'bundled'>;
 
 const INSTANCE_NUMBER = /_\d{1,4}(?=\|)/g;
 
-function formerNames({ id, bundled }: Named): FormerNames | undefined {
+function formerNames({ id, bundled }: ToolIdentity): FormerNames | undefined {
   return bundled && own(FORMER_NAMES, id);
 }
 
@@ -23,26 +23,26 @@ function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T 
   return table && Object.hasOwn(table, key) ? table[key] : undefined;
 }
 
-export function formerVersions(tool: Named): readonly string[] {
+export function formerVersions(tool: ToolIdentity): readonly string[] {
   return formerNames(tool)?.versions ?? [];
 }
 
-export function isFormerVersion(tool: Named, version: string): boolean {
+export function isFormerVersion(tool: ToolIdentity, version: string): boolean {
   return formerVersions(tool).includes(version);
 }
 
-export function currentOutput(tool: Named, name: string): string {
+export function currentOutput(tool: ToolIdentity, name: string): string {
   return own(formerNames(tool)?.outputs, name) ?? name;
 }
 
-/** The current path of a parameter or connection such as `queries_0|input2`. */
-export function currentPath(tool: Named, path: string): string {
+/** Translates a legacy parameter or connection path, such as `queries_0|input2`, to the current one. */
+export function currentPath(tool: ToolIdentity, path: string): string {
   const renamed = own(formerNames(tool)?.paths, path.replace(INSTANCE_NUMBER, '_#'));
   const numbers = [...(path.match(INSTANCE_NUMBER) ?? [])];
   return renamed?.replaceAll('_#', () => numbers.shift() ?? '_0') ?? path;
 }
 
-function currentValue(tool: Named, path: string, value: JsonValue): JsonValue {
+function migrateValue(tool: ToolIdentity, path: string, value: JsonValue): JsonValue {
   const values = own(formerNames(tool)?.values, path.replace(INSTANCE_NUMBER, '_#'));
   if (values === undefined) return value;
   const translate = (one: JsonValue) =>
@@ -52,7 +52,7 @@ function currentValue(tool: Named, path: string, value: JsonValue): JsonValue {
 }
 
 /** Translates flat, nested or mixed inputs and keeps their shape. A value under a former path replaces the current one. */
-export function currentState(tool: Named, state: JsonObject): JsonObject {
+export function currentState(tool: ToolIdentity, state: JsonObject): JsonObject {
   const { paths = {}, values = {} } = formerNames(tool) ?? {};
   const declared = [...Object.keys(paths), ...Object.keys(values)];
   if (declared.length === 0) return state;
@@ -62,7 +62,7 @@ export function currentState(tool: Named, state: JsonObject): JsonObject {
     const entries = Object.entries(group).flatMap(([name, value]): [string, JsonValue][] => {
       const path = currentPath(tool, prefix + name);
       if (path === prefix + name) return [[name, translateEntry(path, value)]];
-      moved.push({ names: name.includes('|') ? [path] : path.split('|'), value: currentValue(tool, path, value) });
+      moved.push({ names: name.includes('|') ? [path] : path.split('|'), value: migrateValue(tool, path, value) });
       return [];
     });
     return Object.fromEntries(entries);
@@ -72,7 +72,7 @@ export function currentState(tool: Named, state: JsonObject): JsonObject {
     const isGroup = declared.some((one) => one.startsWith(`${pattern}|`) || one.startsWith(`${pattern}_#|`));
     const group = isGroup ? decoded(value) : undefined;
     if (isObject(group)) return translateGroup(group, `${path}|`);
-    if (!Array.isArray(group)) return currentValue(tool, path, value);
+    if (!Array.isArray(group)) return migrateValue(tool, path, value);
     return group.map((one, index) => (isObject(one) ? translateGroup(one, `${path}_${index}|`) : one));
   };
 
@@ -80,8 +80,8 @@ export function currentState(tool: Named, state: JsonObject): JsonObject {
   return moved.reduce((result, { names, value }) => withValue(result, names, value), kept);
 }
 
-/** The tool's parameters, with the former choices that `state` uses. */
-export function parametersFor(tool: Named & Pick<LoadedTool, 'inputs'>, state: JsonObject): LoadedParameter[] {
+/** Returns the tool's parameters, with any legacy select options that `state` still uses added back. */
+export function parametersFor(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, state: JsonObject): LoadedParameter[] {
   const choices = formerNames(tool)?.choices;
   if (choices === undefined) return tool.inputs;
   return tool.inputs.map((parameter) => {
@@ -91,7 +91,7 @@ export function parametersFor(tool: Named & Pick<LoadedTool, 'inputs'>, state: J
   });
 }
 
-/** Old workflow files store a group as JSON text. */
+/** Parses a string value as JSON, because old workflow files store parameter groups as JSON text. */
 function decoded(value: JsonValue | undefined): JsonValue | undefined {
   return typeof value === 'string' ? parseJson(value) : value;
 }
@@ -99,12 +99,12 @@ function decoded(value: JsonValue | undefined): JsonValue | undefined {
 /** Sets a value in `group`. Inner groups are copied first, because they may belong to the caller. */
 function withValue(group: JsonObject, [name = '', ...rest]: string[], value: JsonValue): JsonObject {
   const [, repeat, index] = /^(.+)_(\d+)$/.exec(name) ?? [];
-  const inner = (held: JsonValue | undefined) => withValue(isObject(held) ? { ...held } : {}, rest, value);
+  const inner = (existing: JsonValue | undefined) => withValue(isObject(existing) ? { ...existing } : {}, rest, value);
   if (rest.length === 0) group[name] = value;
   else if (repeat === undefined) group[name] = inner(decoded(group[name]));
   else {
-    const held = decoded(group[repeat]);
-    const instances = Array.isArray(held) ? [...held] : [];
+    const existing = decoded(group[repeat]);
+    const instances = Array.isArray(existing) ? [...existing] : [];
     while (instances.length < Number(index)) instances.push({});
     instances[Number(index)] = inner(instances[Number(index)]);
     group[repeat] = instances;
@@ -112,25 +112,25 @@ function withValue(group: JsonObject, [name = '', ...rest]: string[], value: Jso
   return group;
 }
 
-/** A job that may have been queued before an upgrade. Parameters that were added since then get their defaults. */
-export function currentJob(tool: Named & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
+/** Migrates a job that may have been queued before an upgrade. Parameters added since then get their defaults. */
+export function currentJob(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
   if (formerNames(tool) === undefined) return job;
   const inputs = Object.entries(job.inputs).map(([path, given]) => [currentPath(tool, path), given]);
-  return { state: completed(tool.inputs, currentState(tool, job.state)), inputs: Object.fromEntries(inputs) };
+  return { state: fillDefaults(tool.inputs, currentState(tool, job.state)), inputs: Object.fromEntries(inputs) };
 }
 
-function completed(parameters: readonly LoadedParameter[], given: JsonValue | undefined): JsonObject {
+function fillDefaults(parameters: readonly LoadedParameter[], given: JsonValue | undefined): JsonObject {
   const state = isObject(given) ? { ...given } : {};
-  for (const parameter of parameters) state[parameter.name] = completedValue(parameter, state[parameter.name]);
+  for (const parameter of parameters) state[parameter.name] = fillDefault(parameter, state[parameter.name]);
   return state;
 }
 
-function completedValue(parameter: LoadedParameter, held: JsonValue | undefined): JsonValue {
+function fillDefault(parameter: LoadedParameter, existing: JsonValue | undefined): JsonValue {
   const { type, test, cases, inputs = [] } = parameter;
-  if (type === 'repeat') return Array.isArray(held) ? held.map((one) => completed(inputs, one)) : [];
-  if (type === 'section') return completed(inputs, held);
-  if (test === undefined) return held === undefined ? (defaultValue(parameter) ?? null) : held;
-  const state = completed([test], held);
+  if (type === 'repeat') return Array.isArray(existing) ? existing.map((one) => fillDefaults(inputs, one)) : [];
+  if (type === 'section') return fillDefaults(inputs, existing);
+  if (test === undefined) return existing === undefined ? (defaultValue(parameter) ?? null) : existing;
+  const state = fillDefaults([test], existing);
   const index = chosenCase(parameter, state[test.name] ?? null);
-  return { ...completed(cases?.[index ?? -1]?.inputs ?? [], state), __current_case__: index ?? null };
+  return { ...fillDefaults(cases?.[index ?? -1]?.inputs ?? [], state), __current_case__: index ?? null };
 }

@@ -1,7 +1,7 @@
 /**
- * What makes several jobs of one request: a batch of values, or a collection given where a part of it is taken. Each is
- * an axis; linked axes advance together, the others multiply. A collection's shape is kept, so that what the jobs make
- * can be put together as their inputs were.
+ * Expands one request into several jobs, for batches of values and mapped-over collections. Each such input is an axis:
+ * linked axes are zipped, and the others form a cross product. Collection structure is recorded, so that the outputs
+ * can be assembled in the same shape.
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
@@ -13,14 +13,14 @@ import { collectionOf } from './scope.js';
 
 export const JOBS_MAX = 1000;
 
-/** As `map_over_type`: each dataset by itself, also where many can be taken at once. */
+/** The `map_over_type` that runs one job per dataset, even for a parameter that accepts multiple datasets. */
 export const SINGLE = 'single_datasets';
 
 export interface Axis {
   path: string;
   values: JsonValue[];
   linked: boolean;
-  /** When the values are the places of one collection. */
+  /** The collection's id and structure, if the values are the elements of one collection. */
   shape?: { id: string } & Places['shape'];
 }
 
@@ -28,7 +28,7 @@ export type Combined =
   | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOver }
   | { path: string; wrong: string };
 
-/** The axis that a parameter's value is; undefined when it is for one job. */
+/** Returns the axis to iterate over for a batch or mapped-over value. Undefined if the value is for a single job. */
 export function axisOf(
   path: string,
   parameter: LoadedParameter,
@@ -40,12 +40,12 @@ export function axisOf(
   if (batch) {
     const [only] = batch.values;
     const reference = batch.values.length === 1 ? collectionIn(only, context) : undefined;
-    const one = reference && mapped(path, parameter, reference, context, true);
+    const one = reference && mapOverCollection(path, parameter, reference, context, true);
     if (one) return { ...one, linked: batch.linked };
     return { path, values: batch.values.flatMap((value) => valuesOf(parameter, value, context)), linked: batch.linked };
   }
   const reference = collectionIn(raw, context);
-  return reference && mapped(path, parameter, reference, context, false);
+  return reference && mapOverCollection(path, parameter, reference, context, false);
 }
 
 function isData({ type }: LoadedParameter): boolean {
@@ -60,12 +60,12 @@ function collectionIn(raw: JsonValue | undefined, context: ToolContext): Referen
 
 function valuesOf(parameter: LoadedParameter, value: JsonValue, context: ToolContext): JsonValue[] {
   const reference = collectionIn(value, context);
-  const axis = reference && mapped('', parameter, reference, context, true);
+  const axis = reference && mapOverCollection('', parameter, reference, context, true);
   return axis ? axis.values : [value];
 }
 
-/** The parts of a collection that one job each gets; undefined when one job takes all of it. */
-function mapped(
+/** Splits a collection into one value per job. Undefined if a single job consumes the whole collection. */
+function mapOverCollection(
   path: string,
   parameter: LoadedParameter,
   reference: Reference,
@@ -81,18 +81,18 @@ function mapped(
   return { path, values, linked: true, shape: { id: collection.id, ...shape } };
 }
 
-/** The number of outer levels of a collection type to map over. `wanted` is the type that one job is to get. */
+/** Returns the number of outer collection levels to map over. `wanted` is the subcollection type for each job. */
 export function mappedLevels(parameter: ToolParameter, type: string, wanted?: string, batch = false): number {
-  const part = partTaken(parameter, type, wanted, batch);
-  return part === undefined ? 0 : Math.max(0, ranks(type) - ranks(part));
+  const part = getPerJobType(parameter, type, wanted, batch);
+  return part === undefined ? 0 : Math.max(0, countLevels(type) - countLevels(part));
 }
 
-function ranks(type: string): number {
+function countLevels(type: string): number {
   return type === '' ? 0 : type.split(':').length;
 }
 
-/** The kind of collection that a job gets of this one; '' for a dataset, undefined for all of it. */
-function partTaken(
+/** Returns the subcollection type that each job receives: '' for a dataset, undefined for the whole collection. */
+function getPerJobType(
   parameter: ToolParameter,
   type: string,
   wanted: string | undefined,
@@ -101,23 +101,25 @@ function partTaken(
   if (wanted === SINGLE && parameter.type !== 'data_collection') return '';
   if (wanted !== undefined && (type === wanted || type.endsWith(`:${wanted}`))) return wanted;
   if (parameter.type === 'data_collection') {
-    const taken = fittingTypes(parameter.collectionTypes);
-    if (taken.length === 0 || taken.includes(type)) return undefined;
-    return [...taken].sort((a, b) => ranks(b) - ranks(a)).find((one) => type.endsWith(`:${one}`));
+    const accepted = fittingTypes(parameter.collectionTypes);
+    if (accepted.length === 0 || accepted.includes(type)) return undefined;
+    return [...accepted].sort((a, b) => countLevels(b) - countLevels(a)).find((one) => type.endsWith(`:${one}`));
   }
   if (!parameter.multiple) return '';
   if (!batch) return undefined;
-  // Many datasets are taken at once: of lists of lists one list at a time, of one list each element.
+  // In batch mode, a multiple-dataset parameter gets one inner list per job, or one element if the list is flat.
   return type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : '';
 }
 
 export interface Places {
-  /** `positions` count from the outermost list to the element's own. */
+  /** The elements, each with its index at every nesting level, outermost first. */
   places: { element: ToolElement; positions: number[] }[];
   shape: Omit<MapOver, 'over'>;
 }
 
-/** The elements at a depth of a collection, and the shape of a collection with one output for each. */
+/**
+ * Returns a collection's elements at the given depth, and the structure of an output collection with one item for each.
+ */
 export function placesOf(collection: ToolCollection, levels: number): Places {
   const places: Places['places'] = [];
   const identifiers: string[][] = [];
@@ -144,25 +146,29 @@ function partState(element: ToolElement, elementIdentifier: string): JsonValue {
   return referenceState({ src: 'dce', id: element.id, elementIdentifier });
 }
 
-/** One choice of values for each job, or the parameter that does not fit the others. */
+/** Combines the axes into one set of values per job, or returns an error for the parameter that does not match. */
 export function combine(axes: readonly Axis[]): Combined {
   const empty = axes.find(({ values, shape }) => values.length === 0 && !shape);
-  if (empty) return { path: empty.path, wrong: 'Nothing was chosen to run over.' };
+  if (empty) return { path: empty.path, wrong: 'Select at least one input for the batch.' };
   const linked = axes.filter((axis) => axis.linked);
   const free = axes.filter((axis) => !axis.linked);
   const length = linked[0]?.values.length ?? 1;
   const uneven = linked.find((axis) => axis.values.length !== length);
   if (uneven) {
-    return { path: uneven.path, wrong: `${uneven.values.length} values cannot be matched one by one with ${length}.` };
+    return {
+      path: uneven.path,
+      wrong: `Batch inputs must have the same number of items: this one has ${uneven.values.length} and another has ${length}.`,
+    };
   }
-  const misfit = linked.find(
+  const mismatch = linked.find(
     (axis) =>
       !sameShape(
         axis,
         linked.find(({ shape }) => shape),
       ),
   );
-  if (misfit) return { path: misfit.path, wrong: 'This collection is not nested as the other one is.' };
+  if (mismatch)
+    return { path: mismatch.path, wrong: 'This collection has a different structure from the other input collection.' };
   if (free.reduce((product, axis) => product * axis.values.length, length) > JOBS_MAX) {
     return { path: axes[0]?.path ?? '', wrong: `One request may start at most ${JOBS_MAX} jobs.` };
   }
@@ -173,7 +179,7 @@ export function combine(axes: readonly Axis[]): Combined {
   for (const { path, values } of free) {
     chosen = chosen.flatMap((base) => values.map((value) => new Map([...base, [path, value]])));
   }
-  const mapOver = shapeOf(axes, linked, free);
+  const mapOver = getOutputShape(axes, linked, free);
   return { chosen, ...(mapOver ? { mapOver } : {}) };
 }
 
@@ -182,7 +188,10 @@ function sameShape({ shape }: Axis, other: Axis | undefined): boolean {
   return nesting(shape) === nesting(other.shape);
 }
 
-/** A shape without its names: each element's depth and the level at which it begins a new list, and the empty lists. */
+/**
+ * Returns a key for comparing collection structures regardless of names: element depths, list boundaries and empty
+ * lists.
+ */
 function nesting({ identifiers, emptyLists = [] }: Places['shape']): string {
   const elements = identifiers.map((path, index) => [
     path.length,
@@ -191,11 +200,13 @@ function nesting({ identifiers, emptyLists = [] }: Places['shape']): string {
   return JSON.stringify([elements, emptyLists.map((list) => [list.before, list.identifiers.length])]);
 }
 
-/** What the outputs will be: the linked collection's shape, with one more nesting for each that multiplies. */
-function shapeOf(axes: readonly Axis[], linked: readonly Axis[], free: readonly Axis[]): MapOver | undefined {
+/**
+ * Returns the structure of the output collections: that of the linked inputs, nested further for each unlinked input.
+ */
+function getOutputShape(axes: readonly Axis[], linked: readonly Axis[], free: readonly Axis[]): MapOver | undefined {
   const first = linked.find(({ shape }) => shape);
   const shapes = [...(first ? [first] : []), ...free].flatMap(({ shape }) => (shape ? [shape] : []));
-  // Single datasets that are run one by one are put together by nobody.
+  // A batch over individual datasets produces no output collection.
   if (shapes.length === 0 || (linked.length > 0 && !first) || free.some(({ shape }) => !shape)) return undefined;
   let identifiers: string[][] = [[]];
   for (const shape of shapes) {

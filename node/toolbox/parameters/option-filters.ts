@@ -1,4 +1,4 @@
-/** `<filter>`s of `<options>`: each takes the rows of a table or file and gives other rows. Pure. */
+/** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
 import { Effort, PatternExhausted } from '../cheetah/pattern.js';
 import { malformed, type Spot, unsupported } from '../errors.js';
 import { placeIn } from '../wrapper/columns.js';
@@ -7,48 +7,48 @@ import { pythonPattern } from './python-pattern.js';
 
 export type Row = readonly string[];
 
-/** What filters ask of the world around a parameter. */
+/** Gives option filters access to other parameters, dataset metadata and data tables. */
 export interface FilterWorld {
-  /** Text of another parameter; several when several were chosen; undefined when it is not known yet. */
+  /** Returns the selected values of another parameter as text, or undefined if they are not known yet. */
   texts(reference: string, attributes: readonly string[]): string[] | undefined;
-  /** A metadatum of the datasets that a data parameter holds; undefined when it holds none. */
+  /** Returns a metadata value for each dataset of a data parameter, or undefined if no dataset is selected. */
   metadata(reference: string, key: string): string[] | undefined;
-  /** What the whole request may take. */
+  /** The step budget shared by the whole request. */
   effort?: Effort | undefined;
   table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly Row[] } | undefined;
 }
 
 export interface OptionColumns {
-  /** Column name or number → place; undefined when there is none of that name. */
+  /** Resolves a column name or number to an index. Undefined for an unknown name. */
   place(column: string): number | undefined;
   value: number;
   name: number;
-  /** Fields of a row that a filter makes. */
+  /** Number of fields in a row that a filter adds. */
   width: number;
 }
 
 export interface OptionFilter {
-  /** Another parameter decides: the form is asked again when that changes. */
+  /** The parameter that this filter depends on. The form is rebuilt when that parameter changes. */
   depends: string | undefined;
-  apply(rows: readonly Row[], columns: OptionColumns, world: FilterWorld): readonly Row[];
+  apply(rows: readonly Row[], columns: OptionColumns, context: FilterWorld): readonly Row[];
 }
 
 const ROWS_MAX = 100_000;
-/** Steps for one filter over all rows: some tenths of a second. */
+/** Step limit for applying one filter to all rows (a few hundred milliseconds). */
 const STEPS_MAX = 1_000_000;
 
 export function parseFilter(given: XmlElement): OptionFilter {
   const { type = '', ref } = given.attributes;
   const depends = ref?.split('.')[0];
-  const make = MAKERS.get(type);
-  if (type === '') throw malformed('a <filter> without a type', given);
+  const make = FILTER_FACTORIES.get(type);
+  if (type === '') throw malformed('a <filter> has no type', given);
   if (!make) throw unsupported(`<filter type="${type}">`, given);
   return { depends, apply: make(given) };
 }
 
 type Apply = OptionFilter['apply'];
 
-const MAKERS: ReadonlyMap<string, (given: XmlElement) => Apply> = new Map([
+const FILTER_FACTORIES: ReadonlyMap<string, (given: XmlElement) => Apply> = new Map([
   ['static_value', staticValue],
   ['regexp', regexp],
   ['param_value', paramValue],
@@ -68,12 +68,12 @@ function required(given: XmlElement, name: string): string {
   return value;
 }
 
-/** The field of a row that a filter looks at. */
+/** Returns an accessor for the column that a filter tests. */
 function fieldOf(given: XmlElement, column: string): (row: Row, columns: OptionColumns) => string {
-  return (row, columns) => row[placeOf(column, columns, given)] ?? '';
+  return (row, columns) => row[columnIndex(column, columns, given)] ?? '';
 }
 
-function placeOf(column: string, columns: OptionColumns, { file, line }: Spot): number {
+function columnIndex(column: string, columns: OptionColumns, { file, line }: Spot): number {
   const place = columns.place(column);
   if (place === undefined) throw malformed(`there is no column "${column}" to filter by`, { file, line });
   return place;
@@ -91,8 +91,8 @@ function regexp(given: XmlElement): Apply {
   const field = fieldOf(given, required(given, 'column'));
   const keep = flag(given.attributes.keep, true);
   const { file, line } = given;
-  return (rows, columns, world) => {
-    const effort = new Effort(STEPS_MAX, world.effort);
+  return (rows, columns, context) => {
+    const effort = new Effort(STEPS_MAX, context.effort);
     try {
       return rows.filter((row) => (pattern.match(field(row, columns), effort) !== undefined) === keep);
     } catch (error) {
@@ -107,9 +107,9 @@ function paramValue(given: XmlElement): Apply {
   const attributes = (given.attributes.ref_attribute ?? '').split('.').filter(Boolean);
   const field = fieldOf(given, required(given, 'column'));
   const keep = flag(given.attributes.keep, true);
-  return (rows, columns, world) => {
-    // Nothing is equal to what is not known: all is left out, or nothing.
-    const texts = world.texts(reference, attributes) ?? [];
+  return (rows, columns, context) => {
+    // An unknown value matches no row, so `keep` either drops all rows or retains all.
+    const texts = context.texts(reference, attributes) ?? [];
     return rows.filter((row) => texts.includes(field(row, columns)) === keep);
   };
 }
@@ -118,13 +118,14 @@ function dataMeta(given: XmlElement): Apply {
   const [reference, key] = [required(given, 'ref'), required(given, 'key')];
   const { column, separator = ',' } = given.attributes;
   const multiple = flag(given.attributes.multiple, false);
-  return (rows, columns, world) => {
-    const values = world.metadata(reference, key);
+  return (rows, columns, context) => {
+    const values = context.metadata(reference, key);
     if (values === undefined) return [];
-    // A metadatum that is not set says nothing: every choice stays.
+    // If the metadata is not set, do not filter.
     if (values.length === 0) return rows;
-    if (column === undefined) return [...rows, ...[...new Set(values)].map((value) => made(columns, value, value))];
-    const place = placeOf(column, columns, given);
+    if (column === undefined)
+      return [...rows, ...[...new Set(values)].map((value) => createRow(columns, value, value))];
+    const place = columnIndex(column, columns, given);
     return rows.filter((row) => {
       const field = row[place] ?? '';
       if (!multiple) return values.includes(field);
@@ -134,8 +135,8 @@ function dataMeta(given: XmlElement): Apply {
   };
 }
 
-/** A row with nothing but value and name. */
-function made({ value, name, width }: OptionColumns, text: string, label: string): Row {
+/** Creates an option row in which only the value and name columns are set. */
+function createRow({ value, name, width }: OptionColumns, text: string, label: string): Row {
   const row: string[] = new Array(width).fill('');
   row[name] = label;
   row[value] = text;
@@ -165,25 +166,28 @@ function multipleSplitter(given: XmlElement): Apply {
   const columns = listed(given);
   const separator = given.attributes.separator ?? ',';
   return (rows, places) =>
-    bounded(rows, (row) =>
+    flatMapLimited(rows, (row) =>
       columns.flatMap((column) => {
-        const place = placeOf(column, places, given);
+        const place = columnIndex(column, places, given);
         return (row[place] ?? '').split(separator).map((part) => row.with(place, part));
       }),
     );
 }
 
-/** `gene_id "a"; transcript_id "b"`: the names, each once, in a field before the one that is split. */
+/**
+ * Extracts the distinct attribute names from fields such as `gene_id "a"; transcript_id "b"`, inserting each as a new
+ * field before the source column.
+ */
 function attributeValueSplitter(given: XmlElement): Apply {
   const columns = listed(given);
   const { pair_separator: pairs = ',', name_val_separator: between } = given.attributes;
   return (rows, places) => {
     const seen = new Set<string>();
-    return bounded(rows, (row) =>
+    return flatMapLimited(rows, (row) =>
       columns.flatMap((column) => {
-        const place = placeOf(column, places, given);
+        const place = columnIndex(column, places, given);
         return (row[place] ?? '').split(pairs).flatMap((pair): Row[] => {
-          // Without a separator of its own a pair is divided as Python's split() does it.
+          // Without `name_val_separator`, split at whitespace like Python's `split()`.
           const [name = '', ...rest] = between ? pair.split(between) : pair.trim().split(/\s+/);
           if (rest.length !== 1 || seen.has(name)) return [];
           seen.add(name);
@@ -194,7 +198,7 @@ function attributeValueSplitter(given: XmlElement): Apply {
   };
 }
 
-function bounded(rows: readonly Row[], split: (row: Row) => Row[]): Row[] {
+function flatMapLimited(rows: readonly Row[], split: (row: Row) => Row[]): Row[] {
   const result: Row[] = [];
   for (const row of rows) {
     result.push(...split(row));
@@ -208,7 +212,7 @@ function addValue(given: XmlElement): Apply {
   const name = given.attributes.name ?? value;
   const index = given.attributes.index === undefined ? undefined : Number(given.attributes.index);
   if (index !== undefined && !Number.isInteger(index)) throw malformed('index is not a whole number', given);
-  return (rows, columns) => rows.toSpliced(index ?? rows.length, 0, made(columns, value, name));
+  return (rows, columns) => rows.toSpliced(index ?? rows.length, 0, createRow(columns, value, name));
 }
 
 function removeValue(given: XmlElement): Apply {
@@ -217,13 +221,13 @@ function removeValue(given: XmlElement): Apply {
   if (value === undefined && ref === undefined && (metaRef === undefined || key === undefined)) {
     throw malformed('<filter type="remove_value"> needs value, ref, or meta_ref and key', given);
   }
-  return (rows, columns, world) => {
+  return (rows, columns, context) => {
     const texts =
       value !== undefined
         ? [value]
         : ref !== undefined
-          ? world.texts(ref, [])
-          : world.metadata(metaRef ?? '', key ?? '');
+          ? context.texts(ref, [])
+          : context.metadata(metaRef ?? '', key ?? '');
     if (texts === undefined) return rows;
     return rows.filter((row) => {
       const field = row[columns.value] ?? '';
@@ -249,11 +253,11 @@ function dataTable(given: XmlElement): Apply {
   const tableColumn = required(given, 'data_table_column');
   const field = fieldOf(given, required(given, 'column'));
   const keep = flag(given.attributes.keep, true);
-  return (rows, columns, world) => {
-    const held = world.table(table);
-    const place = placeIn(held?.columns, tableColumn);
-    if (!held || place === undefined) return rows;
-    const values = new Set(held.rows.map((row) => row[place] ?? ''));
+  return (rows, columns, context) => {
+    const found = context.table(table);
+    const place = placeIn(found?.columns, tableColumn);
+    if (!found || place === undefined) return rows;
+    const values = new Set(found.rows.map((row) => row[place] ?? ''));
     return rows.filter((row) => values.has(field(row, columns)) === keep);
   };
 }

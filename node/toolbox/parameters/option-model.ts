@@ -1,4 +1,4 @@
-/** What the client draws for a parameter of choices: `[label, value, selected]`, or choices within choices. */
+/** Builds the form models of select-like parameters: lists of `[label, value, selected]`, or option trees. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { knownBuilds } from '../data-tables/known-builds.js';
@@ -9,9 +9,9 @@ import { choicesOf, type OptionSource } from './dynamic-options.js';
 import { columnNumbers, groupTags } from './parameter-value.js';
 import { datasetsIn } from './scope.js';
 
-/** Choices offered for one parameter. */
+/** Maximum number of datasets or collections that the form offers for one parameter. */
 export const CHOICES_MAX = 500;
-/** A table of genomes is longer than a history is worth showing. */
+/** Maximum number of select options in a form. Higher than the limit for datasets, because genome tables are long. */
 const OPTIONS_MAX = 10_000;
 
 export function selectModel(parameter: LoadedParameter): JsonObject {
@@ -22,7 +22,7 @@ export function selectModel(parameter: LoadedParameter): JsonObject {
   };
 }
 
-/** Choices with the current value marked; `missing` says why there are none. */
+/** Builds a select's form model with the current value marked. `missing` explains an empty option list. */
 export function selectOptions(
   parameter: LoadedParameter,
   value: JsonValue,
@@ -45,7 +45,7 @@ function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boole
     .map((option): JsonValue => [option.label, option.value, dynamic ? chosen.has(option.value) : option.selected]);
 }
 
-/** The user's own builds and those that this node knows, "?" first; what was chosen is always among them. */
+/** Lists the genome build options: "?", the user's custom builds, the node's builds, and any other selected value. */
 function genomeBuilds(value: JsonValue, { context }: OptionSource): ToolOption[] {
   const builds = new Map([['?', 'unspecified (?)']]);
   for (const { key, name } of context?.ownBuilds?.() ?? []) builds.set(key, `${name} (${key}) [Custom]`);
@@ -65,7 +65,7 @@ export function treeModel(parameter: LoadedParameter): JsonObject {
   };
 }
 
-/** The columns that all datasets of `data_ref` have. */
+/** Builds the form model of a column parameter, offering the columns common to all datasets of `data_ref`. */
 export function columnsModel(parameter: LoadedParameter, value: JsonValue, source: OptionSource): JsonObject {
   const { attributes } = parameter;
   const reference = attributes.data_ref ?? '';

@@ -1,4 +1,4 @@
-/** The choices of a parameter as the wrapper writes them: `<option>`s, nested ones, and `<options>` from elsewhere. */
+/** Parses a parameter's options from the wrapper: static `<option>` lists, option trees and dynamic `<options>`. */
 import type { Remote } from '../../remote/download.js';
 import { malformed, unsupported } from '../errors.js';
 import type { ToolOption, ToolOptionNode } from '../tool.js';
@@ -12,32 +12,32 @@ export interface UrlSource {
   remote: Remote;
   /** JavaScript that turns the response into rows of a label and a value. */
   postprocess: string;
-  /** Set by remote-choices.ts before a form is built or a job is checked, since neither can wait for a server. */
+  /** The fetched rows. remote-choices.ts sets them in advance, because form building and validation are synchronous. */
   loaded?: { rows: string[][]; missing?: string };
 }
 
-/** Where choices come from when they are not written in the wrapper. */
+/** A parsed `<options>` element: the source and filters of options that are computed at run time. */
 export interface DynamicOptions {
   source:
     | { kind: 'table'; table: string }
-    /** A file of `tool-data`, from before there were tables. */
+    /** A file in `tool-data`, as used before Galaxy had data tables. */
     | { kind: 'file'; file: string }
     | { kind: 'dataset'; reference: string }
     | UrlSource
     | { kind: 'filters' };
-  /** As `<column>` says; a table's own columns count besides. */
+  /** Column indexes from `<column>` elements, in addition to the data table's own columns. */
   columns: ReadonlyMap<string, number>;
   separator: string;
-  /** Only lines that begin so. */
+  /** If set, only source lines with this prefix are used. */
   startsWith: string | undefined;
   filters: OptionFilter[];
-  /** The choices that filters add, which are in no line of the source. */
+  /** Values added by `add_value` filters, which do not appear in the source. */
   addedValues?: string[];
-  /** Whether a filter makes several choices of one field. */
+  /** Whether a filter splits one field into several options. */
   splitsValues?: boolean;
-  /** Names of parameters that decide: when one changes, the form is asked again. */
+  /** The parameters that the options depend on. The form is rebuilt when one of them changes. */
   depends: string[];
-  /** `<options>` of a data parameter: what of a dataset must be among the values. */
+  /** For data parameters: the dataset attribute that must match one of the option values. */
   datasetAttribute: string | undefined;
 }
 
@@ -52,7 +52,7 @@ export function optionsOf(child: XmlElement): ToolOption[] {
   });
 }
 
-/** `<options>` of a drill_down: `<option name value>` within each other. */
+/** Parses the nested `<option>` elements of a drill_down parameter. */
 export function optionTreeOf(child: XmlElement): ToolOptionNode[] {
   const parent = element(child, 'options');
   const source = parent && Object.keys(parent.attributes).find((name) => name.startsWith('from_'));
@@ -75,7 +75,7 @@ export function optionTreeOf(child: XmlElement): ToolOptionNode[] {
   return parent ? read(parent, 0) : [];
 }
 
-/** `<options>`; undefined when it holds nothing but `<option>`s, which then are the choices. */
+/** Parses a dynamic `<options>` element. Returns undefined if it only contains static `<option>` elements. */
 export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined {
   const { attributes } = given;
   for (const refused of ['from_parameter', 'meta_file_key', 'transform_lines']) {
@@ -89,7 +89,7 @@ export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined 
   const url = urlSourceOf(given);
   if (!url && !table && !file && !dataset && filters.length === 0) return undefined;
   for (const child of elements(given)) {
-    if (!INSIDE.has(child.name)) throw unsupported(`<${child.name}> in <options>`, child);
+    if (!ALLOWED_CHILDREN.has(child.name)) throw unsupported(`<${child.name}> in <options>`, child);
   }
   const startsWith = attributes.startswith;
   const written = elements(given, 'filter').map((filter) => filter.attributes);
@@ -112,12 +112,12 @@ function urlSourceOf(given: XmlElement): UrlSource | undefined {
   const { from_url: url, request_method: method } = given.attributes;
   if (url === undefined) return undefined;
   const text = (name: string) => textOf(element(given, name)).trim();
-  // The choices are fetched once for all users, so the request cannot name one of them.
+  // The options are fetched once for all users, so the request must not depend on the user.
   if (/\$\{?__user/.test(url + text('request_headers') + text('request_body'))) {
     throw unsupported('<options from_url> that depends on the user', given);
   }
   const written = parseJson(text('request_headers') || '{}');
-  if (!isObject(written)) throw malformed('<request_headers> must hold a JSON object', given);
+  if (!isObject(written)) throw malformed('<request_headers> must contain a JSON object', given);
   const headers = Object.fromEntries(
     Object.entries(written).map(([name, value]) => [name.toLowerCase(), String(value)]),
   );
@@ -136,7 +136,7 @@ function sourceOf(table?: string, file?: string, dataset?: string): DynamicOptio
 }
 
 const KNOWN_SOURCES = new Set(['from_data_table', 'from_dataset', 'from_file', 'from_url']);
-const INSIDE = new Set([
+const ALLOWED_CHILDREN = new Set([
   'column',
   'filter',
   'validator',
@@ -146,7 +146,7 @@ const INSIDE = new Set([
   'postprocess_expression',
 ]);
 
-/** `\t` may be written in words. */
+/** Parses the `separator` attribute. The default, and the two-character escape `\t`, both mean a tab. */
 function separatorOf(written: string | undefined): string {
   if (written === undefined || written === '') return '\t';
   return written === '\\t' ? '\t' : written;

@@ -1,6 +1,6 @@
 /**
- * GET /api/tools/{id}/inputs: a tool's parameters as its author defined them, in Galaxy's words. Unlike the form
- * (parameter-model.ts) they hold nothing of a user's: no datasets, no choices that follow from them.
+ * Builds a tool's parameter definitions for GET /api/tools/{id}/inputs. Unlike the form (parameter-model.ts), they
+ * contain nothing user-specific, such as datasets or options derived from them.
  */
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolOptionNode } from '../tool.js';
@@ -11,7 +11,7 @@ import type { ValidatorModel } from './validator-model.js';
 type TestDefinition = Schemas['ConditionalParameterModel']['test_parameter'];
 type When = Schemas['ConditionalWhen'];
 
-/** What stands within a group, whose type has room for those of CWL too. */
+/** Narrows a group's parameters to Galaxy's own types; the API type also allows CWL parameters. */
 export function within(parameters: Inputs): ParameterDefinition[] {
   return parameters.filter((one): one is ParameterDefinition => one.parameter_type.startsWith('gx_'));
 }
@@ -28,7 +28,8 @@ function definition(parameter: LoadedParameter): ParameterDefinition {
   const [min, max] = [parameter.min ?? null, parameter.max ?? null];
   switch (type) {
     case 'text':
-      // The choices of such a select would come from Python in the wrapper: see parameter-xml.ts.
+      // A select with Python `dynamic_options` is loaded as a text parameter (parameter-xml.ts), but described as a
+      // select.
       if (attributes.type === 'select') return select(parameter, null);
       return {
         ...common,
@@ -41,11 +42,11 @@ function definition(parameter: LoadedParameter): ParameterDefinition {
       };
     case 'integer':
     case 'float': {
-      const held = value === undefined || value === null ? null : Number(value);
+      const initial = value === undefined || value === null ? null : Number(value);
       const ranges = validators(parameter, ['in_range']);
       return type === 'integer'
-        ? { ...common, parameter_type: 'gx_integer', type, value: held, min, max, validators: ranges }
-        : { ...common, parameter_type: 'gx_float', type, value: held, min, max, validators: ranges };
+        ? { ...common, parameter_type: 'gx_integer', type, value: initial, min, max, validators: ranges }
+        : { ...common, parameter_type: 'gx_float', type, value: initial, min, max, validators: ranges };
     }
     case 'boolean':
       return boolean(parameter);
@@ -134,12 +135,12 @@ function commonOf({ name, type, label, help, optional, attributes, dynamic }: Lo
 
 function boolean(parameter: LoadedParameter): Schemas['BooleanParameterModel'] {
   const { attributes, value, optional } = parameter;
-  const said = attributes.checked !== undefined || attributes.value !== undefined;
+  const hasDefault = attributes.checked !== undefined || attributes.value !== undefined;
   return {
     ...commonOf(parameter),
     parameter_type: 'gx_boolean',
     type: 'boolean',
-    value: optional && !said ? null : value === true,
+    value: optional && !hasDefault ? null : value === true,
     truevalue: attributes.truevalue ?? null,
     falsevalue: attributes.falsevalue ?? null,
   };
@@ -157,22 +158,25 @@ function select(parameter: LoadedParameter, choices: Schemas['LabelValue'][] | n
   };
 }
 
-/** What is neither a boolean nor a select decides by its text, so its cases are all that can be chosen. */
+/**
+ * Builds the definition of a conditional's test parameter. Types other than boolean become a select of the possible
+ * cases.
+ */
 function testDefinition({ test, cases = [] }: LoadedParameter): TestDefinition {
-  if (!test) throw new Error('a conditional without a parameter of its own');
+  if (!test) throw new Error('the conditional has no test parameter');
   if (test.type === 'boolean') return boolean(test);
   if (test.type === 'select' && !test.dynamic) return select(test, options(test));
   if (test.type === 'select') return select(test, null);
-  const held = String(test.value ?? '');
+  const initial = String(test.value ?? '');
   return select(
     test,
-    cases.map(({ value }) => ({ label: value, value, selected: value === held })),
+    cases.map(({ value }) => ({ label: value, value, selected: value === initial })),
   );
 }
 
-/** The cases of the wrapper, and one without parameters for each choice that it has no case for. */
+/** Returns a conditional's cases, plus an empty case for each option that has no `<when>`. */
 function whens({ cases = [] }: LoadedParameter, test: TestDefinition): When[] {
-  const standard = test.type === 'boolean' ? (test.value ?? false) : defaultChoice(test);
+  const defaultCase = test.type === 'boolean' ? (test.value ?? false) : defaultChoice(test);
   const found = new Map<boolean | string, When['parameters']>();
   for (const { value, inputs } of cases) {
     const chosen = test.type === 'boolean' ? value === test.truevalue || flag(value, false) : value;
@@ -183,7 +187,7 @@ function whens({ cases = [] }: LoadedParameter, test: TestDefinition): When[] {
   return [...found].map(([discriminator, parameters]) => ({
     discriminator,
     parameters,
-    is_default_when: discriminator === standard,
+    is_default_when: discriminator === defaultCase,
   }));
 }
 

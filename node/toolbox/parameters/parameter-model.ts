@@ -1,6 +1,6 @@
 /**
- * A parameter as Galaxy's client and BioBlend read it (`model_class`, `value`, `options`, …). Used by the form, which
- * has a history to choose from, and by the description, which has none.
+ * Builds parameter models (`model_class`, `value`, `options`, …) for Galaxy's client and BioBlend. Used for the tool
+ * form, which offers a history's datasets, and for the tool description, which does not.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
@@ -41,27 +41,27 @@ const MODEL_CLASSES: Record<LoadedParameter['type'], string> = {
 
 export interface ModelDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
-  /** What datasets may be converted to; absent: they are offered as they are. */
+  /** Finds implicit conversions. If absent, only directly compatible datasets are offered. */
   converterFor?: FindConverter;
-  /** Absent for a description: no history, so nothing to choose. */
+  /** The history to offer datasets from. Absent when building a tool description. */
   context?: ToolContext;
 }
 
-/** What the client posts back: `queries_0|input2` → value. */
+/** Form values by flat parameter path (`queries_0|input2`), as the client posts them. */
 export type StateInputs = Record<string, JsonValue>;
 
 export class ParameterModels {
-  /** `path` → sentence, for what the user has filled in wrongly. */
+  /** Error messages for invalid user input, by parameter path. */
   readonly errors: Record<string, string> = {};
   private choices: ToolDataset[] | undefined;
   private collections: readonly ToolCollection[] | undefined;
   private readonly scope = new Scope();
-  private decisive: ReadonlySet<string> | undefined;
+  private referencedNames: ReadonlySet<string> | undefined;
 
   constructor(private readonly deps: ModelDeps) {}
 
   group(parameters: readonly LoadedParameter[], given: Given, prefix = ''): JsonObject[] {
-    this.decisive ??= namesAsked(parameters);
+    this.referencedNames ??= findReferencedNames(parameters);
     const state: JsonObject = {};
     this.scope.enter(state, (name) => lookUp(given, name));
     const models = parameters.map((parameter) => this.one(parameter, given, prefix, state));
@@ -91,8 +91,8 @@ export class ParameterModels {
       case 'repeat':
         return { ...base, ...this.repeat(parameter, given, path) };
       default: {
-        const said = lookUp(given, name);
-        const { state, model } = this.simple(parameter, said, path);
+        const submitted = lookUp(given, name);
+        const { state, model } = this.simple(parameter, submitted, path);
         group[name] = state;
         return { ...base, ...model };
       }
@@ -109,7 +109,7 @@ export class ParameterModels {
     const models = cases.map(({ value, inputs }, index) => ({
       model_class: 'ConditionalWhen',
       value,
-      // Only the chosen case holds what the user said, and only its mistakes count.
+      // Only the active case receives the user's values and reports errors.
       inputs: index === current ? this.group(inputs, given, `${path}|`) : this.blank(inputs, `${path}|`),
     }));
     this.scope.leave();
@@ -128,7 +128,7 @@ export class ParameterModels {
     };
   }
 
-  /** Parameters as nobody has filled them in: what is wrong with their defaults is not the user's mistake. */
+  /** Builds parameter models with default values, discarding errors: the user did not enter those values. */
   private blank(parameters: readonly LoadedParameter[], prefix: string): JsonObject[] {
     const before = { ...this.errors };
     const models = this.group(parameters, givenOf({}), prefix);
@@ -139,7 +139,7 @@ export class ParameterModels {
 
   private simple(
     parameter: LoadedParameter,
-    said: JsonValue | undefined,
+    submitted: JsonValue | undefined,
     path: string,
   ): { state: JsonValue; model: JsonObject } {
     const source = optionSource(this.deps.context, this.scope);
@@ -148,27 +148,32 @@ export class ParameterModels {
       label: parameter.label,
       help_format: 'html',
       refresh_on_change:
-        flag(parameter.attributes.refresh_on_change, false) || (this.decisive?.has(parameter.name) ?? false),
+        flag(parameter.attributes.refresh_on_change, false) || (this.referencedNames?.has(parameter.name) ?? false),
       optional: parameter.optional,
       hidden: ['hidden', 'hidden_data', 'baseurl'].includes(parameter.type),
-      is_dynamic: parameter.dynamic !== undefined || ASKING.has(parameter.type),
+      is_dynamic: parameter.dynamic !== undefined || DEPENDENT_TYPES.has(parameter.type),
     };
     if (parameter.type === 'data' || parameter.type === 'hidden_data' || parameter.type === 'data_collection') {
-      return this.data(parameter, said, path, common, source);
+      return this.data(parameter, submitted, path, common, source);
     }
-    const checked = said === undefined ? undefined : checkValue(parameter, said, source);
+    const checked = submitted === undefined ? undefined : checkValue(parameter, submitted, source);
     if (checked && 'wrong' in checked) this.errors[path] = checked.wrong;
     const fallback = defaultValue(parameter, source) ?? null;
-    const value = checked && 'value' in checked ? checked.value : checked ? (said ?? null) : fallback;
-    const shown = this.typed(parameter, value, path, source);
-    const held = shown.value ?? value;
-    const text_value = textValue(held, shown.options);
+    const value = checked && 'value' in checked ? checked.value : checked ? (submitted ?? null) : fallback;
+    const shown = this.typeSpecificFields(parameter, value, path, source);
+    const effective = shown.value ?? value;
+    const text_value = textValue(effective, shown.options);
     const values = { value: formValue(parameter, value), default_value: formValue(parameter, fallback), text_value };
-    return { state: held, model: { ...common, ...values, ...shown } };
+    return { state: effective, model: { ...common, ...values, ...shown } };
   }
 
-  /** What only this type shows. */
-  private typed(parameter: LoadedParameter, value: JsonValue, path: string, source: OptionSource): JsonObject {
+  /** Returns the model fields that are specific to the parameter's type. */
+  private typeSpecificFields(
+    parameter: LoadedParameter,
+    value: JsonValue,
+    path: string,
+    source: OptionSource,
+  ): JsonObject {
     switch (parameter.type) {
       case 'integer':
       case 'float':
@@ -203,7 +208,7 @@ export class ParameterModels {
 
   private data(
     parameter: LoadedParameter,
-    said: JsonValue | undefined,
+    submitted: JsonValue | undefined,
     path: string,
     common: JsonObject,
     source: OptionSource,
@@ -212,15 +217,15 @@ export class ParameterModels {
     const isCollection = parameter.type === 'data_collection';
     const { datatypes, context, converterFor = NO_CONVERTERS } = this.deps;
     const fitting = { datatypes, converterFor };
-    // A form without such a parameter does not ask what is in the history.
+    // List the history lazily, so that forms without data parameters do not read it.
     this.choices ??= (context?.choices() ?? []).filter(({ content }) => content?.state !== 'error');
     this.collections ??= context?.collections?.() ?? [];
     const datasets = isCollection ? [] : fittingDatasets(parameter, this.choices, fitting, source);
     const collections = fittingCollections(parameter, this.collections, fitting);
     const offered = collections.map(({ collection, mapOver }) => collectionChoice(collection, mapOver));
     const [first] = isCollection ? [offered.find((one) => one.map_over_type === null) ?? offered[0]] : datasets;
-    const values = this.chosen(parameter, said, path) ?? (parameter.optional || !first ? [] : [first]);
-    const batch = batchKeys(said);
+    const values = this.chosen(parameter, submitted, path) ?? (parameter.optional || !first ? [] : [first]);
+    const batch = batchKeys(submitted);
     const value: JsonValue = values.length > 0 ? { ...batch, values } : null;
     return {
       state: value,
@@ -241,10 +246,10 @@ export class ParameterModels {
     };
   }
 
-  /** What the user has chosen, in the client's words; undefined when nothing was said. */
-  private chosen(parameter: LoadedParameter, said: JsonValue | undefined, path: string): JsonObject[] | undefined {
-    if (said === undefined) return undefined;
-    const read = readReferences(said);
+  /** Returns the user's selected datasets and collections as form options, or undefined if there is no selection. */
+  private chosen(parameter: LoadedParameter, submitted: JsonValue | undefined, path: string): JsonObject[] | undefined {
+    if (submitted === undefined) return undefined;
+    const read = readReferences(submitted);
     if ('wrong' in read) {
       this.errors[path] = read.wrong;
       return undefined;
@@ -264,18 +269,18 @@ export class ParameterModels {
       return datasetChoice(dataset);
     }
     const { src, id, mapOver = null } = reference;
-    if (src === 'hda' || !context) return this.gone(path);
+    if (src === 'hda' || !context) return this.reportMissing(path);
     const element = src === 'dce' ? context.element?.(id) : undefined;
     if (element && 'dataset' in element) {
       return { ...datasetChoice(element.dataset), id, name: element.identifier, src, map_over_type: mapOver };
     }
     const collection = collectionOf(reference, context);
-    if (!collection) return this.gone(path);
+    if (!collection) return this.reportMissing(path);
     return { ...collectionChoice({ ...collection, id }, mapOver, src), keep: true };
   }
 
-  private gone(path: string): undefined {
-    this.errors[path] = 'What was chosen is not here any more.';
+  private reportMissing(path: string): undefined {
+    this.errors[path] = 'The selected dataset or collection is no longer available.';
     return undefined;
   }
 
@@ -288,11 +293,11 @@ export class ParameterModels {
   }
 }
 
-/** Their choices follow from other parameters. */
-const ASKING: ReadonlySet<string> = new Set(['data_column', 'group_tag']);
+/** Parameter types whose options depend on other parameters. */
+const DEPENDENT_TYPES: ReadonlySet<string> = new Set(['data_column', 'group_tag']);
 
-/** Names of the parameters that others ask: when they change, the form has to be made again. */
-function namesAsked(parameters: readonly LoadedParameter[]): Set<string> {
+/** Returns the names of the parameters that others depend on. Changing one of them rebuilds the form. */
+function findReferencedNames(parameters: readonly LoadedParameter[]): Set<string> {
   const names = new Set<string>();
   const note = (reference: string | undefined) => {
     const name = reference?.split('|').at(-1);
@@ -302,28 +307,28 @@ function namesAsked(parameters: readonly LoadedParameter[]): Set<string> {
     note(attributes.data_ref);
     for (const reference of dynamic?.depends ?? []) note(reference);
     const inner = [...inputs, ...(test ? [test] : []), ...cases.flatMap((one) => one.inputs)];
-    for (const name of namesAsked(inner)) names.add(name);
+    for (const name of findReferencedNames(inner)) names.add(name);
   }
   return names;
 }
 
-/** That a value is to be run over one by one stays with it. */
-function batchKeys(said: JsonValue | undefined): JsonObject {
-  if (!isObject(said) || said.batch !== true) return {};
-  return { batch: true, product: said.product === true };
+/** Returns the batch flags of a submitted value, so that the rebuilt form stays in batch mode. */
+function batchKeys(submitted: JsonValue | undefined): JsonObject {
+  if (!isObject(submitted) || submitted.batch !== true) return {};
+  return { batch: true, product: submitted.product === true };
 }
 
 function dceAmong(values: readonly JsonObject[]): JsonObject[] {
   return values.filter(({ src }) => src === 'dce');
 }
 
-/** The client keeps numbers in its text fields as text. */
+/** Converts a value for the form: the client expects numbers as strings. */
 function formValue(parameter: LoadedParameter, value: JsonValue): JsonValue {
   if (parameter.type === 'integer' || parameter.type === 'float') return value === null ? '' : String(value);
   return value;
 }
 
-/** What the form for running a workflow shows of a parameter that is not open for changes. */
+/** Formats the read-only text that the workflow run form shows for a parameter. */
 function textValue(value: JsonValue, options: JsonValue | undefined): string {
   if (value === null) return 'Not available.';
   if (Array.isArray(value)) return value.map((one) => textValue(one, options)).join(', ');
@@ -333,7 +338,7 @@ function textValue(value: JsonValue, options: JsonValue | undefined): string {
   return String(Array.isArray(chosen) ? chosen[0] : value);
 }
 
-/** `queries_0|input2` → value, of a whole form. */
+/** Flattens a form's values into a map by parameter path (`queries_0|input2`). */
 export function stateInputs(models: readonly JsonObject[]): StateInputs {
   const state: StateInputs = {};
   nestedState(models, (model, path) => {
@@ -344,8 +349,8 @@ export function stateInputs(models: readonly JsonObject[]): StateInputs {
 }
 
 /**
- * The state of a form, nested as a tool's parameters are: of conditionals the chosen case alone. `valueFor` says each
- * parameter's value, by its model and its path.
+ * Builds the nested tool state of a form, with only the active case of each conditional. `valueFor` supplies each
+ * parameter's value.
  */
 export function nestedState(
   models: readonly JsonObject[],
@@ -378,10 +383,10 @@ export function nestedState(
 }
 
 function currentCase(model: JsonObject, test: JsonObject): number {
-  const said = test.value;
-  const texts = [String(said ?? '')];
-  if (said === true) texts.push(String(test.truevalue ?? ''));
-  if (said === false) texts.push(String(test.falsevalue ?? ''));
+  const submitted = test.value;
+  const texts = [String(submitted ?? '')];
+  if (submitted === true) texts.push(String(test.truevalue ?? ''));
+  if (submitted === false) texts.push(String(test.falsevalue ?? ''));
   return listOf(model.cases).findIndex((one) => isObject(one) && texts.includes(String(one.value)));
 }
 

@@ -1,4 +1,7 @@
-/** How datasets and collections are named in each kind of schema (parameter-schema.ts), and what the kinds share. */
+/**
+ * JSON schemas of dataset and collection references, and shared definitions, for each schema kind
+ * (parameter-schema.ts).
+ */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './definition-types.js';
 
@@ -6,11 +9,16 @@ const text: JsonObject = { type: 'string' };
 const maybeText: JsonObject = { type: ['string', 'null'] };
 const texts: JsonObject = { type: ['array', 'null'], items: text };
 const ref = (name: string): JsonObject => ({ $ref: `#/$defs/${name}` });
-/** The client's editor of tools reads what a job sees as an OpenAPI document. */
+/**
+ * Creates an OpenAPI-style reference, because the client's tool editor reads the runtime schema as an OpenAPI document.
+ */
 const runtimeRef = (name: string): JsonObject => ({ $ref: `#/components/schemas/${name}` });
 const listOf = (items: JsonObject): JsonObject => ({ type: 'array', items });
 
-/** Others than the required may stand there too: clients add `hid`, `name` and the like, and the node reads past them. */
+/**
+ * Creates an object schema. Extra properties are allowed by default: clients add `hid`, `name` and others, which are
+ * ignored.
+ */
 function object(properties: JsonObject, required: readonly string[], others = true): JsonObject {
   return { type: 'object', properties, required: [...required], additionalProperties: others };
 }
@@ -65,7 +73,7 @@ const runtimeFile: JsonObject = {
 };
 const elements = { anyOf: [runtimeRef('File'), runtimeRef('Collection')] };
 
-/** What the schemas of a kind refer to. */
+/** The shared definitions that `$ref` points to, for each schema kind. */
 export const SHARED: Record<SchemaKind, JsonObject> = {
   request: requests,
   landing_request: {
@@ -121,9 +129,9 @@ export function dataReference(parameter: DataDefinition, kind: SchemaKind): Json
 export type SchemaKind =
   /** The inputs of POST /api/jobs. */
   | 'request'
-  /** The same, filled in part: somebody else completes it in a form. */
+  /** Partial job inputs, which the user completes in the tool form. */
   | 'landing_request'
   /** Inputs of a `<test>`. */
   | 'test_case_xml'
-  /** `inputs` as the JavaScript of a user's tool sees it: everything is there. */
+  /** The complete `inputs` object that the JavaScript of a user-defined tool receives. */
   | 'job_runtime';

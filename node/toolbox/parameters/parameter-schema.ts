@@ -1,15 +1,15 @@
 /**
- * JSON schemas of what a tool takes: programs outside check requests and draw forms by them. One tree of definitions, and
- * four ways to fill it (`SchemaKind`).
+ * Generates JSON schemas of tool inputs, which external clients use to validate requests and build forms. One tree of
+ * definitions yields four kinds of schema (`SchemaKind`).
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './definition-types.js';
 import { defaultChoice, within } from './parameter-definitions.js';
 import { dataReference, rulesReference, type SchemaKind, SHARED } from './parameter-schema-data.js';
 
-type Of<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
+type DefinitionOfType<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
 
-/** What the editor of users' tools completes `inputs.` with: an OpenAPI document with one schema that matters. */
+/** Builds the OpenAPI document that the user tool editor uses to autocomplete `inputs.`. */
 export function runtimeModel(parameters: readonly ParameterDefinition[]): JsonObject {
   const kind = 'job_runtime';
   return {
@@ -55,7 +55,7 @@ function property(parameter: ParameterDefinition, kind: SchemaKind): JsonObject 
   };
 }
 
-/** Whether a request without it is refused. */
+/** Whether a request must provide the parameter. */
 function isRequired(parameter: ParameterDefinition, kind: SchemaKind): boolean {
   if (kind === 'job_runtime') return true;
   if (kind === 'landing_request') return false;
@@ -93,7 +93,7 @@ function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObje
   switch (parameter.type) {
     case 'text':
     case 'hidden':
-      // An expression sees a text that is not there as an empty one.
+      // Expressions see a missing text value as an empty string, never as null.
       return kind === 'job_runtime' ? { type: 'string' } : textSchema(parameter);
     case 'integer':
     case 'float':
@@ -103,14 +103,18 @@ function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObje
     case 'color':
       return orNull({ type: 'string', format: 'color' }, parameter);
     case 'select':
-      return several(choice(parameter.options?.map(({ value }) => value)), parameter, kind);
+      return allowMultiple(choice(parameter.options?.map(({ value }) => value)), parameter, kind);
     case 'drill_down':
-      return several(choice(parameter.options ? leaves(parameter, parameter.options) : undefined), parameter, kind);
+      return allowMultiple(
+        choice(parameter.options ? leaves(parameter, parameter.options) : undefined),
+        parameter,
+        kind,
+      );
     case 'data_column':
-      return several({ type: 'integer', minimum: 1 }, parameter, kind);
+      return allowMultiple({ type: 'integer', minimum: 1 }, parameter, kind);
     case 'genomebuild':
     case 'group_tag':
-      return several({ type: 'string' }, parameter, kind);
+      return allowMultiple({ type: 'string' }, parameter, kind);
     case 'baseurl':
     case 'directory':
       return { type: 'string', format: 'uri' };
@@ -128,14 +132,16 @@ function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObje
   }
 }
 
-/** One form for each case; and without a word about the case, the one that the tool begins with. */
-function conditional({ test_parameter: test, whens }: Of<'conditional'>, kind: SchemaKind): JsonObject {
+/**
+ * Builds a conditional's schema: one alternative per case, plus the default case for when the test value is omitted.
+ */
+function conditional({ test_parameter: test, whens }: DefinitionOfType<'conditional'>, kind: SchemaKind): JsonObject {
   const { title, description } = property(test, kind);
-  const said = { ...(title ? { title } : {}), ...(description ? { description } : {}) } as JsonObject;
+  const labels = { ...(title ? { title } : {}), ...(description ? { description } : {}) } as JsonObject;
   const cases = whens.map(
     ({ discriminator, parameters }): JsonObject => ({
       title: `When ${test.name} = ${discriminator}`,
-      ...group(within(parameters), kind, { [test.name]: { ...said, const: discriminator } }),
+      ...group(within(parameters), kind, { [test.name]: { ...labels, const: discriminator } }),
     }),
   );
   const standard = kind === 'job_runtime' ? undefined : whens.find(({ is_default_when }) => is_default_when);
@@ -145,7 +151,7 @@ function conditional({ test_parameter: test, whens }: Of<'conditional'>, kind: S
   return { oneOf: [...cases, ...absent] };
 }
 
-function textSchema(parameter: Of<'text'> | Of<'hidden'>): JsonObject {
+function textSchema(parameter: DefinitionOfType<'text'> | DefinitionOfType<'hidden'>): JsonObject {
   const rules: JsonObject = { type: 'string' };
   for (const validator of parameter.validators) {
     if (validator.negate) continue;
@@ -156,11 +162,14 @@ function textSchema(parameter: Of<'text'> | Of<'hidden'>): JsonObject {
     else if (validator.type === 'regex') Object.assign(rules, patternOf(validator.expression));
   }
   if (!parameter.optional) return rules;
-  // Nothing is said in two ways, and no rule is asked about it.
+  // An optional text may be '' or null; validators apply to neither.
   return { anyOf: [rules, { const: '' }, { type: 'null' }] };
 }
 
-/** Python matches from the start of a text. What only Python understands is left to the node. */
+/**
+ * Converts a Python regex to a schema pattern, anchored like `re.match`. Python-only syntax is checked by the node
+ * alone.
+ */
 function patternOf(expression: string): { pattern?: string } {
   const pattern = `^(?:${expression})`;
   try {
@@ -171,7 +180,7 @@ function patternOf(expression: string): { pattern?: string } {
   }
 }
 
-function range({ min, max, validators }: Of<'integer'> | Of<'float'>): JsonObject {
+function range({ min, max, validators }: DefinitionOfType<'integer'> | DefinitionOfType<'float'>): JsonObject {
   const rules: JsonObject = { ...(min == null ? {} : { minimum: min }), ...(max == null ? {} : { maximum: max }) };
   for (const validator of validators) {
     if (validator.negate) continue;
@@ -181,23 +190,27 @@ function range({ min, max, validators }: Of<'integer'> | Of<'float'>): JsonObjec
   return rules;
 }
 
-function instances({ min, max }: Of<'repeat'>, kind: SchemaKind): JsonObject {
+function instances({ min, max }: DefinitionOfType<'repeat'>, kind: SchemaKind): JsonObject {
   return {
     ...(min == null || kind === 'landing_request' ? {} : { minItems: min }),
     ...(max == null ? {} : { maxItems: max }),
   };
 }
 
-/** Without a list, the choices follow from tables or datasets. */
+/** Returns an enum schema for static options, or a plain string schema for dynamic ones. */
 function choice(values: readonly string[] | undefined): JsonObject {
   return values && values.length > 0 ? { enum: [...new Set(values)] } : { type: 'string' };
 }
 
-function several(one: JsonObject, parameter: { multiple: boolean; optional: boolean }, kind: SchemaKind): JsonObject {
+function allowMultiple(
+  one: JsonObject,
+  parameter: { multiple: boolean; optional: boolean },
+  kind: SchemaKind,
+): JsonObject {
   if (!parameter.multiple) return orNull(one, parameter);
   const list: JsonObject = { type: 'array', items: one };
   if (kind === 'job_runtime') return list;
-  // In XML they stand in one text, with commas between.
+  // XML test cases give multiple values as one comma-separated string.
   const forms = kind === 'test_case_xml' ? [list, { type: 'string' }] : [list];
   return { anyOf: [...forms, { type: 'null' }] };
 }
@@ -206,10 +219,13 @@ function orNull(schema: JsonObject, { optional }: { optional: boolean }): JsonOb
   return optional ? { anyOf: [schema, { type: 'null' }] } : schema;
 }
 
-type Branches = NonNullable<Of<'drill_down'>['options']>;
+type Branches = NonNullable<DefinitionOfType<'drill_down'>['options']>;
 
-/** Where a branch stands for all below it, one value can only be a leaf. */
-function leaves(parameter: Pick<Of<'drill_down'>, 'multiple' | 'hierarchy'>, branches: Branches): string[] {
+/** Lists the selectable drill_down values. A single-value parameter with `hierarchy="recurse"` only accepts leaves. */
+function leaves(
+  parameter: Pick<DefinitionOfType<'drill_down'>, 'multiple' | 'hierarchy'>,
+  branches: Branches,
+): string[] {
   const { multiple, hierarchy } = parameter;
   return branches.flatMap(({ value, options }) => [
     ...(options.length === 0 || multiple || hierarchy === 'exact' ? [value] : []),

@@ -1,4 +1,4 @@
-/** One plain (not data) parameter: what a request said → what the state holds, or a sentence that says what is wrong. */
+/** Validates and normalises the submitted value of a non-data parameter, returning the value or an error message. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
@@ -15,15 +15,15 @@ export type Checked = { value: JsonValue } | { wrong: string };
 const TEXT_CHARS_MAX = 32_768;
 const CHOICES_SHOWN_MAX = 10;
 const CHOICES_MAX = 20_000;
-/** Columns offered. */
+/** Maximum number of columns offered for a column parameter. */
 const COLUMNS_MAX = 500;
 const TRUE = new Set(['true', 'yes', 'on', '1']);
 const FALSE = new Set(['false', 'no', 'off', '0', '', 'none']);
 
-/** For who knows of no history and no tables. */
+/** An option source for callers that have no history and no data tables. */
 export const NO_SOURCE: OptionSource = { context: undefined, scope: NO_SCOPE };
 
-/** What a parameter holds when nothing is said; undefined when something must be. */
+/** Returns a parameter's default value, or undefined if the user must provide one. */
 export function defaultValue(parameter: LoadedParameter, source: OptionSource = NO_SOURCE): JsonValue | undefined {
   switch (parameter.type) {
     case 'select':
@@ -52,7 +52,7 @@ export function defaultValue(parameter: LoadedParameter, source: OptionSource = 
   }
 }
 
-/** As in Galaxy: of the dataset that the parameter speaks of, the first that may be chosen. */
+/** Returns the default column as Galaxy does: the first selectable column of the `data_ref` dataset. */
 function firstColumn({ attributes }: LoadedParameter, { scope, context }: OptionSource): string {
   const [dataset] = datasetsIn(scope.find(attributes.data_ref ?? ''), context);
   const isNumerical = flag(attributes.numerical, false);
@@ -78,12 +78,12 @@ function defaultChoice(parameter: LoadedParameter, options: readonly ToolOption[
   return selected.at(-1) ?? (parameter.optional ? null : options[0]?.value);
 }
 
-/** Every choice of a drill_down, parents before their children. */
+/** Flattens a drill_down option tree, with parents before their children. */
 export function flatTree(tree: readonly ToolOptionNode[]): ToolOption[] {
   return tree.flatMap(({ children, ...option }) => [option, ...flatTree(children)]);
 }
 
-/** `group:` tags of the datasets that the parameter speaks of. */
+/** Returns the `group:` tags of the parameter's `data_ref` datasets as options. */
 export function groupTags(parameter: LoadedParameter, { context, scope }: OptionSource): ToolOption[] {
   const datasets = datasetsIn(scope.find(parameter.attributes.data_ref ?? ''), context);
   const names = datasets.flatMap(({ record }) =>
@@ -92,7 +92,7 @@ export function groupTags(parameter: LoadedParameter, { context, scope }: Option
   return [...new Set(names)].sort().map((name) => ({ value: name, label: name, selected: false }));
 }
 
-/** Type and validators. `raw` undefined: the default. */
+/** Checks a value against the parameter's type and validators. If `raw` is undefined, the default is used. */
 export function checkValue(
   parameter: LoadedParameter,
   raw: JsonValue | undefined,
@@ -102,7 +102,7 @@ export function checkValue(
   if (given === undefined) return { wrong: missingValue(parameter, source) };
   const typed = checkType(parameter, given, source);
   if ('wrong' in typed) return typed;
-  const wrong = refused(parameter, typed.value, source);
+  const wrong = runValidators(parameter, typed.value, source);
   return wrong === undefined ? typed : { wrong };
 }
 
@@ -111,10 +111,14 @@ function missingValue(parameter: LoadedParameter, source: OptionSource): string 
   return `“${parameter.label || parameter.name}” needs a value.${missing ? ` ${missing}` : ''}`;
 }
 
-/** What the first validator says that refuses the value, or one of several. */
-function refused(parameter: LoadedParameter, value: JsonValue, { context, scope }: OptionSource): string | undefined {
-  // Galaxy asks them of a choice that may be none as well: that is what no_options is for.
-  if ((value === null || value === '') && parameter.optional && !CHOSEN.has(parameter.type)) return undefined;
+/** Runs the parameter's validators on the value, or on each value of a list, and returns the first error message. */
+function runValidators(
+  parameter: LoadedParameter,
+  value: JsonValue,
+  { context, scope }: OptionSource,
+): string | undefined {
+  // Empty optional values skip validation, except for selects: as in Galaxy, `no_options` must see those.
+  if ((value === null || value === '') && parameter.optional && !SELECT_TYPES.has(parameter.type)) return undefined;
   const values = Array.isArray(value) && value.length > 0 ? value : [Array.isArray(value) ? null : value];
   for (const validate of parameter.validators) {
     for (const one of values) {
@@ -125,7 +129,7 @@ function refused(parameter: LoadedParameter, value: JsonValue, { context, scope 
   return undefined;
 }
 
-const CHOSEN: ReadonlySet<string> = new Set(['select', 'drill_down', 'group_tag']);
+const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'drill_down', 'group_tag']);
 
 function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionSource): Checked {
   switch (parameter.type) {
@@ -167,21 +171,23 @@ function checkBuild(parameter: LoadedParameter, given: JsonValue): Checked {
   const wrong = values.find((one) => !isBuild(one));
   if (wrong !== undefined) return { wrong: `${shown(wrong)} is not a genome build.` };
   if (parameter.multiple) return { value: values };
-  return values.length === 1 ? { value: values[0] ?? null } : { wrong: 'This takes one genome build.' };
+  return values.length === 1 ? { value: values[0] ?? null } : { wrong: 'Select exactly one genome build.' };
 }
 
-/** What the rules say is looked at by who applies them. */
+/** Checks only that the rules are an object. Their contents are validated when they are applied. */
 function checkRules(given: JsonValue): Checked {
   const rules = typeof given === 'string' ? parseJson(given) : given;
-  return isObject(rules) ? { value: rules } : { wrong: 'Rules are an object with "rules" and "mapping".' };
+  return isObject(rules)
+    ? { value: rules }
+    : { wrong: 'The rules must be an object with the keys "rules" and "mapping".' };
 }
 
 function checkText(parameter: LoadedParameter, given: JsonValue): Checked {
   if (given === null) return { value: parameter.optional ? null : '' };
-  if (typeof given === 'object') return { wrong: 'A text is needed here.' };
+  if (typeof given === 'object') return { wrong: 'The value must be text.' };
   const text = String(given);
   if (text.length > TEXT_CHARS_MAX) return { wrong: `The text is longer than ${TEXT_CHARS_MAX} characters.` };
-  if (text.includes('\u0000')) return { wrong: 'The text holds a NUL character.' };
+  if (text.includes('\u0000')) return { wrong: 'The text contains a NUL character.' };
   return { value: text };
 }
 
@@ -190,12 +196,12 @@ function checkNumber(parameter: LoadedParameter, given: JsonValue): Checked {
   const text = typeof given === 'number' ? String(given) : typeof given === 'string' ? given.trim() : given;
   if (text === null || text === '') {
     if (parameter.optional) return { value: null };
-    return { wrong: `A ${whole ? 'whole ' : ''}number is needed here.` };
+    return { wrong: `Enter a ${whole ? 'whole ' : ''}number.` };
   }
   const isNumber = typeof text === 'string' && (!whole || /^[+-]?\d+(?:\.0*)?$/.test(text));
   const number = isNumber ? pythonFloat(text) : Number.NaN;
   if (Number.isNaN(number) || (whole && !Number.isSafeInteger(number))) {
-    return { wrong: `A ${whole ? 'whole ' : ''}number is needed here; ${shown(given)} is not one.` };
+    return { wrong: `${shown(given)} is not a ${whole ? 'whole ' : ''}number.` };
   }
   const { min, max } = parameter;
   if (min !== undefined && number < min) return { wrong: `The value must be at least ${min}; it is ${number}.` };
@@ -212,59 +218,66 @@ function checkBoolean(parameter: LoadedParameter, given: JsonValue): Checked {
     if (TRUE.has(text.toLowerCase())) return { value: true };
     if (text === falsevalue || FALSE.has(text.toLowerCase())) return { value: false };
   }
-  return { wrong: `true or false is needed here; ${shown(given)} is neither.` };
+  return { wrong: `The value must be true or false, not ${shown(given)}.` };
 }
 
 function checkSelect(parameter: LoadedParameter, given: JsonValue, source: OptionSource): Checked {
   const { options, known, missing } = choicesOf(parameter, source);
   const checked = checkChoice(parameter, given, options);
   if (!('wrong' in checked)) return checked;
-  // Its choices are in a dataset that cannot be read yet: the tool will say whether the value is right.
-  if (!known && given !== null && given !== '') return unjudged(parameter, given);
+  // The options come from a dataset that cannot be read yet, so accept the value without checking it against them.
+  if (!known && given !== null && given !== '') return acceptUnverifiedChoice(parameter, given);
   return missing === undefined ? checked : { wrong: `${checked.wrong} ${missing}` };
 }
 
-function unjudged(parameter: LoadedParameter, given: JsonValue): Checked {
+function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): Checked {
   const values = Array.isArray(given) ? given : parameter.multiple ? String(given).split(',') : [given];
-  if (values.length > CHOICES_MAX) return { wrong: `More than ${CHOICES_MAX} choices.` };
+  if (values.length > CHOICES_MAX) return { wrong: `Select at most ${CHOICES_MAX} options.` };
   for (const value of values) {
-    if (typeof value === 'object') return { wrong: 'This takes its choices as texts.' };
+    if (typeof value === 'object') return { wrong: 'Each selected option must be a text value.' };
     const checked = checkText(parameter, value);
     if ('wrong' in checked) return checked;
   }
   if (parameter.multiple) return { value: values.map(String) };
-  return values.length === 1 ? { value: String(values[0]) } : { wrong: 'This takes one of its choices.' };
+  return values.length === 1 ? { value: String(values[0]) } : { wrong: 'Select exactly one option.' };
 }
 
 function checkChoice(parameter: LoadedParameter, given: JsonValue, options: readonly ToolOption[]): Checked {
   const values = new Set(options.map(({ value }) => value));
-  // Older requests may say what is shown instead of what is meant.
-  const legal = (said: JsonValue) =>
-    values.has(String(said)) ? String(said) : options.find(({ label }) => label === said)?.value;
+  // Older requests may send an option's label instead of its value.
+  const resolveOption = (submitted: JsonValue) =>
+    values.has(String(submitted)) ? String(submitted) : options.find(({ label }) => label === submitted)?.value;
   const wrong = (value: JsonValue) => {
-    const names = options.slice(0, CHOICES_SHOWN_MAX).map(({ value: name }) => name);
+    const names = options.slice(0, CHOICES_SHOWN_MAX).map(({ label }) => shown(label));
     const more = options.length > CHOICES_SHOWN_MAX ? ', …' : '';
-    return { wrong: `${shown(value)} is not among the choices: ${names.join(', ')}${more}.` };
+    return {
+      wrong: `${shown(value)} is not a valid option.${names.length > 0 ? ` Choose from: ${names.join(', ')}${more}.` : ''}`,
+    };
   };
-  const isNothing = (said: JsonValue) =>
-    said === null || ((said === '' || (said === 'None' && parameter.optional)) && !values.has(said));
+  const isEmpty = (submitted: JsonValue) =>
+    submitted === null ||
+    ((submitted === '' || (submitted === 'None' && parameter.optional)) && !values.has(submitted));
   if (!parameter.multiple) {
     const value = Array.isArray(given) && given.length <= 1 ? (given[0] ?? null) : given;
-    if (isNothing(value)) return parameter.optional ? { value: null } : { wrong: 'Choose one of the options.' };
-    if (typeof value === 'object') return { wrong: 'This takes one of its choices.' };
-    const meant = legal(value);
-    return meant === undefined ? wrong(value) : { value: meant };
+    if (isEmpty(value)) return parameter.optional ? { value: null } : { wrong: 'Choose one of the options.' };
+    if (typeof value === 'object') return { wrong: 'Select exactly one option.' };
+    const resolved = resolveOption(value);
+    return resolved === undefined ? wrong(value) : { value: resolved };
   }
-  if (isNothing(given)) return parameter.optional ? { value: null } : chooseSome();
-  const said = Array.isArray(given) ? given : legal(given) !== undefined ? [given] : String(given).split(',');
-  if (said.length === 0) return parameter.optional ? { value: null } : chooseSome();
-  const meant: string[] = [];
-  for (const value of said) {
-    const one = value === null || typeof value === 'object' ? undefined : legal(value);
+  if (isEmpty(given)) return parameter.optional ? { value: null } : chooseSome();
+  const submitted = Array.isArray(given)
+    ? given
+    : resolveOption(given) !== undefined
+      ? [given]
+      : String(given).split(',');
+  if (submitted.length === 0) return parameter.optional ? { value: null } : chooseSome();
+  const resolved: string[] = [];
+  for (const value of submitted) {
+    const one = value === null || typeof value === 'object' ? undefined : resolveOption(value);
     if (one === undefined) return wrong(value);
-    meant.push(one);
+    resolved.push(one);
   }
-  return { value: meant };
+  return { value: resolved };
 }
 
 function chooseSome(): Checked {
@@ -278,7 +291,7 @@ function checkColumn(parameter: LoadedParameter, given: JsonValue): Checked {
       ? []
       : String(given).trim().split(/[,\n]/);
   if (values.length === 0) return parameter.optional ? { value: null } : { wrong: 'Choose a column.' };
-  if (values.length > 1 && !parameter.multiple) return { wrong: 'This takes one column.' };
+  if (values.length > 1 && !parameter.multiple) return { wrong: 'Select exactly one column.' };
   const columns: string[] = [];
   for (const value of values) {
     // The form shows a column as `c1: name`, and workflows may store that label.
@@ -289,7 +302,7 @@ function checkColumn(parameter: LoadedParameter, given: JsonValue): Checked {
   return { value: parameter.multiple ? columns : (columns[0] ?? null) };
 }
 
-/** A foreign value, quoted and short, for a sentence. */
+/** Quotes and truncates an untrusted value for use in an error message. */
 export function shown(value: JsonValue): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value);
   const clean = withoutControlCharacters(text);

@@ -1,4 +1,4 @@
-/** `<inputs>` → parameters. What a parameter may hold is decided here, once; parameters.ts only applies it. */
+/** Parses a wrapper's `<inputs>` into parameters and their constraints, which parameters.ts applies to requests. */
 
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { malformed, type Spot, unsupported } from '../errors.js';
@@ -12,7 +12,7 @@ import { heldFloat, pythonFloat } from './python-number.js';
 import { defaultSanitize, noSanitize, parseSanitizer, type Sanitize } from './sanitizer.js';
 import { type ParsedValidator, parseValidator } from './validator.js';
 
-const SIMPLE = [
+const SIMPLE_TYPES = [
   'data',
   'data_collection',
   'text',
@@ -30,20 +30,27 @@ const SIMPLE = [
   'group_tag',
   'rules',
 ] as const satisfies readonly ToolParameter['type'][];
-type SimpleType = (typeof SIMPLE)[number];
+type SimpleType = (typeof SIMPLE_TYPES)[number];
 
 const NAME_CHARS_MAX = 255;
-/** Groups may nest this deep. */
+/** Maximum nesting depth of parameter groups. */
 const DEPTH_MAX = 20;
-/** What a `<when>` can be chosen by. */
-const TESTS: ReadonlySet<string> = new Set(['select', 'boolean', 'hidden', 'text', 'integer', 'genomebuild']);
+/** Parameter types allowed as the test of a `<conditional>`. */
+const CONDITIONAL_TEST_TYPES: ReadonlySet<string> = new Set([
+  'select',
+  'boolean',
+  'hidden',
+  'text',
+  'integer',
+  'genomebuild',
+]);
 
 export interface ParameterOptions {
-  /** False when the tool says `<options sanitize="false">`. */
+  /** Whether text values are sanitised. False for tools with `<options sanitize="false">`. */
   sanitize: boolean;
-  /** Datasets that ended with an error may be given. */
+  /** Whether datasets in the error state are accepted as inputs. */
   takesFailed?: boolean;
-  /** Refuse now what an expression uses and this node does not have. */
+  /** Whether to reject unsupported features in validator expressions at parse time. */
   check?: boolean;
   rules?: Pick<ProfileRules, 'strictDefaults' | 'emptyTextIsNone' | 'dataRefRequired'>;
 }
@@ -54,11 +61,11 @@ export function parseInputs(parent: XmlElement | undefined, options: ParameterOp
   if (!parent) return [];
   if (depth > DEPTH_MAX) throw malformed(`parameters are nested more than ${DEPTH_MAX} deep`, parent);
   const parameters = withoutPages(parent).flatMap((child) => parseOne(child, options, depth) ?? []);
-  // When two have one name the later counts, at the place of the first, as in Galaxy; lint says so.
+  // As in Galaxy, a parameter with a duplicate name replaces the earlier one in place. The linter warns about it.
   return [...new Map(parameters.map((parameter) => [parameter.name, parameter])).values()];
 }
 
-/** A `<page>` divided long forms once; what it holds stands where it stood. */
+/** Returns the child elements, with legacy `<page>` elements replaced by their contents and `<display>` removed. */
 function withoutPages(parent: XmlElement): XmlElement[] {
   return elements(parent)
     .filter(({ name }) => name !== 'display')
@@ -74,7 +81,7 @@ function parseOne(child: XmlElement, options: ParameterOptions, depth: number): 
     case 'repeat': {
       const [min, max] = [wholeAttribute(child, 'min'), wholeAttribute(child, 'max')];
       if (min !== undefined && max !== undefined && min > max) {
-        throw malformed(`a <repeat> with min="${min}" and max="${max}"`, child);
+        throw malformed(`a <repeat> has min="${min}" greater than max="${max}"`, child);
       }
       return {
         ...group(child, 'repeat'),
@@ -88,7 +95,7 @@ function parseOne(child: XmlElement, options: ParameterOptions, depth: number): 
     case 'upload_dataset':
       throw unsupported(`<${child.name}> among the inputs`, child);
     default:
-      // A <sanitizer> or <validator> that slipped out of its <param>, say: Galaxy reads none of it.
+      // Like Galaxy, ignore stray elements, such as a <sanitizer> or <validator> outside its <param>.
       return undefined;
   }
 }
@@ -105,7 +112,7 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
     help: child.attributes.help ?? textOf(element(child, 'help')).trim(),
     optional: false,
     attributes: child.attributes,
-    spot: spotOf(child),
+    spot: getLocation(child),
     validators: [],
     sanitize: noSanitize,
   };
@@ -116,15 +123,15 @@ function parseConditional(child: XmlElement, options: ParameterOptions, depth: n
     if (child.attributes[attribute] !== undefined) throw unsupported(`a conditional with ${attribute}`, child);
   }
   const first = element(child, 'param');
-  if (!first) throw malformed('a <conditional> needs a <param> of its own', child);
+  if (!first) throw malformed('a <conditional> has no test <param>', child);
   const test = parseParam(first, options);
-  if (!TESTS.has(test.type)) {
+  if (!CONDITIONAL_TEST_TYPES.has(test.type)) {
     throw unsupported(`a conditional on a parameter of type ${test.type}`, first);
   }
-  if (test.multiple) throw unsupported('a conditional on a parameter of several values', first);
+  if (test.multiple) throw unsupported('a conditional on a parameter with multiple="true"', first);
   const cases = elements(child, 'when').map((when) => {
     const { value } = when.attributes;
-    if (value === undefined) throw malformed('a <when> without a value', when);
+    if (value === undefined) throw malformed('a <when> has no value', when);
     return { value, inputs: parseInputs(when, options, depth + 1) };
   });
   return { ...group(child, 'conditional'), test, cases };
@@ -133,7 +140,7 @@ function parseConditional(child: XmlElement, options: ParameterOptions, depth: n
 function parseParam(child: XmlElement, options: ParameterOptions): LoadedParameter {
   const type = typeOf(child);
   const multiple = flag(child.attributes.multiple, false);
-  // Galaxy's rule: who may choose several may choose none.
+  // As in Galaxy, multi-selects are optional by default.
   const several = multiple && (type === 'select' || type === 'data_column');
   const optionsElement = element(child, 'options');
   const parsed = [...elements(child, 'validator'), ...elements(optionsElement, 'validator')].map((one) =>
@@ -146,14 +153,14 @@ function parseParam(child: XmlElement, options: ParameterOptions): LoadedParamet
     help: child.attributes.help ?? textOf(element(child, 'help')).trim(),
     optional: flag(child.attributes.optional, several),
     attributes: child.attributes,
-    spot: spotOf(child),
+    spot: getLocation(child),
     ...validatorsOf(parsed),
     ...(options.takesFailed ? { takesFailed: true } : {}),
     sanitize: sanitizerOf(child, options),
   };
   const known = new Set<string>();
   const extra = extras(child, type, known, options.rules ?? LENIENT);
-  refuseInner(child, type, known);
+  rejectUnsupportedOptions(child, type, known);
   const parameter = { ...base, ...extra };
   return type === 'text' ? inferOptional(parameter, options) : parameter;
 }
@@ -170,15 +177,19 @@ function validatorsOf(
   };
 }
 
-/** A text that nothing forbids to be empty may be empty, and is then None for newer wrappers. */
+/**
+ * Makes a text parameter optional if no validator rejects the empty string. In newer profiles it then defaults to None.
+ */
 function inferOptional(parameter: LoadedParameter, options: ParameterOptions): LoadedParameter {
-  const said = parameter.attributes.optional !== undefined;
-  const optional = said ? parameter.optional : parameter.validators.every((validate) => validate('') === undefined);
-  const emptyIsNone = optional && (said || (options.rules ?? LENIENT).emptyTextIsNone);
-  return { ...parameter, optional, optionalInferred: optional && !said, ...(emptyIsNone ? { emptyIsNone } : {}) };
+  const isExplicit = parameter.attributes.optional !== undefined;
+  const optional = isExplicit
+    ? parameter.optional
+    : parameter.validators.every((validate) => validate('') === undefined);
+  const emptyIsNone = optional && (isExplicit || (options.rules ?? LENIENT).emptyTextIsNone);
+  return { ...parameter, optional, optionalInferred: optional && !isExplicit, ...(emptyIsNone ? { emptyIsNone } : {}) };
 }
 
-/** What only this type has. Adds to `known` the child elements that it read. */
+/** Parses the type-specific settings of a parameter, and adds the child elements that it consumed to `known`. */
 function extras(
   child: XmlElement,
   type: SimpleType,
@@ -202,7 +213,7 @@ function extras(
       return {
         ...dynamicOf(child),
         formats: formatsOf(child),
-        collectionTypes: listed(child.attributes.collection_type).map(asList),
+        collectionTypes: splitList(child.attributes.collection_type).map(asList),
       };
     case 'select':
       return selectExtras(child, known, rules);
@@ -218,10 +229,10 @@ function extras(
       return { tree: optionTreeOf(child), multiple: flag(child.attributes.multiple, false) };
     case 'data_column': {
       if (!child.attributes.data_ref && rules.dataRefRequired) throw malformed('a data_column needs a data_ref', child);
-      const held = child.attributes.default_value ?? value;
+      const initial = child.attributes.default_value ?? value;
       return {
         multiple: flag(child.attributes.multiple, false),
-        ...(held === undefined || held === '' ? {} : { value: held }),
+        ...(initial === undefined || initial === '' ? {} : { value: initial }),
       };
     }
     case 'boolean': {
@@ -244,10 +255,12 @@ function extras(
   }
 }
 
-/** `<conversion name="index" type="bai"/>`: the same dataset in another format, under a name of its own. */
+/**
+ * Parses elements such as `<conversion name="index" type="bai"/>`, which expose a converted dataset under another name.
+ */
 function conversionsOf(child: XmlElement): Pick<LoadedParameter, 'conversions'> {
   const conversions = elements(child, 'conversion').flatMap(({ attributes: { name, type } }) =>
-    name && type ? [{ name, formats: listed(type.toLowerCase()) }] : [],
+    name && type ? [{ name, formats: splitList(type.toLowerCase()) }] : [],
   );
   return conversions.length > 0 ? { conversions } : {};
 }
@@ -263,9 +276,10 @@ function selectExtras(
   const options = [...optionsOf(child), ...(inner ? optionsOf(inner) : [])];
   const { value } = child.attributes;
   const { dynamic } = dynamicOf(child);
-  // A default that is no choice at all is how some old wrappers say "none of them".
+  // Some old wrappers use a default that matches no option to mean "nothing selected", so only strict profiles reject
+  // it.
   if (rules.strictDefaults && !dynamic && value && !options.some((option) => option.value === value)) {
-    throw malformed(`value="${value}" is not among the choices`, child);
+    throw malformed(`value="${value}" does not match any option`, child);
   }
   const chosen = value === undefined ? [] : flag(child.attributes.multiple, false) ? value.split(',') : [value];
   const preset = !options.some(({ selected }) => selected);
@@ -304,19 +318,21 @@ function numberExtras(
 }
 
 function formatsOf(child: XmlElement): string[] {
-  const formats = listed(child.attributes.format).map((format) => format.toLowerCase());
+  const formats = splitList(child.attributes.format).map((format) => format.toLowerCase());
   return formats.length > 0 ? formats : ['data'];
 }
 
-function listed(written: string | undefined): string[] {
+function splitList(written: string | undefined): string[] {
   return (written ?? '')
     .split(',')
     .map((one) => one.trim())
     .filter((one) => one !== '');
 }
 
-/** What would change what the tool does. Whatever else stands in a `<param>`, Galaxy does not read either. */
-function refuseInner(child: XmlElement, type: string, known: ReadonlySet<string>): void {
+/**
+ * Rejects dynamic `<options>` on parameter types that do not support them. Galaxy ignores other unknown children too.
+ */
+function rejectUnsupportedOptions(child: XmlElement, type: string, known: ReadonlySet<string>): void {
   const options = known.has('options') ? undefined : element(child, 'options');
   const source = options && Object.keys(options.attributes).find((name) => name.startsWith('from_'));
   if (source) throw unsupported(`<options ${source}="${options.attributes[source]}"> in a ${type} parameter`, options);
@@ -324,28 +340,28 @@ function refuseInner(child: XmlElement, type: string, known: ReadonlySet<string>
 
 function typeOf(child: XmlElement): SimpleType {
   const { type } = child.attributes;
-  if (type === undefined) throw malformed('a <param> without a type', child);
-  // Its choices would come from Python of the wrapper's: they are typed instead.
+  if (type === undefined) throw malformed('a <param> has no type', child);
+  // `dynamic_options` would need the wrapper's Python code, so the user enters the value as text instead.
   if (type === 'select' && child.attributes.dynamic_options !== undefined) return 'text';
-  const found = SIMPLE.find((known) => known === type);
+  const found = SIMPLE_TYPES.find((known) => known === type);
   if (!found) throw unsupported(`the parameter type "${type}"`, child);
   return found;
 }
 
-/** `name`, or made from `argument` as Galaxy makes it. `name=""` is a name that no template can say. */
+/** Returns a parameter's `name`, or derives it from `argument` as Galaxy does. Templates cannot refer to `name=""`. */
 export function writtenName({ attributes }: XmlElement): string | undefined {
   return attributes.name || attributes.argument?.replace(/^-+/, '').replace(/-/g, '_') || attributes.name;
 }
 
 function nameOf(child: XmlElement): string {
   const name = writtenName(child);
-  if (name === undefined) throw malformed(`a <${child.name}> without a name`, child);
+  if (name === undefined) throw malformed(`a <${child.name}> has no name`, child);
   const impossible = name.length > NAME_CHARS_MAX || name.includes('|') || hasControlCharacters(name);
-  if (impossible || name === '__proto__') throw malformed(`"${name}" cannot be a parameter's name`, child);
+  if (impossible || name === '__proto__') throw malformed(`"${name}" is not a valid parameter name`, child);
   return name;
 }
 
-function spotOf({ file, line }: XmlElement): Spot {
+function getLocation({ file, line }: XmlElement): Spot {
   return { file, line };
 }
 
@@ -362,7 +378,7 @@ function numberAttributes(child: XmlElement): { min?: number; max?: number } {
     if (text === undefined || text === '') continue;
     const number = pythonFloat(text);
     if (Number.isNaN(number)) throw malformed(`${name}="${text}" is not a number`, child);
-    // `max="inf"` is no bound.
+    // `max="inf"` means no limit.
     if (Number.isFinite(number)) result[name] = number;
   }
   return result;

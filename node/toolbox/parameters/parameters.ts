@@ -1,7 +1,7 @@
 /**
- * A request's inputs → one complete state per job. Both of Galaxy's forms are read: flat (`queries_0|input2`) and
- * nested, mixed as clients mix them. Batches (and collections given to a parameter that takes one dataset) are axes:
- * linked ones advance together, the others multiply.
+ * This folder parses tool parameters, validates their values and builds their forms and schemas. This file expands a
+ * request's inputs into one complete state per job. It accepts Galaxy's flat (`queries_0|input2`) and nested formats,
+ * also mixed. Batches and mapped-over collections yield several jobs (map-over.ts).
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -19,23 +19,23 @@ import { collectionOf, datasetsIn, requestEffort, Scope } from './scope.js';
 
 const REPEATS_MAX = 1000;
 /**
- * Values of all jobs of one request together: each is looked up, checked and kept. As many jobs as may be started of a
- * tool with 250 parameters, which is more than any wrapper has, take some tenths of a second.
+ * Maximum number of parameter values across all jobs of a request. It allows the maximum number of jobs for a tool with
+ * 250 parameters (more than any wrapper has), which takes a few hundred milliseconds.
  */
 const VALUES_MAX = 250_000;
 
-/** Where a group's values may be found: nested in an object, or flat under a prefix. */
+/** The submitted values of one parameter group, either nested in an object or flat under a key prefix. */
 export interface Given {
   nested: JsonObject | undefined;
   flat: JsonObject;
-  /** Prefixes that a flat key begins with: `queries_0|`. */
+  /** All group prefixes that occur in the flat keys, such as `queries_0|`. */
   groups: ReadonlySet<string>;
   prefix: string;
 }
 
 const DEPTH_MAX = 100;
 
-/** A request's inputs, with what its flat keys name found once. */
+/** Wraps a request's inputs for lookup, indexing the group prefixes of its flat keys. */
 export function givenOf(inputs: JsonObject): Given {
   const groups = new Set<string>();
   for (const key of Object.keys(inputs)) {
@@ -48,14 +48,14 @@ export function givenOf(inputs: JsonObject): Given {
   return { nested: undefined, flat: inputs, groups, prefix: '' };
 }
 
-/** What was said of `name`, in either form; undefined when nothing was. */
+/** Returns the submitted value of a parameter, nested or flat, or undefined if there is none. */
 export function lookUp(given: Given, name: string): JsonValue | undefined {
   if (given.nested && Object.hasOwn(given.nested, name)) return given.nested[name];
   const key = given.prefix + name;
   return Object.hasOwn(given.flat, key) ? given.flat[key] : undefined;
 }
 
-/** The values of a conditional, section or one repeat instance inside `given`. */
+/** Returns the submitted values of a conditional, a section or one repeat instance. */
 export function inside(given: Given, name: string, raw: JsonValue | undefined): Given {
   const nested = typeof raw === 'string' ? parseJson(raw) : raw;
   return {
@@ -66,7 +66,7 @@ export function inside(given: Given, name: string, raw: JsonValue | undefined): 
   };
 }
 
-/** Nested instances of a repeat, or how many the flat form names. */
+/** Returns the submitted instances of a repeat, nested or flat, or undefined if there are none. */
 export function repeatsIn(given: Given, name: string): Given[] | undefined {
   const found = lookUp(given, name);
   const raw = typeof found === 'string' ? parseJson(found) : found;
@@ -82,19 +82,19 @@ export function repeatsIn(given: Given, name: string): Given[] | undefined {
   return instances.length > 0 ? instances : undefined;
 }
 
-/** How many instances of a repeat there are when nobody has said. */
+/** Returns the default number of instances of a repeat. */
 export function repeatDefault({ min = 0, attributes }: LoadedParameter): number {
   return Math.max(min, Number(attributes.default ?? 0) || 0);
 }
 
-/** The instances of a repeat: those that were said, else as many as it begins with. */
+/** Returns the submitted instances of a repeat, or else the default number of empty ones. */
 export function instancesIn(given: Given, parameter: LoadedParameter): Given[] {
   const count = Math.min(repeatDefault(parameter), REPEATS_MAX + 1);
   const blank = (index: number) => inside(given, `${parameter.name}_${index}`, undefined);
   return repeatsIn(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
 }
 
-/** The case that a conditional's test chooses; undefined when no `<when>` fits. */
+/** Returns the index of the `<when>` that matches the conditional's test value, or undefined. */
 export function chosenCase(conditional: LoadedParameter, value: JsonValue): number | undefined {
   const test = conditional.test;
   const texts = [String(value ?? (test?.type === 'boolean' ? false : ''))];
@@ -112,9 +112,9 @@ export function expand(
   { effort = requestEffort(), keepsInvalid = false }: ExpandOptions = {},
 ): Expansion {
   const given = givenOf(inputs);
-  const asked: Asked = { context, effort, converterFor };
+  const request: RequestContext = { context, effort, converterFor };
   const axes: Axis[] = [];
-  const first = new Resolver(asked, (path, parameter, raw) => {
+  const first = new Resolver(request, (path, parameter, raw) => {
     const axis = axisOf(path, parameter, raw, context);
     if (!axis) return raw;
     axes.push(axis);
@@ -125,7 +125,7 @@ export function expand(
   for (const { path, values, shape } of axes) {
     if (values.length > 0) continue;
     if (shape) delete first.errors[path];
-    else first.errors[path] = 'Nothing was chosen to run over.';
+    else first.errors[path] = 'Select at least one input for the batch.';
   }
   if (Object.keys(first.errors).length > 0) {
     return { jobs: keepsInvalid ? [{ state, inputs: first.inputs }] : [], errors: first.errors };
@@ -136,20 +136,20 @@ export function expand(
   const { mapOver, chosen } = combined;
   if (mapOver && chosen.length === 0)
     return { jobs: [], errors: {}, mapOver, pattern: { state, inputs: first.inputs } };
-  // Known before any of them is made; cases that differ from job to job are counted as they are resolved.
+  // Estimate the total from the first job, to fail early. `resolveAll` counts exactly, since cases may differ by job.
   if (first.values * chosen.length > VALUES_MAX) {
     return tooMany(axes[0]?.path ?? first.last, chosen.length, first.values);
   }
-  const expansion = resolveAll(parameters, given, asked, chosen);
+  const expansion = resolveAll(parameters, given, request, chosen);
   return mapOver && expansion.jobs.length > 0 ? { ...expansion, mapOver } : expansion;
 }
 
 function tooMany(path: string, jobs: number, values: number): Expansion {
-  const said = jobs === 1 ? `more than ${VALUES_MAX} values` : `${jobs} jobs of ${values} values each`;
+  const requested = jobs === 1 ? `more than ${VALUES_MAX} values` : `${jobs} jobs of ${values} values each`;
   return {
     jobs: [],
     errors: {
-      [path]: `One request may hold at most ${VALUES_MAX} values in all its jobs; this one asks for ${said}. Run it in several smaller requests.`,
+      [path]: `A request can have at most ${VALUES_MAX} parameter values across all its jobs; this one has ${requested}. Split it into smaller requests.`,
     },
   };
 }
@@ -157,14 +157,14 @@ function tooMany(path: string, jobs: number, values: number): Expansion {
 function resolveAll(
   parameters: readonly LoadedParameter[],
   given: Given,
-  asked: Asked,
+  request: RequestContext,
   combinations: readonly ReadonlyMap<string, JsonValue>[],
 ): Expansion {
   const jobs: ExpandedJob[] = [];
   const errors: Record<string, string> = {};
   let values = 0;
   for (const chosen of combinations) {
-    const resolver = new Resolver(asked, (path, _parameter, raw) => (chosen.has(path) ? chosen.get(path) : raw));
+    const resolver = new Resolver(request, (path, _parameter, raw) => (chosen.has(path) ? chosen.get(path) : raw));
     jobs.push({ state: resolver.group(parameters, given, ''), inputs: resolver.inputs });
     Object.assign(errors, resolver.errors);
     values += resolver.values;
@@ -173,31 +173,31 @@ function resolveAll(
   return Object.keys(errors).length > 0 ? { jobs: [], errors } : { jobs, errors };
 }
 
-/** What is the same for all jobs of a request. */
-interface Asked {
+/** The context shared by all jobs of a request. */
+interface RequestContext {
   context: ToolContext;
   effort: Effort;
   converterFor: FindConverter;
 }
 
-type Pick = (path: string, parameter: LoadedParameter, raw: JsonValue | undefined) => JsonValue | undefined;
+type ValuePicker = (path: string, parameter: LoadedParameter, raw: JsonValue | undefined) => JsonValue | undefined;
 
-/** Walks the parameters once, for one job. */
+/** Resolves and validates the parameters of one job. */
 class Resolver {
   readonly errors: Record<string, string> = {};
   readonly inputs: ExpandedJob['inputs'] = {};
-  /** How many values were resolved, datasets of one parameter each for itself, and where the last one is. */
+  /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
   private readonly scope: Scope;
   private readonly context: ToolContext;
 
   constructor(
-    private readonly asked: Asked,
-    private readonly pick: Pick,
+    private readonly request: RequestContext,
+    private readonly pick: ValuePicker,
   ) {
-    this.context = asked.context;
-    this.scope = new Scope(asked.effort);
+    this.context = request.context;
+    this.scope = new Scope(request.effort);
   }
 
   group(parameters: readonly LoadedParameter[], given: Given, prefix: string): JsonObject {
@@ -211,7 +211,7 @@ class Resolver {
   private one(parameter: LoadedParameter, given: Given, prefix: string, state: JsonObject): void {
     const { name } = parameter;
     const path = prefix + name;
-    // Nothing of what is beyond the bound is looked at: the request is refused.
+    // Stop once the value limit is exceeded; the request will be rejected.
     if (this.values > VALUES_MAX) return;
     this.values += 1;
     this.last = path;
@@ -262,9 +262,10 @@ class Resolver {
   private repeat(parameter: LoadedParameter, given: Given, path: string): JsonValue[] {
     const { min = 0, max = REPEATS_MAX } = parameter;
     const instances = instancesIn(given, parameter);
-    if (instances.length < min) this.errors[path] = `At least ${min} are needed; there are ${instances.length}.`;
+    if (instances.length < min)
+      this.errors[path] = `Too few entries: the minimum is ${min}, and this has ${instances.length}.`;
     else if (instances.length > Math.min(max, REPEATS_MAX)) {
-      this.errors[path] = `At most ${Math.min(max, REPEATS_MAX)} are taken.`;
+      this.errors[path] = `Too many entries: the maximum is ${Math.min(max, REPEATS_MAX)}.`;
       return [];
     }
     return instances.map((instance, index) => ({
@@ -283,10 +284,12 @@ class Resolver {
     }
     if (parameter.type === 'data_collection') return this.collection(parameter, read.references, path);
     const references = parameter.multiple ? read.references.flatMap((one) => this.reduced(one)) : read.references;
-    if (!parameter.multiple && references.length > 1) return this.fail(path, 'This takes one dataset.');
+    if (!parameter.multiple && references.length > 1) return this.fail(path, 'Select exactly one dataset.');
     const { min, max } = parameter;
-    if (min !== undefined && references.length < min) return this.fail(path, `At least ${min} datasets are needed.`);
-    if (max !== undefined && references.length > max) return this.fail(path, `At most ${max} datasets are taken.`);
+    if (min !== undefined && references.length < min)
+      return this.fail(path, `Too few datasets: select at least ${min}.`);
+    if (max !== undefined && references.length > max)
+      return this.fail(path, `Too many datasets: select at most ${max}.`);
     this.values += references.length;
     const states: JsonObject[] = [];
     for (const reference of references) {
@@ -300,7 +303,7 @@ class Resolver {
 
   private dataset(parameter: LoadedParameter, given: Reference): FoundDataset {
     const element = given.src === 'dce' ? this.context.element?.(given.id) : undefined;
-    // A place in a collection that holds a dataset stands for it.
+    // Resolve a collection element to the dataset that it contains.
     const reference: Reference =
       element && 'dataset' in element
         ? {
@@ -309,10 +312,10 @@ class Resolver {
             elementIdentifier: given.elementIdentifier ?? element.identifier,
           }
         : given;
-    if (reference.src !== 'hda') return { wrong: `There is no dataset collection ${shown(reference.id)} here.` };
+    if (reference.src !== 'hda') return { wrong: `The dataset collection ${shown(reference.id)} was not found.` };
     const dataset = this.context.dataset(reference.id);
-    if (!dataset) return { wrong: `There is no dataset ${shown(reference.id)} here.` };
-    const wrong = wrongWith(dataset, parameter, this.context, this.asked.converterFor);
+    if (!dataset) return { wrong: `The dataset ${shown(reference.id)} was not found.` };
+    const wrong = wrongWith(dataset, parameter, this.context, this.request.converterFor);
     return wrong === undefined ? { reference } : { wrong };
   }
 
@@ -321,7 +324,7 @@ class Resolver {
     return null;
   }
 
-  /** A collection given to a parameter of many datasets stands for its elements. */
+  /** Expands a collection passed to a multiple-dataset parameter into its datasets. */
   private reduced(reference: Reference): Reference[] {
     const collection = collectionOf(reference, this.context);
     if (!collection) return [reference];
@@ -334,19 +337,19 @@ class Resolver {
 
   private collection(parameter: LoadedParameter, references: readonly Reference[], path: string): JsonValue {
     const [only] = references;
-    if (!only || references.length > 1) return this.fail(path, 'This takes one dataset collection.');
+    if (!only || references.length > 1) return this.fail(path, 'Select exactly one dataset collection.');
     const collection = collectionOf(only, this.context);
-    if (!collection) return this.fail(path, `There is no dataset collection ${shown(only.id)} here.`);
-    const taken = fittingTypes(parameter.collectionTypes);
+    if (!collection) return this.fail(path, `The dataset collection ${shown(only.id)} was not found.`);
+    const accepted = fittingTypes(parameter.collectionTypes);
     const type = collection.collectionType;
-    if (taken.length > 0 && !taken.includes(type)) {
+    if (accepted.length > 0 && !accepted.includes(type)) {
       return this.fail(
         path,
-        `This takes a collection of the type ${taken.join(' or ')}; ${shown(collection.name)} is a ${type}.`,
+        `Select a collection of type ${accepted.join(' or ')}; ${shown(collection.name)} has the type ${type}.`,
       );
     }
     for (const { dataset } of collection.elements) {
-      const wrong = wrongWith(dataset, parameter, this.context, this.asked.converterFor);
+      const wrong = wrongWith(dataset, parameter, this.context, this.request.converterFor);
       if (wrong !== undefined) return this.fail(path, wrong);
     }
     this.inputs[path] = [{ kind: 'collection', id: collection.id }];
@@ -360,7 +363,8 @@ class Resolver {
       if (typeof columns !== 'number' || columns === 0) continue;
       const missing = (Array.isArray(value) ? value : [value]).find((column) => Number(column) > columns);
       if (missing === undefined) continue;
-      this.errors[path] = `There is no column ${String(missing)}: dataset ${dataset.hid} has ${columns}.`;
+      this.errors[path] =
+        `There is no column ${String(missing)}: the last column of dataset ${dataset.hid} is ${columns}.`;
       return;
     }
   }

@@ -2,12 +2,13 @@ import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { Fault } from '../cheetah/errors.js';
 import { programOf } from '../cheetah/regex-program.js';
 
-/** A pattern may fail late in its compilation, so only a few invalid ones are tried. */
+/** Budget charged for an invalid pattern. It is high, because compilation may do a lot of work before it fails. */
 const INVALID_PATTERN_WEIGHT = 1000;
 
 /**
- * Limits the regular expressions of one user's document together, because twelve characters can compile to 20,000 instructions.
- * They are the texts under the keys `expression` and `pattern`. Errors: `input/over-limit`.
+ * Limits the total compiled size of the regular expressions (keys `expression` and `pattern`) in a user's document,
+ * because twelve characters can compile to 20,000 instructions.
+ * @throws `input/over-limit`
  */
 export function checkPatterns(document: unknown, what: string): void {
   const budget = new Budget('patterns', what);
@@ -25,7 +26,7 @@ function weightOf(source: string): number {
   try {
     return programOf(source, 0).weight;
   } catch (error) {
-    // The document's own reader reports an invalid pattern, with its place.
+    // The document's parser reports the invalid pattern later, with its location.
     if (error instanceof Fault) return INVALID_PATTERN_WEIGHT;
     throw error;
   }

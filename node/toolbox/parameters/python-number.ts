@@ -1,10 +1,10 @@
-/** Numbers as Python's `float()` reads them: `1e-5`, `1_000` and `inf` are some, `0x10` and nothing are none. */
+/** Parses numbers like Python's `float()`: `1e-5`, `1_000` and `inf` are valid; `0x10` and the empty string are not. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 
 const NUMBER = /^[+-]?(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:[eE][+-]?\d+(?:_\d+)*)?$/;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
-/** NaN when it is none. */
+/** Parses a number in Python's syntax. Returns NaN if the text is invalid. */
 export function pythonFloat(written: string): number {
   const text = written.trim();
   if (NUMBER.test(text)) return Number(text.replaceAll('_', ''));
@@ -13,12 +13,12 @@ export function pythonFloat(written: string): number {
   return infinite[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
 }
 
-/** As a job's state holds it. JSON has no infinity: that is the text `inf`. */
+/** Encodes a number for a job's JSON state, where infinities are stored as the strings `inf` and `-inf`. */
 export function heldFloat(number: number): number | string {
   if (Number.isFinite(number)) return number;
   return number > 0 ? 'inf' : '-inf';
 }
 
-export function floatOf(held: JsonValue): number {
-  return typeof held === 'string' ? pythonFloat(held) : Number(held);
+export function floatOf(value: JsonValue): number {
+  return typeof value === 'string' ? pythonFloat(value) : Number(value);
 }

@@ -1,4 +1,4 @@
-/** A Python pattern of a wrapper; refused with its place when it is none, or has what the matcher does not. */
+/** Compiles a wrapper's Python regular expression. Throws with the location if it is invalid or unsupported. */
 import { BoundedPattern, PatternRefused } from '../cheetah/pattern.js';
 import { type Spot, unsupported } from '../errors.js';
 

@@ -26,7 +26,9 @@ export class RemoteChoices {
 
   constructor(private readonly deps: { clock: Clock; isolate: Isolate; privateHosts(): readonly string[] }) {}
 
-  /** A server that fails leaves its select without choices, and with the reason. */
+  /**
+   * Fetches the remote options of the parameters. If a server fails, its select gets no options and an error message.
+   */
   async load(
     parameters: readonly LoadedParameter[],
     run?: { inputs: JsonObject; context: ToolContext },
@@ -76,7 +78,10 @@ export class RemoteChoices {
       ? await this.postprocessed(postprocess, JSON.stringify(response ?? null)).catch(failed)
       : response;
     if (!Array.isArray(list) || !list.every(Array.isArray)) {
-      return { rows: [], missing: missing ?? 'The server of the choices did not send a list of labels and values.' };
+      return {
+        rows: [],
+        missing: missing ?? 'The server that provides the options did not return a list of labels and values.',
+      };
     }
     return { rows: list.map((row) => row.map(String)), ...(missing === undefined ? {} : { missing }) };
   }

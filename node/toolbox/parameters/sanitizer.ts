@@ -1,6 +1,6 @@
 /**
- * What stands between a user's text and the shell: every character that is not allowed becomes a harmless word
- * (`'` → `__sq__`) or `X`. The default is Galaxy's; a wrapper's `<sanitizer>` may say otherwise, per parameter.
+ * Sanitises user text for the shell: each disallowed character becomes an escape token (`'` → `__sq__`) or `X`. The
+ * default rules are Galaxy's; a `<sanitizer>` overrides them per parameter.
  */
 import { elements, flag, type XmlElement } from '../wrapper/wrapper-xml.js';
 
@@ -12,8 +12,8 @@ const PUNCTUATION = '!"#$%&\'()*+,-./:;<=>?@[\\]^_`{|}~';
 const WHITESPACE = ' \t\n\r\v\f';
 const ALLOWED = `${LETTERS}${DIGITS} -=_.()/+*^,:?!`;
 const INVALID = 'X';
-/** https://docs.galaxyproject.org, "sanitizer": the characters with a name of their own. */
-const NAMED: readonly [string, string][] = [
+/** Galaxy's default escape tokens by character (https://docs.galaxyproject.org, "sanitizer"). */
+const ESCAPE_TOKENS: readonly [string, string][] = [
   ['>', '__gt__'],
   ['<', '__lt__'],
   ["'", '__sq__'],
@@ -54,16 +54,16 @@ function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>,
   };
 }
 
-export const defaultSanitize: Sanitize = build(new Set(ALLOWED), new Map(NAMED), INVALID);
-/** Names, identifiers and metadata of datasets: Galaxy lets them keep their `@`. */
-export const nameSanitize: Sanitize = build(new Set(`${ALLOWED}@`), new Map(NAMED), INVALID);
+export const defaultSanitize: Sanitize = build(new Set(ALLOWED), new Map(ESCAPE_TOKENS), INVALID);
+/** Sanitiser for dataset names, identifiers and metadata, in which Galaxy also allows `@`. */
+export const nameSanitize: Sanitize = build(new Set(`${ALLOWED}@`), new Map(ESCAPE_TOKENS), INVALID);
 export const noSanitize: Sanitize = (text) => text;
 
-/** `<sanitizer>`. What Galaxy does not know in one, it passes over; so do we, and the character is not allowed. */
+/** Parses a `<sanitizer>`. As in Galaxy, unknown elements and presets are ignored and allow no extra characters. */
 export function parseSanitizer(given: XmlElement): Sanitize {
   if (!flag(given.attributes.sanitize, true)) return noSanitize;
   let allowed = new Set(ALLOWED);
-  let named = new Map(NAMED);
+  let named = new Map(ESCAPE_TOKENS);
   for (const child of elements(given)) {
     if (child.name === 'valid') allowed = validCharacters(child);
     else if (child.name === 'mapping') named = mapping(child);
@@ -72,28 +72,31 @@ export function parseSanitizer(given: XmlElement): Sanitize {
 }
 
 function validCharacters(given: XmlElement): Set<string> {
-  const characters = new Set(setsOf(given.attributes.initial ?? 'default'));
+  const characters = new Set(expandCharacterSets(given.attributes.initial ?? 'default'));
   for (const change of elements(given)) {
     const { preset = 'none', value = '' } = change.attributes;
-    const changed = setsOf(preset) + value;
+    const changed = expandCharacterSets(preset) + value;
     if (change.name === 'add') for (const char of changed) characters.add(char);
     else if (change.name === 'remove') for (const char of changed) characters.delete(char);
   }
   return characters;
 }
 
-/** `string.letters,string.digits`, `string.letters + "-_"`; what stands behind a semicolon is no part of it. */
-function setsOf(written: string): string {
-  return splitOutside(written, ',')
-    .flatMap((one) => splitOutside(splitOutside(one, ';')[0] ?? '', '+'))
+/**
+ * Expands a character set such as `string.letters,string.digits` or `string.letters + "-_"`. Text after a semicolon is
+ * ignored.
+ */
+function expandCharacterSets(written: string): string {
+  return splitOutsideQuotes(written, ',')
+    .flatMap((one) => splitOutsideQuotes(splitOutsideQuotes(one, ';')[0] ?? '', '+'))
     .map((one) => PRESETS.get(one.trim()) ?? QUOTED.exec(one.trim())?.[2] ?? '')
     .join('');
 }
 
 const QUOTED = /^(["'])([\s\S]*)\1$/;
 
-/** Between separators that stand in no quotes. */
-function splitOutside(text: string, separator: string): string[] {
+/** Splits text at separators that are outside quotes. */
+function splitOutsideQuotes(text: string, separator: string): string[] {
   const parts = [''];
   let quote = '';
   for (const char of text) {
@@ -125,5 +128,5 @@ function mapping(given: XmlElement): Map<string, string> {
 }
 
 function mappingOf(names: string): Map<string, string> {
-  return new Map(names.split(',').some((name) => name.trim() === 'default') ? NAMED : []);
+  return new Map(names.split(',').some((name) => name.trim() === 'default') ? ESCAPE_TOKENS : []);
 }

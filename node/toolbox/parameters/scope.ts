@@ -1,35 +1,35 @@
 /**
- * Where a parameter finds the others that it speaks of (`ref`, `data_ref`): the groups around it, innermost first, or
- * from the top when the whole path is written. What stands further down in the form is looked for in what was said.
+ * Resolves references between parameters (`ref`, `data_ref`) by searching the enclosing groups, innermost first.
+ * Parameters that come later in the form are looked up in the submitted values.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { Effort } from '../cheetah/pattern.js';
 import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
 import { isObject, type Reference, readReferences } from './data-reference.js';
 
-/** What was said of a name in one group, when its state does not hold it yet. */
+/** Looks up a group's submitted value for a parameter that has not been resolved yet. */
 export type Said = (name: string) => JsonValue | undefined;
 
 interface Group {
   state: JsonObject;
-  said: Said | undefined;
+  submitted: Said | undefined;
 }
 
 export interface Find {
-  /** Undefined: nothing of that name is known. */
+  /** Returns the value of the referenced parameter, or undefined if it is unknown. */
   find(reference: string): JsonValue | undefined;
-  /** Steps that patterns and expressions of the whole request may take. */
+  /** The step budget shared by all regular expressions and Python expressions of the request. */
   readonly effort?: Effort;
 }
 
-/** About a second. */
+/** Step budget per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
 export function requestEffort(): Effort {
   return new Effort(STEPS_MAX);
 }
 
-/** For who has nothing around it. */
+/** A scope that contains no parameters. */
 export const NO_SCOPE: Find = { find: () => undefined };
 
 export class Scope implements Find {
@@ -37,15 +37,15 @@ export class Scope implements Find {
 
   constructor(readonly effort: Effort = requestEffort()) {}
 
-  enter(state: JsonObject, said?: Said): void {
-    this.groups.push({ state, said });
+  enter(state: JsonObject, submitted?: Said): void {
+    this.groups.push({ state, submitted });
   }
 
   leave(): void {
     this.groups.pop();
   }
 
-  /** As it is now, for a question asked later. */
+  /** Returns a snapshot of the current group stack, for later lookups. */
   copy(): Scope {
     const copy = new Scope(this.effort);
     copy.groups.push(...this.groups);
@@ -54,35 +54,35 @@ export class Scope implements Find {
 
   find(reference: string): JsonValue | undefined {
     const [first = '', ...rest] = reference.split('|');
-    for (const { state, said } of [...this.groups].reverse()) {
-      const held = Object.hasOwn(state, first) ? state[first] : said?.(first);
-      if (held === undefined) continue;
-      const found = rest.length === 0 ? held : within(held, rest);
+    for (const { state, submitted } of [...this.groups].reverse()) {
+      const current = Object.hasOwn(state, first) ? state[first] : submitted?.(first);
+      if (current === undefined) continue;
+      const found = rest.length === 0 ? current : within(current, rest);
       if (found !== undefined) return found;
     }
-    // A whole path is also right where only its last part is within reach: the group that it names is the one we are in.
+    // Fall back to the last path component, in case the path names the group that is currently being resolved.
     const last = rest.at(-1);
     return last === undefined ? undefined : this.find(last);
   }
 }
 
-/** `a|b_0|c` below a value; a repeat is written with the number of its instance. */
+/** Follows a path such as `a|b_0|c` into a state value. `b_0` is the first instance of the repeat `b`. */
 export function within(value: JsonValue, path: readonly string[]): JsonValue | undefined {
-  let held: JsonValue | undefined = value;
+  let current: JsonValue | undefined = value;
   for (const name of path) {
-    if (!isObject(held)) return undefined;
-    if (Object.hasOwn(held, name)) {
-      held = held[name];
+    if (!isObject(current)) return undefined;
+    if (Object.hasOwn(current, name)) {
+      current = current[name];
       continue;
     }
     const instance = /^(.+)_(\d+)$/.exec(name);
-    const list: JsonValue | undefined = instance?.[1] ? held[instance[1]] : undefined;
-    held = Array.isArray(list) ? list[Number(instance?.[2])] : undefined;
+    const list: JsonValue | undefined = instance?.[1] ? current[instance[1]] : undefined;
+    current = Array.isArray(list) ? list[Number(instance?.[2])] : undefined;
   }
-  return held;
+  return current;
 }
 
-/** The datasets that a data parameter's value names, those in collections included. */
+/** Returns the datasets that a data parameter's value refers to, including those in collections. */
 export function datasetsIn(value: JsonValue | undefined, context: ToolContext | undefined): ToolDataset[] {
   const read = readReferences(value);
   if (!context || !('references' in read)) return [];
@@ -97,7 +97,7 @@ export function datasetsOfReference(reference: Reference, context: ToolContext):
   return (collectionOf(reference, context)?.elements ?? []).map((one) => one.dataset);
 }
 
-/** A collection by its own id, or by the place in another that it has. */
+/** Resolves a reference to a collection, by its own id or by its element id in a parent collection. */
 export function collectionOf({ src, id }: Reference, context: ToolContext): ToolCollection | undefined {
   if (src === 'hda') return undefined;
   const found = context.collection(id);

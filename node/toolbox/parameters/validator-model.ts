@@ -1,4 +1,4 @@
-/** What a `<validator>` demands, as data: programs outside build forms and check requests by it. */
+/** Describes `<validator>` elements as data, so that external clients can build forms and validate requests. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { bound } from './value-rules.js';
@@ -12,7 +12,9 @@ export type ValidatorModel =
   | Schemas['InRangeParameterValidatorModel']
   | Schemas['NoOptionsParameterValidatorModel'];
 
-/** Undefined for one that looks at more than the value. `message`: the sentence when it refuses. */
+/**
+ * Builds the API model of a validator with its error `message`. Undefined for validators that need more than the value.
+ */
 export function validatorModel(given: XmlElement, message: string): ValidatorModel | undefined {
   const { type } = given.attributes;
   const common = { message, negate: flag(given.attributes.negate, false), implicit: false };

@@ -1,7 +1,6 @@
 /**
- * `<validator>`s: what a value must be beyond its type. Python expressions are evaluated by the interpreter of the
- * templates, which has no eval; files of the server are not looked into. What looks at datasets is in
- * dataset-validator.ts.
+ * Parses and runs `<validator>` elements for parameter values. Python expressions run in the template interpreter,
+ * without `eval` or file access. Dataset validators are in dataset-validator.ts.
  */
 import { Effort, PatternExhausted } from '../cheetah/pattern.js';
 import { TemplateError } from '../cheetah/template.js';
@@ -15,49 +14,49 @@ import { pythonPattern } from './python-pattern.js';
 import { type ValidatorModel, validatorModel } from './validator-model.js';
 import { bound, inRange, inTable, type Validated } from './value-rules.js';
 
-/** The sentence that says what is wrong, or undefined. `effort`: what the whole request may take. */
+/** Returns an error message if the value is invalid, otherwise undefined. `effort` is the request's step budget. */
 export type Validate = (value: Validated, context?: Pick<ToolContext, 'tables'>, effort?: Effort) => string | undefined;
 
 export type ParsedValidator =
   | { on: 'value'; type: string; check: Validate; model: ValidatorModel | undefined }
   | { on: 'dataset'; type: string; check: ValidateDataset };
 
-type Passes = (value: Validated, context: Pick<ToolContext, 'tables'> | undefined, effort: Effort) => boolean;
+type ValuePredicate = (value: Validated, context: Pick<ToolContext, 'tables'> | undefined, effort: Effort) => boolean;
 
 const SHOWN_MAX = 60;
-/** A few hundredths of a second: the node checks values while others wait. */
+/** Step limit per validation (tens of milliseconds), because validation blocks the event loop. */
 const STEPS_MAX = 50_000;
 
-/** `checked`: refuse now an expression that cannot be evaluated. `float`: the parameter holds one. */
+/** Parses a `<validator>`. `checked` rejects unsupported expressions at parse time; `float` marks a float parameter. */
 export function parseValidator(given: XmlElement, checked = true, float = false): ParsedValidator {
   const { type = '', message } = given.attributes;
   const negate = flag(given.attributes.negate, false);
-  if (type === '') throw malformed('a <validator> without a type', given);
+  if (type === '') throw malformed('a <validator> has no type', given);
   const dataset = datasetValidator(given);
   if (dataset) return { on: 'dataset', type, check: dataset };
   const { passes, otherwise, skips } = valueRule(given, type, checked, float);
   const check: Validate = (value, context, effort) => {
     if (skips?.(value)) return undefined;
     try {
-      const fits = passes(value, context, new Effort(STEPS_MAX, effort));
-      return fits === negate ? said(message, otherwise, value) : undefined;
+      const isValid = passes(value, context, new Effort(STEPS_MAX, effort));
+      return isValid === negate ? formatMessage(message, otherwise, value) : undefined;
     } catch (error) {
       if (!(error instanceof PatternExhausted)) throw error;
-      return 'The value could not be checked: its <validator> takes too many steps for it. A shorter value may do.';
+      return 'Checking this value took too long. Try a shorter value.';
     }
   };
   return { on: 'value', type, check, model: validatorModel(given, message ?? otherwise) };
 }
 
-/** The wrapper's sentence; `%s` in it stands for the value. */
-function said(message: string | undefined, otherwise: string, value: Validated): string {
+/** Returns the wrapper's error message with `%s` replaced by the value, or else the default message. */
+function formatMessage(message: string | undefined, otherwise: string, value: Validated): string {
   if (message === undefined) return otherwise;
   const text = String(value ?? '');
   return message.replace('%s', () => (text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text));
 }
 
 interface Rule {
-  passes: Passes;
+  passes: ValuePredicate;
   otherwise: string;
   skips?: (value: Validated) => boolean;
 }
@@ -93,9 +92,9 @@ function valueRule(given: XmlElement, type: string, checked: boolean, float: boo
       };
     }
     case 'empty_field':
-      return { passes: isSaid, otherwise: 'A value is needed here.' };
+      return { passes: isNonEmpty, otherwise: 'A value is required.' };
     case 'no_options':
-      return { passes: isSaid, otherwise: 'Choose at least one option.' };
+      return { passes: isNonEmpty, otherwise: 'Choose at least one option.' };
     case 'value_in_data_table':
     case 'value_not_in_data_table':
       return tableRule(given, type === 'value_in_data_table');
@@ -104,11 +103,14 @@ function valueRule(given: XmlElement, type: string, checked: boolean, float: boo
   }
 }
 
-const isSaid: Passes = (value) => value !== null && String(value) !== '';
+const isNonEmpty: ValuePredicate = (value) => value !== null && String(value) !== '';
 
-/** `value` is the one name that the expression has. One that fails refuses the value, as in Galaxy. */
+/**
+ * Builds an `expression` validator, whose only variable is `value`. As in Galaxy, an evaluation error rejects the
+ * value.
+ */
 function expressionRule(given: XmlElement, checked: boolean, float: boolean): Rule {
-  if (textOf(given).trim() === '') throw malformed('a <validator type="expression"> without an expression', given);
+  if (textOf(given).trim() === '') throw malformed('a <validator type="expression"> has no expression', given);
   const expression = expressionIn({ ...given, children: trimmed(given) }, checked);
   return {
     passes: (value, _, effort) => {
@@ -125,7 +127,7 @@ function expressionRule(given: XmlElement, checked: boolean, float: boolean): Ru
   };
 }
 
-/** Without the blanks around the text, which Python would take for an indentation. */
+/** Trims the whitespace around an element's text, which Python would treat as indentation. */
 function trimmed({ children }: XmlElement): XmlElement['children'] {
   const texts = children.filter((child) => !('name' in child));
   const [only] = texts;
@@ -149,7 +151,7 @@ function tableRule(given: XmlElement, wanted: boolean): Rule {
     passes: (value, context) => inTable(context, table, column, String(value ?? '')) === wanted,
     otherwise: wanted
       ? `The value is not in the data table ${table} of this node.`
-      : `The value is in the data table ${table} of this node already.`,
+      : `The value already exists in the data table ${table} on this node.`,
   };
 }
 

@@ -1,4 +1,4 @@
-/** What validators of values and validators of datasets both ask: is it in a range, is it in a data table? */
+/** Range and data table checks shared by value validators and dataset validators. */
 import { malformed } from '../errors.js';
 import type { ToolContext } from '../tool.js';
 import { placeIn } from '../wrapper/columns.js';
@@ -16,7 +16,7 @@ export function inRange(given: XmlElement, min: number, max: number): (value: Va
   };
 }
 
-/** Whether a table has a line with that value in that column, a name or a number. */
+/** Whether a data table has a row with the value in the given column (a name or an index). */
 export function inTable(
   context: Pick<ToolContext, 'tables'> | undefined,
   name: string,

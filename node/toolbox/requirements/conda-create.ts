@@ -27,17 +27,17 @@ import type { Package } from './image-names.js';
 import { isLanguageLibrary, packagesOf, type RequirementResolver } from './requirements.js';
 
 export interface CondaSettings {
-  /** The installation: the folder that has `envs`. */
+  /** Root folder of the conda installation, which contains `envs`. */
   folder: string;
   channels: readonly string[];
   path: string;
-  /** Passed on, for proxies, certificates and conda's own settings. */
+  /** Environment variables passed to conda, for proxies, certificates and its own settings. */
   environment: Readonly<Record<string, string | undefined>>;
 }
 
 export interface EnvironmentOutcome {
   name: string;
-  /** As conda takes them: `samtools=1.20`. */
+  /** Conda package specifications, such as `samtools=1.20`. */
   packages: string[];
   state: 'created' | 'present' | 'failed';
   error?: string;
@@ -53,10 +53,13 @@ const CREATE_MS = 2 * 60 * 60_000;
 const PROGRESS_MS = 30_000;
 const WAIT_MS = 1000;
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
-/** A wrapper must not name an option, a path or a channel of its own choice. */
+/** Valid package specifications. Prevents a wrapper from injecting an option, a path or a channel. */
 const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
 
-/** A bundled tool works with any version on PATH. The author of a confined tool must not make the node install anything. */
+/**
+ * Whether to create a conda environment for a tool. Bundled tools accept any version on PATH, and untrusted tools never
+ * trigger an installation.
+ */
 export function needsEnvironment(tool: Tool, programs: Pick<RequirementResolver, 'lacks' | 'resolve'>): boolean {
   if (tool.confine !== undefined) return false;
   return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
@@ -72,7 +75,7 @@ export class CondaCreator {
     return join(this.settings.folder, 'envs');
   }
 
-  /** As in Galaxy, a tool gets one environment for all its packages, or else one for each. Rejects only if it is aborted. */
+  /** Creates one environment per tool, falling back to one per package as Galaxy does. Rejects only if aborted. */
   async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<EnvironmentOutcome[]> {
     const outcomes = new Map<string, EnvironmentOutcome>();
     const once = async (packages: Package[], counter: string) => {
@@ -85,10 +88,12 @@ export class CondaCreator {
     for (const [index, packages] of [...sets.values()].entries()) {
       const counter = `[${index + 1}/${sets.size}]`;
       const together = await once(packages, counter);
-      // A library in an environment of its own would bring another version of its interpreter.
+      // Do not separate a library from its interpreter: its own environment would install another interpreter version.
       const inseparable = packages.filter((one) => isLanguageLibrary(one) || /^(?:python|perl|r-base)$/.test(one.name));
       if (together.state !== 'failed' || packages.length === 1 || inseparable.length > 1) continue;
-      progress.say(`${counter} One environment for all packages failed, so each gets its own: ${together.error}`);
+      progress.say(
+        `${counter} Could not create a combined environment; creating one per package instead: ${together.error}`,
+      );
       for (const one of packages) await once([one], counter);
       outcomes.delete(together.name);
     }
@@ -132,11 +137,15 @@ export class CondaCreator {
     const folders = [join(this.settings.folder, 'bin'), ...this.settings.path.split(delimiter).filter(isAbsolute)];
     const found = PROGRAMS.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
     if (found === undefined)
-      throw new Error('None of micromamba, mamba and conda is on PATH. Install one, or set tools.container.');
+      throw new Error(
+        'Could not find micromamba, mamba or conda on PATH. Install one of them, or set tools.container.',
+      );
     return found;
   }
 
-  /** Commands and the running node take turns, because all environments share one package cache. */
+  /**
+   * Locks the conda folder against other commands and the running node, because all environments share a package cache.
+   */
   private async lock({ signal, say }: Progress): Promise<Lock> {
     mkdirSync(this.envs, { recursive: true, mode: 0o755 });
     for (let tries = 0; ; tries++) {
@@ -145,13 +154,15 @@ export class CondaCreator {
       } catch (error) {
         if (!isDomainError(error, 'backup/locked')) throw error;
         if (tries === 0)
-          say(`  Waiting for process ${error.data.pid}${error.data.where}, which creates an environment.`);
+          say(`  Waiting for process ${error.data.pid}${error.data.where}, which is creating an environment.`);
       }
       await sleep(this.deps.clock, WAIT_MS, signal);
     }
   }
 
-  /** Conda continues when the command that started it is killed. The marker holds its process id and start time. */
+  /**
+   * Waits for a conda process that outlived a killed installation. The marker file holds its process id and start time.
+   */
   private async waitForOrphan(name: string, { signal, say }: Progress): Promise<void> {
     const marker = join(this.envs, name + UNFINISHED);
     const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
@@ -183,7 +194,7 @@ export class CondaCreator {
       await this.run('sync', ['-f', prefix], marker, progress);
     } catch (error) {
       await remove();
-      // The scripts of packages can outlive an aborted conda and write into the folder again, so the marker then stays.
+      // Keep the marker after an abort: package scripts can outlive conda and write into the folder again.
       if (!progress.signal.aborted) rmSync(marker, { force: true });
       throw error;
     }
@@ -205,7 +216,7 @@ export class CondaCreator {
     let waitedMs = 0;
     const tick = () => {
       waitedMs += PROGRESS_MS;
-      say(`  Still working, after ${inTime(waitedMs)}.`);
+      say(`  Still working (${inTime(waitedMs)} elapsed).`);
       stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
     };
     let stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
@@ -221,7 +232,7 @@ export class CondaCreator {
           reject(
             signal.aborted
               ? signal.reason
-              : new Error(lines.join(' ').slice(-600) || `${program} ended with ${cause.code ?? cause.signal}.`),
+              : new Error(lines.join(' ').slice(-600) || `${program} exited with ${cause.code ?? cause.signal}.`),
           );
       });
       if (child.pid !== undefined) writeFileSync(marker, `${child.pid} ${processStart(child.pid)}`);
@@ -229,7 +240,7 @@ export class CondaCreator {
   }
 }
 
-/** Micromamba fails if it cannot register an environment in ~/.conda, and the service's user has no home. */
+/** Whether a path is a writable folder. Micromamba must write to ~/.conda, but the service user has no home folder. */
 function isWritableFolder(path: string | undefined): boolean {
   if (!path) return false;
   try {

@@ -1,10 +1,9 @@
 /**
- * Which image a tool runs in, and why in none. Pure. The wrapper's own goes first, then the one that the configuration has
- * for its packages, then the one that BioContainers has built of them.
- *
- * What somebody has named may be fetched unless the administrator forbids it; what the node has found by itself only when
- * the administrator allows it, since that is any of 100,000 images. For a tool that runs confined nothing is fetched that
- * its author chose. Rejected: asking the registry for builds, which would make the panel depend on the network.
+ * Selects a tool's container image, or explains why there is none: first the wrapper's image, then the one configured
+ * for its packages, then their BioContainers image. No I/O.
+ * Explicitly named images may be pulled by default. Inferred ones, which can be any of 100,000, need the
+ * administrator's permission. Images are never pulled for untrusted tools. The registry is not queried for builds, so
+ * that the tool panel does not depend on the network.
  */
 import { join } from 'node:path';
 import {
@@ -20,24 +19,24 @@ import type { Container } from './requirement-xml.js';
 
 export interface ImageRules {
   engine: Engine;
-  /** For a wrapper that names no image: package → image. */
+  /** Images by package name, for wrappers that specify no image. */
   images: Readonly<Record<string, string>>;
-  /** The images in this folder are named as BioContainers names them. */
+  /** A folder of image files with BioContainers names. */
   folder?: string | undefined;
-  /** `named` where it is not said. */
+  /** Which images may be pulled. Default: `named`. */
   pull?: Pulling | undefined;
 }
 
 export interface ImagesAtHand {
   inFolder: ImageNames | undefined;
-  /** Those of BioContainers that podman or docker has. */
+  /** The BioContainers images in the local store of podman or docker. */
   inEngine: ImageNames | undefined;
 }
 
 export interface ImageNeeds {
   containers: readonly Container[];
   packages: readonly Package[];
-  /** What is not on PATH. */
+  /** The required packages that were not found on PATH. */
   lacking: readonly Package[];
   isConfined: boolean;
 }
@@ -47,19 +46,19 @@ export type ImageSource = 'wrapper' | 'images' | 'folder' | 'engine' | 'registry
 export interface ChosenImage {
   image: string;
   from: ImageSource;
-  /** Whether the engine may fetch it. */
+  /** Whether the container engine may pull the image. */
   pull: boolean;
 }
 
 export interface ImageVerdict {
   chosen: ChosenImage | undefined;
-  /** What was looked for in vain, in sentences. */
+  /** Messages that explain why other image sources could not be used. */
   passed: string[];
 }
 
 const REMOTE = /^[a-z][a-z-]*:\/\//;
 
-export function chooseImage(rules: ImageRules, atHand: ImagesAtHand, needs: ImageNeeds): ImageVerdict {
+export function chooseImage(rules: ImageRules, localImages: ImagesAtHand, needs: ImageNeeds): ImageVerdict {
   const { engine, pull = 'named' } = rules;
   const passed: string[] = [];
   const named = [
@@ -71,20 +70,20 @@ export function chooseImage(rules: ImageRules, atHand: ImagesAtHand, needs: Imag
     const chosen = { image, from, pull: pull !== 'never' && !needs.isConfined };
     if (keepsImages(engine)) return { chosen, passed };
     const name = bioContainersName(image);
-    if (name !== undefined && rules.folder !== undefined && atHand.inFolder?.has(name)) {
+    if (name !== undefined && rules.folder !== undefined && localImages.inFolder?.has(name)) {
       return { chosen: { image: join(rules.folder, name), from: 'folder', pull: false }, passed };
     }
-    // Apptainer fetches an image that it does not have, and opens any file of this machine, whoever names it.
+    // Ignore an untrusted wrapper's image: Apptainer would pull it, or open any local file that it names.
     if (from === 'wrapper' && needs.isConfined) continue;
     if (pull !== 'never' || !REMOTE.test(image)) return { chosen, passed };
-    passed.push(`${image} would have to be fetched, and tools.container says pull: never.`);
+    passed.push(`${image} would have to be pulled, but tools.container is set to pull: never.`);
   }
   if (needs.packages.length === 0) return { chosen: undefined, passed };
-  const found = imageOfPackages(rules, atHand, needs);
+  const found = imageOfPackages(rules, localImages, needs);
   return { chosen: found.chosen, passed: [...passed, ...found.passed] };
 }
 
-/** The one of BioContainers that has all its packages. */
+/** Finds the BioContainers image that contains all of a tool's packages. */
 export function imageOfPackages(
   { engine, folder, pull }: ImageRules,
   { inFolder, inEngine }: ImagesAtHand,
@@ -98,20 +97,23 @@ export function imageOfPackages(
     passed: [],
   });
   if (!keepsImages(engine)) {
-    if (folder === undefined) return none(`tools.container has no folder in which to look for ${wantedText(wanted)}.`);
+    if (folder === undefined)
+      return none(`No image folder is set in tools.container, so ${wantedText(wanted)} cannot be looked up.`);
     if (listed === undefined) return none(`${folder} has no image ${wantedText(wanted)}.`);
     return one(join(folder, listed), 'folder');
   }
-  const kept = inEngine?.best(wanted);
-  if (kept !== undefined) return one(`${BIOCONTAINERS}${kept}`, 'engine');
+  const local = inEngine?.best(wanted);
+  if (local !== undefined) return one(`${BIOCONTAINERS}${local}`, 'engine');
   const absent = `${engine} has no image ${BIOCONTAINERS}${listed ?? wantedText(wanted)}`;
-  if (isConfined) return none(`${absent}, and none is fetched for a tool that runs confined.`);
-  if (pull !== 'all') return none(`${absent}: fetch it with "${engine} pull", or say pull: all in tools.container.`);
+  if (isConfined) return none(`${absent}, and images are never pulled for sandboxed tools.`);
+  if (pull !== 'all') return none(`${absent}: download it with "${engine} pull", or set pull: all in tools.container.`);
   if (listed !== undefined) return one(`${BIOCONTAINERS}${listed}`, 'registry');
-  return none(`${absent}, and its build is unknown: fetch it with "${engine} pull", or name a folder that lists it.`);
+  return none(
+    `${absent}, and its build tag is unknown: download it with "${engine} pull", or set a folder that lists it in tools.container.`,
+  );
 }
 
-/** The image of the wrapper's that this engine runs. */
+/** Returns the wrapper's container image that the given engine can run. */
 export function imageFor(engine: Engine, containers: readonly Container[]): string | undefined {
   const docker = containers.find(({ type }) => type === 'docker')?.image.replace(/^docker:\/\//, '');
   if (keepsImages(engine)) return docker;
@@ -119,7 +121,7 @@ export function imageFor(engine: Engine, containers: readonly Container[]): stri
   return own ?? (docker === undefined ? undefined : `docker://${docker}`);
 }
 
-/** One image that has all of them; two different ones cannot be one job. */
+/** Returns the configured image if all the packages map to the same one, since a job runs in a single image. */
 export function onlyImage(packages: readonly Package[], images: ImageRules['images']): string | undefined {
   const named = new Set(packages.map(({ name }) => (Object.hasOwn(images, name) ? images[name] : undefined)));
   const [only] = named;

@@ -1,8 +1,7 @@
 /**
- * How BioContainers names the image of some packages, and which of the names at hand fits best. Pure.
- *
- * One package is `NAME:VERSION--BUILD`. Several are `mulled-v2-` with a hash of their names, and a hash of their versions and
- * `-BUILD` as the tag. No wrapper says the build, so a name cannot be computed: it has to be found in a list.
+ * Computes BioContainers image names and finds the best match among local images. No I/O.
+ * One package is `NAME:VERSION--BUILD`. Several are `mulled-v2-` plus a hash of their names, tagged with a hash of
+ * their versions and `-BUILD`. Wrappers do not specify the build, so the full name must be found in a listing.
  */
 import { createHash } from 'node:crypto';
 
@@ -15,17 +14,17 @@ export interface Package {
 
 export interface WantedImage {
   repository: string;
-  /** Undefined: any will do. */
+  /** The required version. Undefined accepts any. */
   version: string | undefined;
 }
 
 const NAME = /^([a-z0-9_][a-z0-9._-]*):(\w[\w.-]*)$/;
-/** It ends with its number, which tells it from a download under way (`…_0.part`). */
+/** A build string. It ends with a digit, which excludes partial downloads (`…_0.part`). */
 const BUILD = /^[\w.]*\d$/;
 const MULLED = 'mulled-v2-';
 const natural = new Intl.Collator('en', { numeric: true });
 
-/** `packages`: one at least. */
+/** Computes the BioContainers repository and version for a non-empty list of packages. */
 export function wantedImage(packages: readonly Package[]): WantedImage {
   const sorted = packages
     .map(({ name, version }) => ({ name: name.toLowerCase(), version }))
@@ -39,23 +38,25 @@ export function wantedImage(packages: readonly Package[]): WantedImage {
   };
 }
 
-/** The name without its build, for messages. */
+/** Formats an image name without its build, for messages. */
 export function wantedText({ repository, version }: WantedImage): string {
   return version === undefined ? repository : `${repository}:${version}`;
 }
 
-/** `NAME:TAG` of an image that a wrapper names at BioContainers' registry or at Galaxy's depot of the same images. */
+/**
+ * Extracts `NAME:TAG` from an image in the BioContainers registry or Galaxy's depot mirror. Undefined for other images.
+ */
 export function bioContainersName(image: string): string | undefined {
   const plain = image.replace(/^(docker|https):\/\//, '');
   const place = [BIOCONTAINERS, 'depot.galaxyproject.org/singularity/'].find((one) => plain.startsWith(one));
   return place === undefined ? undefined : plain.slice(place.length);
 }
 
-/** Names by repository, so that a question costs the tags of one repository however many there are in all. */
+/** An index of image tags by repository, so that a lookup only scans the tags of one repository. */
 export class ImageNames {
   private readonly tags = new Map<string, string[]>();
 
-  /** What is no `NAME:TAG` is passed over. */
+  /** Adds an image name. Names that are not of the form `NAME:TAG` are ignored. */
   add(name: string): void {
     const [, repository, tag] = NAME.exec(name) ?? [];
     if (repository === undefined || tag === undefined) return;
@@ -69,7 +70,9 @@ export class ImageNames {
     return this.tags.get(repository)?.includes(tag) ?? false;
   }
 
-  /** The highest build of that version; where none is wanted, of the highest version. */
+  /**
+   * Returns the image with the highest build of the requested version, or of the highest version if none is requested.
+   */
   best({ repository, version }: WantedImage): string | undefined {
     let best: Tag | undefined;
     for (const text of this.tags.get(repository) ?? []) {
@@ -85,20 +88,20 @@ export class ImageNames {
 interface Tag {
   text: string;
   version: string;
-  /** -1: it has none. */
+  /** The tag's build number, or -1 if it has none. */
   buildNumber: number;
 }
 
 function parseTag(text: string, separator: string): Tag | undefined {
   const at = text.lastIndexOf(separator);
-  // `latest` is no version, and would come after all that are.
+  // Skip `latest`: it is not a version, and would sort after all real ones.
   if (at < 0) return text === 'latest' ? undefined : { text, version: text, buildNumber: -1 };
   const build = text.slice(at + separator.length);
   if (!BUILD.test(build)) return undefined;
   return { text, version: text.slice(0, at), buildNumber: Number(/\d+$/.exec(build)?.[0]) };
 }
 
-/** The text decides last, so that the choice does not depend on the order of a listing. */
+/** Orders tags by version, build number and finally text, so that the result does not depend on listing order. */
 function compareTags(a: Tag, b: Tag): number {
   return natural.compare(a.version, b.version) || a.buildNumber - b.buildNumber || natural.compare(a.text, b.text);
 }

@@ -1,4 +1,6 @@
-/** Where jobs find programs: the PATH of the node, which its handler processes inherit, else what every system has. */
+/**
+ * Determines the PATH for jobs: the node's own, which its handler processes inherit, or else a standard system PATH.
+ */
 const DEFAULT_PATH = '/usr/local/bin:/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin';
 
 export function jobPath(given: string | undefined = process.env.PATH): string {

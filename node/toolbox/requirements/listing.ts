@@ -1,7 +1,6 @@
 /**
- * What a folder or an engine has, kept in memory: questions are answered at once from the last listing, and the next one is
- * made aside and put in its place whole. A listing that fails leaves the last one standing, since a network file system
- * that stumbles has lost nothing; only what is not there at all has nothing.
+ * A cached listing of a folder or of a container engine's images, replaced atomically on refresh. A failed refresh
+ * retains the previous listing, since network file systems fail transiently. Only a missing source clears it.
  */
 
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -10,40 +9,42 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
 
 export interface ListingSource<T> {
-  /** For messages: a folder, or an engine's images. */
+  /** Description of the source for messages: a folder path, or an engine's images. */
   what: string;
   everyMs: number;
   /** True if the folder need not exist. */
   isOptional?: boolean;
-  /** The same text while nothing has changed. Undefined: that cannot be told, and it is read again. */
+  /** Returns a token that changes when the source does. Undefined if that cannot be determined, which forces a read. */
   stamp(): Promise<string | undefined>;
   read(signal: AbortSignal): Promise<T>;
 }
 
-/** A cold CVMFS has to fetch the catalogue of the folder first. */
+/** Timeout for one listing. It is long, because a cold CVMFS must first download the folder's catalogue. */
 export const LISTING_MS = 60_000;
 
 export class Listing<T> {
   value: T | undefined;
-  /** Why the last look failed, in a sentence. */
+  /** The error message of the last refresh, if it failed. */
   problem: string | undefined;
   private stamp: string | undefined;
-  private underWay: Promise<void> | undefined;
+  private inProgress: Promise<void> | undefined;
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
     readonly source: ListingSource<T>,
   ) {}
 
-  /** Never rejects. A look that is late goes on, and counts when it ends. */
+  /**
+   * Refreshes the listing; never rejects. A refresh that times out continues, and its result is used when it finishes.
+   */
   async look(signal: AbortSignal): Promise<void> {
-    // A call to a file system that hangs cannot be taken back, and holds one of few threads: there is never a second one.
-    this.underWay ??= this.list(signal).finally(() => {
-      this.underWay = undefined;
+    // Allow one listing at a time: a hung file system call cannot be cancelled and occupies a thread pool slot.
+    this.inProgress ??= this.list(signal).finally(() => {
+      this.inProgress = undefined;
     });
-    const { underWay } = this;
+    const { inProgress } = this;
     try {
-      await within(this.deps.clock, LISTING_MS, signal, (limit) => orAborted(underWay, limit));
+      await within(this.deps.clock, LISTING_MS, signal, (limit) => orAborted(inProgress, limit));
     } catch (error) {
       if (!signal.aborted) this.failed(error);
     }
@@ -70,7 +71,7 @@ export class Listing<T> {
     if (this.problem === undefined) {
       this.deps.log.warn(
         { what, reason },
-        'programs cannot be listed: see to it, or correct tools.container or tools.conda',
+        'failed to list container images or conda environments; check tools.container and tools.conda',
       );
     }
     this.problem = `${what} cannot be listed (${reason}).`;

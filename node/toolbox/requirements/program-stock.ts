@@ -1,7 +1,7 @@
 /**
- * The images and conda environments that this machine has. They are listed at the start, before any job is looked at, and
- * in the background from then on: a folder when its time of change has moved, an engine once a minute, since nothing tells
- * of its changes. No job and no request causes a listing. Rejected: watching folders, which network file systems do not do.
+ * The inventory of this machine's container images and conda environments. It is loaded at startup, before any job, and
+ * refreshed in the background: a folder when its modification time changes, an engine every minute. Jobs and requests
+ * never trigger a listing. Folders are polled, because network file systems do not support watching.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import type { RequirementOptions, Stock } from './requirements.js';
 export interface StockDeps {
   clock: Clock;
   log: Logger;
-  /** The real one where none is given. */
+  /** File system access. Defaults to the real file system. */
   disk?: {
     stat(folder: string): Promise<{ mtimeMs: number; ino: number }>;
     readdir(folder: string): Promise<string[]>;
@@ -26,10 +26,12 @@ export interface StockDeps {
 
 const FOLDER_EVERY_MS = 5000;
 const ENGINE_EVERY_MS = 60_000;
-/** File systems count time coarsely: a folder that changed so lately may change again under the same time. */
+/**
+ * Minimum age of a folder's modification time before it is trusted: timestamps are too coarse to show a second change.
+ */
 const SETTLED_MS = 2000;
 const NAMES_MAX = 1_000_000;
-const NAMES_PER_TURN = 2000;
+const NAMES_PER_BATCH = 2000;
 
 export class ProgramStock implements Stock {
   private readonly folder: Listing<ImageNames> | undefined;
@@ -76,14 +78,14 @@ export class ProgramStock implements Stock {
     return this.listings().flatMap(({ problem }) => problem ?? []);
   }
 
-  /** Looks once, and leaves nothing running. */
+  /** Refreshes all listings once, without starting background polling. */
   async look(): Promise<void> {
     await Promise.all(this.listings().map((one) => one.look(this.background.signal)));
   }
 
   start(): Promise<void> {
     this.started ??= this.look().then(() => {
-      for (const one of this.listings()) this.background.run('list programs', (signal) => this.follow(one, signal));
+      for (const one of this.listings()) this.background.run('list programs', (signal) => this.poll(one, signal));
     });
     return this.started;
   }
@@ -92,7 +94,7 @@ export class ProgramStock implements Stock {
     return this.background.stop();
   }
 
-  private async follow(listing: Listing<unknown>, signal: AbortSignal): Promise<void> {
+  private async poll(listing: Listing<unknown>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.deps.clock, listing.source.everyMs, signal);
       await listing.look(signal);
@@ -108,7 +110,7 @@ interface Names {
   add(name: string): unknown;
 }
 
-/** Names alone are read: what each is, a file, a folder or a link, would be a question to the file system for each. */
+/** Creates a listing source for a folder. Reads only names, because entry types would cost a file system call each. */
 function folderSource<T extends Names>(deps: StockDeps, folder: string, empty: () => T): ListingSource<T> {
   const { clock, disk = { stat, readdir } } = deps;
   return {
@@ -118,7 +120,7 @@ function folderSource<T extends Names>(deps: StockDeps, folder: string, empty: (
       const { mtimeMs, ino } = await disk.stat(folder);
       return Math.abs(clock.now() - mtimeMs) < SETTLED_MS ? undefined : `${mtimeMs} ${ino}`;
     },
-    read: async (signal) => filled(empty(), await disk.readdir(folder), signal),
+    read: async (signal) => addInBatches(empty(), await disk.readdir(folder), signal),
   };
 }
 
@@ -130,17 +132,17 @@ function engineSource(engine: 'podman' | 'docker', environment: Record<string, s
     async read(signal) {
       const ours = (await engineImages(engine, environment, signal)).filter((name) => name.startsWith(BIOCONTAINERS));
       const names = ours.map((name) => name.slice(BIOCONTAINERS.length));
-      return filled(new ImageNames(), names, signal);
+      return addInBatches(new ImageNames(), names, signal);
     },
   };
 }
 
-async function filled<T extends Names>(into: T, names: readonly string[], signal: AbortSignal): Promise<T> {
-  if (names.length > NAMES_MAX) throw new Error(`it has ${names.length} names, and may have ${NAMES_MAX}`);
-  for (let at = 0; at < names.length; at += NAMES_PER_TURN) {
+async function addInBatches<T extends Names>(into: T, names: readonly string[], signal: AbortSignal): Promise<T> {
+  if (names.length > NAMES_MAX) throw new Error(`it has ${names.length} entries; the limit is ${NAMES_MAX}`);
+  for (let at = 0; at < names.length; at += NAMES_PER_BATCH) {
     await nextTurn();
     signal.throwIfAborted();
-    for (const name of names.slice(at, at + NAMES_PER_TURN)) into.add(name);
+    for (const name of names.slice(at, at + NAMES_PER_BATCH)) into.add(name);
   }
   return into;
 }

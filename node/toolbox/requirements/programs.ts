@@ -1,4 +1,7 @@
-/** The resolver of a node's options with the stock that it asks: the same for a running node and for `galaxy-node tool`. */
+/**
+ * Creates the requirement resolver and its software inventory from node options, for both the node and `galaxy-node
+ * tool`.
+ */
 import { resolve } from 'node:path';
 import { TOOL_FOLDERS } from '../tool-folders.js';
 import { ProgramStock, type StockDeps } from './program-stock.js';
@@ -17,7 +20,10 @@ export function condaFolder(options: Pick<ProgramOptions, 'tools.conda'>, dataFo
   return options['tools.conda'] ?? resolve(dataFolder, TOOL_FOLDERS.conda);
 }
 
-/** `path`: of jobs. The stock has to be started, or asked to look, before the resolver finds anything in it. */
+/**
+ * Creates a resolver and its inventory (`stock`), which is empty until `start` or `look` is called. `path` is the jobs'
+ * PATH.
+ */
 export function createPrograms(
   deps: StockDeps,
   options: ProgramOptions,

@@ -1,20 +1,23 @@
-/** The container programs that a node can use, and what their own programs need of the node's environment. */
+/** The supported container engines, and the environment variables that are passed to them. */
 
 export const ENGINES = ['podman', 'docker', 'apptainer', 'singularity'] as const;
 export type Engine = (typeof ENGINES)[number];
 
-/** Which images an engine may fetch: none, those that a wrapper or the configuration names, those of packages too. */
+/**
+ * Which images may be pulled: none, those named by a wrapper or the configuration, or also those inferred from
+ * packages.
+ */
 export const PULLING = ['never', 'named', 'all'] as const;
 export type Pulling = (typeof PULLING)[number];
 
-/** Whether it has a store of images by name, and can be told to fetch none. The others run files. */
+/** Whether the engine has a local image store and can be told not to pull. The other engines run image files. */
 export function keepsImages(engine: Engine): engine is 'podman' | 'docker' {
   return engine === 'podman' || engine === 'docker';
 }
 
 /**
- * Where engines find their configuration, their store and their service. By name, because some of their variables add
- * folders to every container (`APPTAINER_BIND`), and others of the node's environment are secrets.
+ * Allowlist of the environment variables passed to container engines. Others may contain secrets or mount folders into
+ * every container (`APPTAINER_BIND`).
  */
 const VARIABLES = [
   ...['HOME', 'USER', 'XDG_RUNTIME_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME', 'DBUS_SESSION_BUS_ADDRESS'],

@@ -1,11 +1,10 @@
 /**
- * Package names of wrappers (conda's, mostly) → programs whose presence on PATH says that the package is there. Only
- * where the two differ: a package that is not listed is looked for under its own name, and what is listed as an empty
- * list has no program to look for (a library, or what every system has).
+ * Maps package names (mostly conda's) to the programs whose presence on PATH shows that the package is installed. An
+ * unlisted package is looked up by its own name; an empty list means that there is no program to check.
  */
 export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
-    // These are on every system.
+    // General system utilities.
     coreutils: ['sort', 'cut'],
     diffutils: ['diff'],
     findutils: ['find'],
@@ -14,14 +13,14 @@ export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
     imagemagick: ['convert'],
     p7zip: ['7z'],
     zlib: [],
-    // Languages.
+    // Programming languages.
     openjdk: ['java'],
     'java-jdk': ['java'],
     nodejs: ['node'],
     python: ['python3|python'],
     'r-base': ['Rscript'],
     r: ['Rscript'],
-    // Bioinformatics.
+    // Bioinformatics tools.
     abyss: ['abyss-pe'],
     ambertools: ['antechamber'],
     bbmap: ['bbmap.sh'],
@@ -85,7 +84,7 @@ export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
-/** Libraries of a language: the language's program stands for them, since nothing on PATH can. */
+/** Maps library name patterns to their language's interpreter, which is checked because libraries are not on PATH. */
 export const LIBRARIES: ReadonlyMap<RegExp, readonly string[]> = new Map([
   [/^(r|bioconductor)-/, ['Rscript']],
   [/^perl-/, ['perl']],
@@ -93,8 +92,8 @@ export const LIBRARIES: ReadonlyMap<RegExp, readonly string[]> = new Map([
 ]);
 
 /**
- * Packages that other programs are built on, and that bring no program to look for. That they are there shows when the
- * tool runs: who installed the program installed them. `lib…` and fonts need no entry.
+ * Native libraries with no program to check. They are assumed to be installed with the programs that need them. `lib…`
+ * packages and fonts need no entry.
  */
 export const SYSTEM_LIBRARIES: ReadonlySet<string> = new Set(
   (
@@ -106,10 +105,10 @@ export const SYSTEM_LIBRARIES: ReadonlySet<string> = new Set(
     'udunits2 proj geos glpk'
   ).split(' '),
 );
-/** By how they are called: `libpng`, `xorg-libx11`, `font-ttf-inconsolata`, `mscorefonts`. */
+/** Recognises library and font packages by name: `libpng`, `xorg-libx11`, `font-ttf-inconsolata`, `mscorefonts`. */
 export const LIBRARY_NAMES = /^(?:lib(?!reoffice|stree)|xorg-|font-|fonts-)|fonts$|-(?:devel|dev|headers|static)$/;
 
-/** Python packages that bring no program of their own name. */
+/** Python packages that do not install a program of the same name. */
 export const PYTHON_LIBRARIES: ReadonlySet<string> = new Set(
   (
     'biopython numpy scipy pandas matplotlib seaborn pysam pyyaml requests lxml six bx-python h5py scikit-learn ' +

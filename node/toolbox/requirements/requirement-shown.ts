@@ -1,25 +1,25 @@
 /**
- * A tool that cannot run here, as lists and forms show it. Galaxy's client has no place of its own for that: it shows a
- * tool's description in the panel, the search and the form's head, and the help below the form.
+ * Marks tools with missing requirements in lists and forms. Galaxy's client has no field for this, so the notice goes
+ * into the tool's description and help.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-/** Where such tools stand in the panel and in lists, after all others. */
+/** The last panel section, which contains the tools whose requirements are missing. */
 export const LACKING_SECTION = { id: 'not_installed', name: 'Not installed on this node' };
 
-/** `lack` in words: `samtools is not installed`. Undefined: the tool can run. */
-export function shownWithLack(shown: JsonObject, lack: string | undefined): JsonObject {
-  if (lack === undefined) return shown;
-  const description = `${String(shown.description ?? '')} (cannot run here: ${lack})`.trim();
+/** Adds a notice such as `samtools is not installed` to a tool's API model. Unchanged if `lack` is undefined. */
+export function shownWithLack(model: JsonObject, lack: string | undefined): JsonObject {
+  if (lack === undefined) return model;
+  const description = `${String(model.description ?? '')} (cannot run on this node: ${lack})`.trim();
   const place = { panel_section_id: LACKING_SECTION.id, panel_section_name: LACKING_SECTION.name };
-  if (typeof shown.help !== 'string') return { ...shown, ...place, description };
+  if (typeof model.help !== 'string') return { ...model, ...place, description };
   const message = `This tool cannot run on this node: ${lack}.`;
   return {
-    ...shown,
+    ...model,
     ...place,
     description,
     message,
-    help: `<p><strong>${escapeHtml(message)}</strong></p>${shown.help}`,
+    help: `<p><strong>${escapeHtml(message)}</strong></p>${model.help}`,
   };
 }

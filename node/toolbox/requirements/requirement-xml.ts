@@ -1,4 +1,6 @@
-/** `<requirements>`: what must be there for the tool to run: packages and containers. Resources are the operator's to say. */
+/**
+ * Parses a wrapper's `<requirements>`: packages and containers. `<resource>` is ignored; operators configure resources.
+ */
 import { unsupported } from '../errors.js';
 import type { Note } from '../problem.js';
 import { elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
@@ -6,7 +8,7 @@ import { elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.
 export interface Requirement {
   name: string;
   version: string | undefined;
-  /** `package`, `docker`, `singularity`, …, in the wrapper's words. */
+  /** The type as written in the wrapper: `package`, `docker`, `singularity`, … */
   type: string;
 }
 
@@ -31,8 +33,8 @@ const RESOURCES = new Set([
   'shm_size',
 ]);
 
-/** Types from other times: they mean a program or module that is there or is not. */
-const OLD_TYPES = new Set(['package', 'binary', 'python-module', 'set_environment', 'fabfile']);
+/** The recognised requirement types, including legacy ones that name a program or module. */
+const KNOWN_TYPES = new Set(['package', 'binary', 'python-module', 'set_environment', 'fabfile']);
 
 export function parseRequirements(parent: XmlElement | undefined, notes: Note[]): Requirement[] {
   const requirements: Requirement[] = [];
@@ -41,11 +43,11 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Note[])
     switch (child.name) {
       case 'requirement': {
         const { type = 'package', version } = child.attributes;
-        if (!OLD_TYPES.has(type)) notes.push(note(child, `the requirement type "${type}" is not known`));
-        if (text === '') notes.push(note(child, 'a <requirement> that names nothing is left out'));
+        if (!KNOWN_TYPES.has(type)) notes.push(note(child, `the requirement type "${type}" is not known`));
+        if (text === '') notes.push(note(child, 'an empty <requirement> is ignored'));
         else if (type === 'set_environment') {
           notes.push(
-            note(child, `the requirement set_environment "${text}" is left out: it named a file of the Tool Shed`),
+            note(child, `the set_environment requirement "${text}" is ignored: it refers to a legacy Tool Shed file`),
           );
         } else requirements.push({ name: text, version: version?.trim() || undefined, type });
         break;
@@ -53,8 +55,10 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Note[])
       case 'container': {
         const { type = 'docker' } = child.attributes;
         if (type !== 'docker' && type !== 'singularity') {
-          notes.push(note(child, `a container of type "${type}" is left out; it is docker or singularity`));
-        } else if (text === '') notes.push(note(child, 'a <container> that names no image is left out'));
+          notes.push(
+            note(child, `a container of type "${type}" is ignored: only docker and singularity are supported`),
+          );
+        } else if (text === '') notes.push(note(child, 'a <container> without an image is ignored'));
         else requirements.push({ name: text, version: undefined, type });
         break;
       }
@@ -65,7 +69,7 @@ export function parseRequirements(parent: XmlElement | undefined, notes: Note[])
       }
       case 'credentials':
         if (!flag(child.attributes.optional, false)) throw unsupported('<credentials>', child);
-        notes.push(note(child, 'the optional <credentials> are left out: this node keeps no secrets for tools'));
+        notes.push(note(child, 'the optional <credentials> are ignored: this node does not store secrets for tools'));
         break;
       default:
         notes.push(note(child, `<${child.name}> in <requirements> is not known`));

@@ -1,20 +1,14 @@
 /**
- * Where the programs of a tool come from, decided for each tool by what the machine and the configuration have, in this
- * order: a conda environment of the exact versions, programs on PATH, a container (`image-choice.ts`), other conda
- * environments, a script of the administrator's that is read
- * before the job. That script answers for every package, so where there is one no package is looked for in images. The
- * answer says for each package which of them, or what is missing. A wrapper that names an image and no package says nothing
- * that could be looked for: it runs in its image where containers are configured, and on PATH where they are not.
- *
- * PATH cannot tell whether a library of R, Perl or Python is there, and nearly every machine has the languages: for such a
- * tool conda is asked first, and PATH is what remains. Where there is a folder of images, an image that is here goes before PATH
- * for every tool.
- *
- * A tool that must run confined (`confine`) runs in a container or in the sandbox, and nowhere else. Its image is one that
- * is there already: nobody makes this node fetch something by writing a tool.
- *
- * PATH is looked at, and nothing is run for it: a version is what the wrapper's author used and no promise of ours, so an
- * other version is not refused. Environments are created only when the administrator asks (conda-create.ts).
+ * This folder resolves the software that tools require. This file picks a source for each package, in this order: a
+ * conda environment with the exact versions, PATH, a container (image-choice.ts), other conda environments, and the
+ * administrator's setup script.
+ * - The setup script covers every package, so images are not searched when one is configured.
+ * - A wrapper with an image but no packages runs in that image if containers are configured, otherwise on PATH.
+ * - For R, Perl and Python libraries, conda comes first, because PATH only reveals the interpreter.
+ * - If an image folder is configured, a local image takes precedence over PATH.
+ * - An untrusted tool (`confine`) only runs in a container or the sandbox, and never causes an image pull.
+ * - Programs on PATH are not executed, so their versions are not checked.
+ * - Environments are only created at the administrator's request (conda-create.ts).
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -59,96 +53,102 @@ export { imageFor, setUpText };
 export interface ContainerChoice extends ImageRules {
   /** Folders that every container may read: reference data. */
   readable: readonly string[];
-  /** Whether what runs in a container reaches the network. */
+  /** Whether containers have network access. */
   network: boolean;
-  /** The ids of tools that reach the network even if others do not. A Tool Shed id may leave out the version. */
+  /** Ids of tools that get network access even if `network` is false. A Tool Shed id may omit the version. */
   networkFor?: readonly string[] | undefined;
-  /** Whether the engine bounds cores, memory and processes. */
+  /** Whether the container engine limits cores, memory and processes. */
   limits: boolean;
-  /** Further arguments for the engine. Confined tools do not get them. */
+  /** Extra command-line arguments for the engine. Not applied to untrusted tools. */
   arguments?: readonly string[] | undefined;
 }
 
 export interface RequirementOptions {
   /** The PATH of jobs. */
   path: string;
-  /** Shell text, `{name}` and `{version}` replaced, once for each package that is not on PATH. */
+  /** A shell command template with `{name}` and `{version}`, run once for each package that is not on PATH. */
   environment: string | null;
   container: ContainerChoice | null;
-  /** A conda installation: the folder that has `envs`. */
+  /** Root folder of a conda installation, which contains `envs`. */
   conda?: string | null;
-  /** True for the node's own folder of environments, which exists only once one has been created. */
+  /** Whether the conda folder may be missing, as the node's own is until the first environment is created. */
   isCondaOptional?: boolean;
   /** The node's folders of reference data, which the containers of trusted tools can read. */
   referenceFolders?: readonly string[];
   /** Whether interactive tools may run. */
   interactive?: boolean;
-  /** Variables for the engine's own program. */
+  /** Environment variables for the container engine's process. */
   engineEnvironment?: Readonly<Record<string, string>>;
 }
 
-/** What the machine had when it was listed last. */
+/** The container images and conda environments found by the latest listing. */
 export interface Stock extends ImagesAtHand {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
-  /** What could not be listed, in sentences. */
+  /** Error messages for the sources that could not be listed. */
   problems: readonly string[];
 }
 
 export interface Resolution {
   packages: ResolvedPackage[];
-  /** Shell text before the tool's own; it is read and must succeed. */
+  /** Shell code that is sourced before the tool's command and must succeed. */
   setUp: string;
-  /** Where its processes run. `nowhere`: it must run confined, and there is nothing to confine it with. */
+  /** Where the tool runs. `here`: directly on the host; `nowhere`: it needs a sandbox and none is available. */
   place: 'here' | 'sandbox' | 'container' | 'nowhere';
   container: ContainerUse | undefined;
-  /** Packages that nothing gives. */
+  /** Required packages that no source provides. */
   missing: ResolvedPackage[];
-  /** The container program, when only it is missing. */
+  /** The container engine, if an image was selected but the engine is not installed. */
   missingEngine: Engine | undefined;
-  /** The image of a wrapper that names nothing else, when it is not here and may not be fetched. */
+  /** The image of a wrapper without packages, if it is not available locally and may not be pulled. */
   missingImage?: string;
   /** How the container's image was found. */
   imageFrom?: ImageSource;
-  /** When something is missing: where else it was looked for in vain, in sentences. */
+  /** Messages that explain where a missing requirement was searched for. */
   reasons?: string[];
 }
 
 export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' | 'pull' | 'networkFor'> {
   image: string;
-  /** Whether the engine may fetch the image. */
+  /** Whether the container engine may pull the image. */
   pull: boolean;
   engineEnvironment: Readonly<Record<string, string>>;
 }
 
 export type NeedsPrograms = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints'>;
 
-/** Whether a folder of PATH has changed. */
-const LOOK_AGAIN_MS = 5000;
-/** What no folder tells: a file that has become a program where it is, a link whose target has come or gone. */
-const FORGET_MS = 3 * 60_000;
-const REMEMBERED_MAX = 5000;
+/** Minimum interval between checks for changes to the PATH folders. */
+const PATH_CHECK_MS = 5000;
+/**
+ * Lifetime of cached PATH lookups. Covers changes that leave folder timestamps intact, such as `chmod` or symlink
+ * targets.
+ */
+const PATH_CACHE_TTL_MS = 3 * 60_000;
+const PATH_CACHE_ENTRIES_MAX = 5000;
 export const SANDBOX_PROGRAM = 'bwrap';
 
-const NO_STOCK: Stock = { inFolder: undefined, inEngine: undefined, environments: undefined, problems: [] };
+const EMPTY_INVENTORY: Stock = { inFolder: undefined, inEngine: undefined, environments: undefined, problems: [] };
 
 export class RequirementResolver {
-  /** Program → whether it is there; forgotten when a folder of PATH changes, because administrators install things. */
+  /** Caches whether each program is on PATH. Cleared when a PATH folder changes. */
   private readonly found = new Map<string, boolean>();
   private readonly folders: readonly string[];
-  private readonly stock: Stock;
-  private lookedAt = Number.NEGATIVE_INFINITY;
-  private forgotAt = Number.NEGATIVE_INFINITY;
-  /** What the folders looked like when they were looked at last. */
+  private readonly inventory: Stock;
+  private checkedAt = Number.NEGATIVE_INFINITY;
+  private clearedAt = Number.NEGATIVE_INFINITY;
+  /** The modification times and inodes of the PATH folders at the last check. */
   private stamp: string | undefined;
-  /** They had changed then: what changed in the same tick of the disk's clock shows in no stamp. */
-  private isFresh = true;
+  /**
+   * Whether the last check found a change. If so, the cache is cleared once more, to catch changes with the same
+   * timestamp.
+   */
+  private changedRecently = true;
 
   constructor(
     private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: Stock },
     private readonly options: RequirementOptions,
   ) {
-    this.stock = deps.stock ?? NO_STOCK;
+    this.inventory = deps.stock ?? EMPTY_INVENTORY;
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
@@ -186,34 +186,38 @@ export class RequirementResolver {
     const short = { ...named, packages: given, missing: rest };
     if (chosen !== undefined) return { ...short, missingEngine: container?.engine, place: 'container' };
     if (rest.length > 0)
-      return { ...short, place, reasons: [...passed, ...this.notInConda(tool), ...this.stock.problems] };
+      return { ...short, place, reasons: [...passed, ...this.notInConda(tool), ...this.inventory.problems] };
     const own = container === null ? undefined : imageFor(container.engine, containersOf(tool));
-    // A confined tool has the sandbox; any other would run without the programs that it has named.
+    // Without its image, an untrusted tool falls back to the sandbox. Any other tool would lack its programs, so it
+    // cannot run.
     if (own === undefined || tool.confine !== undefined) return { ...named, place };
-    return { ...named, missingImage: own, place: 'container', reasons: [...passed, ...this.stock.problems] };
+    return { ...named, missingImage: own, place: 'container', reasons: [...passed, ...this.inventory.problems] };
   }
 
-  /** The image of BioContainers that its packages have here, whatever goes before it. */
+  /** Returns the BioContainers image for the tool's packages, even if another source takes precedence. */
   packageImage(tool: NeedsPrograms): ChosenImage | undefined {
     const { container } = this.options;
     const packages = packagesOf(tool);
     if (container === null || packages.length === 0) return undefined;
-    return imageOfPackages(container, this.stock, { packages, isConfined: tool.confine !== undefined }).chosen;
+    return imageOfPackages(container, this.inventory, { packages, isConfined: tool.confine !== undefined }).chosen;
   }
 
-  /** What the tool lacks, in words; undefined when it can run. */
+  /** Describes the tool's missing requirements. Undefined if the tool can run. */
   lacks(tool: NeedsPrograms): string | undefined {
     const resolution = this.resolve(tool);
-    const words = lackingWords(resolution);
+    const words = describeMissing(resolution);
     if (words !== '') return `${words} is not installed`;
-    if (resolution.place === 'nowhere') return `${SANDBOX_PROGRAM} (to confine it) is not installed`;
+    if (resolution.place === 'nowhere') return `${SANDBOX_PROGRAM} (needed for the sandbox) is not installed`;
     return this.notInteractive(tool, resolution);
   }
 
-  /** Throws `toolbox/programs` when something of the tool is not there, `toolbox/unconfined` when it would run unconfined. */
+  /**
+   * Resolves a tool's requirements, and throws if the tool cannot run.
+   * @throws `toolbox/programs`, `toolbox/unconfined`, `toolbox/interactive`
+   */
   refuse(tool: NeedsPrograms): Resolution {
     const resolution = this.resolve(tool);
-    const missing = lackingWords(resolution);
+    const missing = describeMissing(resolution);
     if (missing !== '') throw toolErrors('programs', { tool: tool.id, missing });
     if (resolution.place === 'nowhere') throw toolErrors('unconfined', { tool: tool.id });
     const reason = this.notInteractive(tool, resolution);
@@ -232,7 +236,7 @@ export class RequirementResolver {
     });
   }
 
-  /** Without a container. */
+  /** Returns where a tool runs when it has no container. */
   private outside({ confine }: NeedsPrograms): 'here' | 'sandbox' | 'nowhere' {
     if (confine === undefined) return 'here';
     return this.has(SANDBOX_PROGRAM) ? 'sandbox' : 'nowhere';
@@ -252,35 +256,37 @@ export class RequirementResolver {
   }
 
   private has(program: string): boolean {
-    this.forget();
+    this.expireCache();
     const known = this.found.get(program);
     if (known !== undefined) return known;
-    const there = this.folders.some((folder) => isProgram(join(folder, program)));
-    this.found.set(program, there);
-    return there;
+    const exists = this.folders.some((folder) => isProgram(join(folder, program)));
+    this.found.set(program, exists);
+    return exists;
   }
 
-  private forget(): void {
+  private expireCache(): void {
     const now = this.deps.clock.monotonic();
-    if (this.found.size > REMEMBERED_MAX) this.found.clear();
-    if (now - this.lookedAt <= LOOK_AGAIN_MS) return;
-    this.lookedAt = now;
+    if (this.found.size > PATH_CACHE_ENTRIES_MAX) this.found.clear();
+    if (now - this.checkedAt <= PATH_CHECK_MS) return;
+    this.checkedAt = now;
     const stamp = this.folders.map(stampOf).join(delimiter);
     const hasChanged = stamp !== this.stamp;
-    if (hasChanged || this.isFresh || now - this.forgotAt > FORGET_MS) {
+    if (hasChanged || this.changedRecently || now - this.clearedAt > PATH_CACHE_TTL_MS) {
       this.found.clear();
-      this.forgotAt = now;
+      this.clearedAt = now;
     }
     this.stamp = stamp;
-    this.isFresh = hasChanged;
+    this.changedRecently = hasChanged;
   }
 
-  /** Who has given the node a folder of images wants the versions that wrappers name, if that costs no download. */
+  /**
+   * Selects a local image in preference to PATH if an image folder is configured, to get the wrapper's exact versions.
+   */
   private imageBeforePath(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
     const isWanted = this.options.container?.folder !== undefined && this.options.environment === null;
     const chosen = isWanted ? this.image(tool, lacking).chosen : undefined;
-    const isHere = chosen?.from === 'folder' || chosen?.from === 'engine' || chosen?.image.startsWith('/');
-    return { chosen: isHere ? chosen : undefined, passed: [] };
+    const isLocal = chosen?.from === 'folder' || chosen?.from === 'engine' || chosen?.image.startsWith('/');
+    return { chosen: isLocal ? chosen : undefined, passed: [] };
   }
 
   private image(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
@@ -288,7 +294,7 @@ export class RequirementResolver {
     if (container === null) return { chosen: undefined, passed: [] };
     const isConfined = tool.confine !== undefined;
     const needs = { containers: containersOf(tool), packages: packagesOf(tool), lacking, isConfined };
-    return chooseImage(container, this.stock, needs);
+    return chooseImage(container, this.inventory, needs);
   }
 
   private use(tool: NeedsPrograms, choice: ContainerChoice, { image, pull }: ChosenImage): ContainerUse {
@@ -306,14 +312,14 @@ export class RequirementResolver {
     };
   }
 
-  /** One environment for all its packages, else one for each that has one. */
+  /** Resolves packages to one combined conda environment, or else to their individual environments. */
   private withConda(tool: NeedsPrograms, resolved: ResolvedPackage[], find: typeof findEnvironment): ResolvedPackage[] {
     const { conda } = this.options;
-    const { environments } = this.stock;
+    const { environments } = this.inventory;
     const packages = packagesOf(tool);
     if (!conda || environments === undefined || packages.length === 0) return resolved;
     const together = find(packages, environments);
-    // Each environment has an interpreter of its own, which does not see the libraries of another.
+    // Several libraries cannot come from separate environments: each has its own interpreter, which sees only its own.
     const isApart = (one: Package) => !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
     return resolved.map((one) => {
       if (!packages.some(({ name }) => name === one.name)) return one;
@@ -337,14 +343,16 @@ export class RequirementResolver {
   }
 }
 
-/** The folders of their conda environments, each once. That of a library is activated last, so its interpreter is found. */
+/**
+ * Returns the packages' distinct conda prefixes. Library environments come last, so their interpreter is first on PATH.
+ */
 export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
   const inConda = packages.filter(({ by }) => by === 'conda');
   inConda.sort((a, b) => Number(isLanguageLibrary(a)) - Number(isLanguageLibrary(b)));
   return [...new Set(inConda.flatMap(({ prefix }) => prefix ?? []))];
 }
 
-/** What goes into the names of images and environments. Macros often name a package twice, which counts once. */
+/** Returns a tool's package requirements without duplicates, which macros often introduce. */
 export function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Package[] {
   const packages = requirements.filter(({ type }) => type === 'package');
   return [...new Map(packages.map((one) => [`${one.name}\n${one.version}`, one])).values()];
@@ -360,12 +368,12 @@ export function isContainer(type: string): type is Container['type'] {
   return type === 'docker' || type === 'singularity';
 }
 
-/** What it says of images, in order. */
+/** Returns the container images that a tool declares, in order. */
 export function containersOf({ requirements }: Pick<Tool, 'requirements'>): Container[] {
   return requirements.flatMap(({ type, name }) => (isContainer(type) ? [{ type, image: name }] : []));
 }
 
-/** Programs of a package, each perhaps with other names: `python3|python`. */
+/** Returns the programs that a package provides. Alternative names are separated by `|`, as in `python3|python`. */
 export function programsOf(name: string): readonly string[] {
   const plain = name.toLowerCase();
   const listed = PACKAGE_PROGRAMS.get(name) ?? PACKAGE_PROGRAMS.get(plain);
@@ -376,7 +384,7 @@ export function programsOf(name: string): readonly string[] {
   return [plain === name ? name : `${name}|${plain}`];
 }
 
-/** The image that the configuration has for what is not on PATH. */
+/** Returns the image configured for the packages that are not on PATH. */
 export function configuredImage(
   packages: readonly ResolvedPackage[],
   images: Readonly<Record<string, string>>,
@@ -387,14 +395,14 @@ export function configuredImage(
   );
 }
 
-function lackingWords({ missing, missingEngine, missingImage }: Resolution): string {
-  const words = missing.map(inWords);
+function describeMissing({ missing, missingEngine, missingImage }: Resolution): string {
+  const words = missing.map(describePackage);
   if (missingEngine !== undefined) words.push(`${missingEngine} (for its container)`);
   if (missingImage !== undefined) words.push(`the image ${missingImage}`);
   return words.join(', ');
 }
 
-function inWords({ name, version, programs }: ResolvedPackage): string {
+function describePackage({ name, version, programs }: ResolvedPackage): string {
   const what = version === undefined ? name : `${name} ${version}`;
   return programs.length === 1 && programs[0] === name ? what : `${what} (${programs.join(', ')})`;
 }

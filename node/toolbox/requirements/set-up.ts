@@ -1,10 +1,13 @@
-/** Shell text that is read before a tool's own. */
+/** Builds the shell setup code that is sourced before a tool's command. */
 import type { Package } from './image-names.js';
 
-/** `module load {name}/{version}` for each, read by a shell (`.`), and each must succeed. What a wrapper says is quoted: it is text and no command. */
+/**
+ * Expands a template such as `module load {name}/{version}` for each package, into a script that stops at the first
+ * failure. Names and versions are quoted to prevent injection.
+ */
 export function setUpText(template: string, packages: readonly Package[]): string {
   const lines = packages.map(({ name, version }) => {
-    // A package without a version: `samtools/` would be no module.
+    // Without a version, drop the separator too: `samtools/` is not a valid module name.
     const fitting = version === undefined ? template.replace(/[/=@:-]\{version\}/g, '') : template;
     return fitting.replace(/\{(name|version)\}/g, (_, which: string) =>
       quoted(which === 'name' ? name : (version ?? '')),

@@ -1,6 +1,6 @@
 /**
- * Unpacks the archive of a repository. Only plain files and folders are ever made, so no path can be written through a
- * link: a link inside the repository becomes a copy, and a link that leads out of it has the whole archive refused.
+ * Extracts a Tool Shed repository archive. Only regular files and folders are created, so nothing can be written
+ * through a link. Internal links become copies; a link that points outside causes the archive to be rejected.
  */
 import { createReadStream } from 'node:fs';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
@@ -22,14 +22,17 @@ export interface ArchiveBounds {
 export const ARCHIVE_BOUNDS: ArchiveBounds = { filesMax: 20_000, bytesMax: 2 * 2 ** 30 };
 const LEVELS_MAX = 20;
 const LINKS_MAX = 500;
-/** A header and the padding of a file, with room for a long name. */
+/** Allowance per file for the tar header, padding and a long name. */
 const OVERHEAD_BYTES = 4096;
-/** Mercurial writes into it which changeset the archive is of. */
+/** The file in which Mercurial records the archive's changeset. */
 const ARCHIVAL = '.hg_archival.txt';
 
-class Refusal extends Error {}
+class InvalidArchiveError extends Error {}
 
-/** Returns the paths of the files, which are fsynced. `target` is not there yet. Errors: `shed/bad-archive`. */
+/**
+ * Extracts an archive into the new folder `target`, fsyncs the files and returns their paths.
+ * @throws `shed/bad-archive`
+ */
 export async function unpackRepository(
   archive: string,
   target: string,
@@ -38,23 +41,24 @@ export async function unpackRepository(
   const tree = new Tree(target, bounds);
   try {
     await mkdir(target, { mode: 0o755 });
-    const links = await readInto(tree, bounded(unpack(archive, 'gzip'), bounds, signal));
+    const links = await readInto(tree, limitSize(unpack(archive, 'gzip'), bounds, signal));
     await copyLinked(tree, links, signal);
-    if (tree.files.size === 0) throw new Refusal('it holds no files');
-    const said = tree.files.has(ARCHIVAL) ? await readFile(join(target, ARCHIVAL), 'latin1') : '';
-    const node = /^node: ([0-9a-f]{12})/m.exec(said)?.[1] ?? of.revision;
-    if (node !== of.revision) throw new Refusal(`it holds revision ${node}`);
+    if (tree.files.size === 0) throw new InvalidArchiveError('it contains no files');
+    const archivalText = tree.files.has(ARCHIVAL) ? await readFile(join(target, ARCHIVAL), 'latin1') : '';
+    const node = /^node: ([0-9a-f]{12})/m.exec(archivalText)?.[1] ?? of.revision;
+    if (node !== of.revision) throw new InvalidArchiveError(`it contains the wrong revision (${node})`);
     await tree.sync();
     return [...tree.files.keys()];
   } catch (cause) {
-    if (!(cause instanceof Refusal || cause instanceof PackedDataError)) throw cause;
-    const reason = cause instanceof Refusal ? cause.message : 'it is damaged, cut off, or no tar.gz file';
+    if (!(cause instanceof InvalidArchiveError || cause instanceof PackedDataError)) throw cause;
+    const reason =
+      cause instanceof InvalidArchiveError ? cause.message : 'it is corrupt, truncated or not a tar.gz file';
     throw shedErrors('bad-archive', { repository: labelOf(of), reason }, { cause });
   }
 }
 
-/** Counts what is skipped too: folders and headers without end are as bad as one huge file. */
-async function* bounded(source: AsyncIterable<Buffer>, bounds: ArchiveBounds, signal: AbortSignal) {
+/** Limits the size of the decompressed stream. Skipped entries count too, so endless headers cannot evade the limit. */
+async function* limitSize(source: AsyncIterable<Buffer>, bounds: ArchiveBounds, signal: AbortSignal) {
   let left = bounds.bytesMax + bounds.filesMax * OVERHEAD_BYTES;
   for await (const chunk of source) {
     signal.throwIfAborted();
@@ -64,26 +68,27 @@ async function* bounded(source: AsyncIterable<Buffer>, bounds: ArchiveBounds, si
   }
 }
 
-function tooLarge({ bytesMax }: ArchiveBounds): Refusal {
-  return new Refusal(`its files are larger than ${inBytes(bytesMax)} together`);
+function tooLarge({ bytesMax }: ArchiveBounds): InvalidArchiveError {
+  return new InvalidArchiveError(`its files exceed ${inBytes(bytesMax)} in total`);
 }
 
-/** Writes the files, and returns the links with what they point to. All paths lose the one folder around them. */
+/** Extracts the files and returns the links with their targets. The top-level folder is stripped from all paths. */
 async function readInto(tree: Tree, source: AsyncIterable<Buffer>): Promise<Map<string, string>> {
   const links = new Map<string, string>();
   let root: string | undefined;
   const inner = (path: string): string => {
     const [first, ...parts] = path.split('/').filter((part) => part !== '' && part !== '.');
     if (path.startsWith('/') || first === '..' || parts.includes('..')) {
-      throw new Refusal(`the path ${path} leads out of the repository`);
+      throw new InvalidArchiveError(`the path ${path} is outside the repository`);
     }
     root ??= first;
-    if (first !== root || parts.length === 0) throw new Refusal(`${path} is not in the one folder of the repository`);
+    if (first !== root || parts.length === 0)
+      throw new InvalidArchiveError(`${path} is not inside the repository's top-level folder`);
     return parts.join('/');
   };
   for await (const { kind, path, link, mode, content } of entriesInTar(source)) {
     if (kind === 'folder') continue;
-    if (kind === 'other') throw new Refusal(`${path} is neither a file, a folder nor a link`);
+    if (kind === 'other') throw new InvalidArchiveError(`${path} is neither a file, a folder nor a link`);
     const own = inner(path);
     if (kind === 'file') {
       await tree.write(own, (mode & 0o100) === 0 ? 0o644 : 0o755, content);
@@ -91,14 +96,14 @@ async function readInto(tree: Tree, source: AsyncIterable<Buffer>): Promise<Map<
     }
     const to = kind === 'hard link' ? inner(link) : posix.join(posix.dirname(own), link).replace(/\/$/, '');
     if (link.startsWith('/') || to === '..' || to.startsWith('../')) {
-      throw new Refusal(`the link ${own} leads out of the repository`);
+      throw new InvalidArchiveError(`the link ${own} points outside the repository`);
     }
-    if (links.set(own, to).size > LINKS_MAX) throw new Refusal(`it has more than ${LINKS_MAX} links`);
+    if (links.set(own, to).size > LINKS_MAX) throw new InvalidArchiveError(`it has more than ${LINKS_MAX} links`);
   }
   return links;
 }
 
-/** A link to nothing is left out, and so is a circle of links. */
+/** Replaces links with copies of their targets. Dangling and cyclic links are skipped. */
 async function copyLinked(tree: Tree, links: ReadonlyMap<string, string>, signal: AbortSignal): Promise<void> {
   const files = [...tree.files];
   for (const [link, first] of links) {
@@ -106,18 +111,18 @@ async function copyLinked(tree: Tree, links: ReadonlyMap<string, string>, signal
     for (let hops = 0; links.has(to) && hops < LEVELS_MAX; hops++) to = links.get(to) ?? to;
     for (const [file, mode] of files.filter(([path]) => path === to || path.startsWith(`${to}/`))) {
       signal.throwIfAborted();
-      await tree.write(link + file.slice(to.length), mode, bytesOf(join(tree.root, file)));
+      await tree.write(link + file.slice(to.length), mode, streamFile(join(tree.root, file)));
     }
   }
 }
 
-/** Opens the file only when somebody reads. */
-async function* bytesOf(file: string): AsyncGenerator<Buffer> {
+/** Streams a file, opening it lazily on the first read. */
+async function* streamFile(file: string): AsyncGenerator<Buffer> {
   yield* createReadStream(file);
 }
 
 class Tree {
-  /** Path → mode. */
+  /** File modes by path. */
   readonly files = new Map<string, number>();
   private readonly folders = new Set(['.']);
   private bytes = 0;
@@ -129,15 +134,19 @@ class Tree {
 
   async write(path: string, mode: number, content: AsyncIterable<Buffer>): Promise<void> {
     const parts = path.split('/');
-    if (this.files.size >= this.bounds.filesMax) throw new Refusal(`it has more than ${this.bounds.filesMax} files`);
-    if (parts.length > LEVELS_MAX) throw new Refusal(`it is more than ${LEVELS_MAX} folders deep`);
-    if (hasControlCharacters(path) || parts.includes('.hg')) throw new Refusal(`a file may not be named ${path}`);
+    if (this.files.size >= this.bounds.filesMax)
+      throw new InvalidArchiveError(`it has more than ${this.bounds.filesMax} files`);
+    if (parts.length > LEVELS_MAX) throw new InvalidArchiveError(`it is more than ${LEVELS_MAX} folders deep`);
+    if (hasControlCharacters(path) || parts.includes('.hg'))
+      throw new InvalidArchiveError(`the file name ${path} is not allowed`);
     const file = join(this.root, path);
     const handle = await mkdir(dirname(file), { recursive: true, mode: 0o755 })
       .then(() => open(file, 'wx', mode))
       .catch((error: NodeJS.ErrnoException) => {
-        if (error.code === 'ENAMETOOLONG') throw new Refusal(`the name ${path} is too long`);
-        throw error.code === 'EEXIST' || error.code === 'ENOTDIR' ? new Refusal(`it names ${path} twice`) : error;
+        if (error.code === 'ENAMETOOLONG') throw new InvalidArchiveError(`the name ${path} is too long`);
+        throw error.code === 'EEXIST' || error.code === 'ENOTDIR'
+          ? new InvalidArchiveError(`it contains ${path} twice`)
+          : error;
       });
     try {
       await writeFile(handle, this.counted(content));

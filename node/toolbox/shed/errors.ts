@@ -3,43 +3,43 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 export const shedErrors = defineErrors('shed', {
   'bad-address': {
     kind: 'bad-request',
-    say: '"{text}" is not the address of a Tool Shed.',
+    say: '"{text}" is not a valid Tool Shed URL.',
     mend: 'Give a host with an optional port and no path, for example https://toolshed.example.org.',
   },
   'bad-name': {
     kind: 'bad-request',
-    say: '"{text}" does not name a repository of a Tool Shed.',
+    say: '"{text}" is not a valid Tool Shed repository name.',
     mend: 'Write OWNER/NAME, or OWNER/NAME@REVISION with the 12 hexadecimal digits of the revision.',
   },
   'not-listed': {
     kind: 'forbidden',
-    say: 'This node does not install from the Tool Shed {shed}.',
-    mend: 'If you trust it to run programs here, add its address to the option tools.sheds.',
+    say: 'Installing from the Tool Shed {shed} is not allowed on this node.',
+    mend: 'If you trust its tools to run on this node, add its URL to the option tools.sheds.',
   },
   unreachable: {
     kind: 'bad-request',
-    say: 'The Tool Shed {shed} did not answer: {reason}',
-    mend: 'Check its address, and try again later.',
+    say: 'The Tool Shed {shed} did not respond: {reason}',
+    mend: 'Check the Tool Shed URL, and try again later.',
   },
   'bad-answer': {
     kind: 'bad-request',
-    say: '{shed} did not answer as a Tool Shed does: {reason}.',
-    mend: 'Check its address.',
+    say: '{shed} did not return a valid Tool Shed response: {reason}.',
+    mend: 'Check the Tool Shed URL.',
   },
   'no-repository': {
     kind: 'not-found',
     say: 'The Tool Shed {shed} lists no installable revision of {repository}.',
-    mend: 'Check the owner and the name. If they are right, name a revision from its page in the Tool Shed.',
+    mend: "Check the owner and the name. If they are correct, specify a revision from the repository's Tool Shed page.",
   },
   'no-revision': {
     kind: 'not-found',
-    say: 'The Tool Shed {shed} cannot install revision {revision} of {repository}.',
+    say: 'Revision {revision} of {repository} is not installable from the Tool Shed {shed}.',
     mend: 'Check the revision, or leave it out to get the newest one.',
   },
   'no-version': {
     kind: 'not-found',
     say: 'No installable revision of {repository} has version {version} of the tool {tool}.',
-    mend: 'Install the newest one: `galaxy-node tool install {repository}`.',
+    mend: 'Install the newest revision: `galaxy-node tool install {repository}`.',
   },
   malicious: {
     kind: 'forbidden',
@@ -48,18 +48,18 @@ export const shedErrors = defineErrors('shed', {
   },
   'no-files': {
     kind: 'bad-request',
-    say: 'The files of {repository} could not be fetched. The archive: {archive} Mercurial: {mercurial}',
+    say: 'The files of {repository} could not be fetched. Archive download: {archive} Mercurial clone: {mercurial}',
     mend: 'Nothing was installed. Install Mercurial if it is missing (apt install mercurial); otherwise try again later.',
   },
   'bad-archive': {
     kind: 'bad-request',
-    say: 'The archive of {repository} was refused: {reason}.',
-    mend: "Nothing was installed. Tell the repository's owner.",
+    say: 'The archive of {repository} was rejected: {reason}.',
+    mend: "Nothing was installed. Report the problem to the repository's owner.",
   },
   'no-tool-loads': {
     kind: 'bad-request',
-    say: 'This node can use no tool of {repository}: {reason}',
-    mend: 'Nothing was installed.',
+    say: 'None of the tools in {repository} can be loaded on this node: {reason}',
+    mend: "Nothing was installed. Try another revision, or report the problem to the repository's owner.",
   },
   'no-programs': {
     isList: true,
@@ -69,8 +69,8 @@ export const shedErrors = defineErrors('shed', {
   },
   'too-many': {
     kind: 'bad-request',
-    say: '{repository} needs more than {max} other repositories.',
-    mend: 'Install it without its dependencies, and then those that you need.',
+    say: '{repository} depends on more than {max} other repositories.',
+    mend: 'Install the repository without its dependencies, then install the dependencies that you need.',
   },
   'too-slow': {
     kind: 'bad-request',
@@ -80,21 +80,21 @@ export const shedErrors = defineErrors('shed', {
   busy: {
     kind: 'too-many',
     say: '{max} installations are already waiting on this node.',
-    mend: 'Try again when they have ended.',
+    mend: 'Try again when those installations have finished.',
   },
   'not-installed': {
     kind: 'not-found',
-    say: '{repository} is not installed here.',
-    mend: 'See `galaxy-node tool repositories`.',
+    say: '{repository} is not installed on this node.',
+    mend: 'List the installed repositories with `galaxy-node tool repositories`.',
   },
   'which-revision': {
     kind: 'bad-request',
-    say: '{repository} is installed more than once: {revisions}.',
-    mend: 'Name one as OWNER/NAME@REVISION, or add --all.',
+    say: 'Several revisions of {repository} are installed: {revisions}.',
+    mend: 'Specify one as OWNER/NAME@REVISION, or add --all.',
   },
   'bad-list': {
     kind: 'bad-request',
     say: 'The list of tools in {file} cannot be used: {reason}.',
-    mend: 'See docs/SHED.md for its form.',
+    mend: 'See docs/SHED.md for the file format.',
   },
 });

@@ -1,7 +1,7 @@
 /**
- * The repositories of Tool Sheds in a data folder. Each revision is a folder, `tools/.shed/HOST/OWNER/NAME/REVISION`,
- * with its record and its files, and comes and goes by one rename. So a command and a running node need no lock between
- * them, and a crash leaves no half of a repository. Rejected: one file that lists them all, which both would write.
+ * Stores installed Tool Shed repositories. Each revision is a folder, `tools/.shed/HOST/OWNER/NAME/REVISION`, with a
+ * record and the files, and is added or removed by one rename. Unlike a shared index file, this needs no lock between
+ * commands and the running node, and a crash leaves no partial repository.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -14,26 +14,26 @@ import { keyOf, namePart, type Repository, type Revision, revision, shedAddress,
 export const RECORD_NAME = 'repository.json';
 const FILES_NAME = 'files';
 const REVISIONS_MAX = 50_000;
-const ASIDE = /^\.aside-(\d+)-/;
+const STAGING_FOLDER = /^\.aside-(\d+)-/;
 
-const sectionWish = z.object({ id: z.string().max(255).optional(), label: z.string().max(255).optional() });
-/** The section of the panel as it was asked for. The toolbox looks for it each time it loads. */
-export type SectionWish = z.output<typeof sectionWish>;
+const requestedSection = z.object({ id: z.string().max(255).optional(), label: z.string().max(255).optional() });
+/** The tool panel section requested at installation. It is resolved each time the toolbox loads. */
+export type SectionWish = z.output<typeof requestedSection>;
 
 const oneRevision = z.object({ shed: shedAddress, owner: namePart, name: namePart, revision });
 export const repositoryRecord = oneRevision.extend({
-  /** Its place in the history of the repository: a later revision has a higher number. */
+  /** The revision's sequence number in the repository's history. */
   number: z.number().int().nonnegative(),
   installedAt: z.number(),
   fetchedBy: z.enum(['archive', 'hg']),
-  section: sectionWish.optional(),
-  /** The repositories that it needs itself, as the Tool Shed names them. */
+  section: requestedSection.optional(),
+  /** The revision's direct repository dependencies, as reported by the Tool Shed. */
   needs: z.array(oneRevision),
 });
 export type RepositoryRecord = z.output<typeof repositoryRecord>;
 
 export interface InstalledRepository extends RepositoryRecord {
-  /** Where its files are. */
+  /** The folder that contains the repository's files. */
   files: string;
 }
 
@@ -52,12 +52,14 @@ export function filesIn(folder: string): string {
 export class ShedFolder {
   private readonly root: string;
 
-  /** `tools`: the folder of installed tools. The dot keeps the search for loose wrappers out. */
+  /** `tools` is the folder of installed tools. The leading dot hides `.shed` from the scan for standalone wrappers. */
   constructor(tools: string) {
     this.root = resolve(tools, '.shed');
   }
 
-  /** By repository, and the oldest revision of each first. `failed` hears of a record that cannot be read. */
+  /**
+   * Lists all installed revisions, grouped by repository and oldest first. Unreadable records are reported to `failed`.
+   */
   async all(failed: (file: string, error: unknown) => void = () => {}): Promise<InstalledRepository[]> {
     let folders = [this.root];
     for (let level = 0; level < 3; level++) folders = (await Promise.all(folders.map(foldersIn))).flat();
@@ -68,49 +70,49 @@ export class ShedFolder {
     return found;
   }
 
-  /** The oldest first. */
+  /** Lists the installed revisions of a repository, oldest first. */
   revisionsOf(repository: Repository): Promise<InstalledRepository[]> {
     return revisionsIn(this.folderOf(repository), () => {});
   }
 
-  /** A folder on the same disk for work in progress. Those of processes that have ended are removed first. */
+  /** Creates a staging folder on the same file system, after removing those of processes that have exited. */
   async aside(): Promise<string> {
     await makeFolders(this.root, 0o700);
     for (const name of await readdir(this.root)) {
-      const pid = Number(ASIDE.exec(name)?.[1] ?? 0);
+      const pid = Number(STAGING_FOLDER.exec(name)?.[1] ?? 0);
       if (pid > 0 && !isRunning(pid)) await rm(join(this.root, name), { recursive: true, force: true });
     }
     return mkdtemp(join(this.root, `.aside-${process.pid}-`));
   }
 
-  /** Puts a finished folder in its place. Undefined: another process has just installed the same revision. */
-  async put(staged: string, made: RepositoryRecord): Promise<InstalledRepository | undefined> {
-    const parent = this.folderOf(made);
-    const folder = join(parent, made.revision);
+  /** Moves a staged revision into place. Returns undefined if another process has just installed the same revision. */
+  async put(staged: string, record: RepositoryRecord): Promise<InstalledRepository | undefined> {
+    const parent = this.folderOf(record);
+    const folder = join(parent, record.revision);
     await makeFolders(parent, 0o700);
     try {
       await rename(staged, folder);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
-      if ((await this.revisionsOf(made)).some((one) => one.revision === made.revision)) return undefined;
-      // A folder of that name without a readable record is damaged, and installing again is its mend.
-      await this.remove(made);
+      if ((await this.revisionsOf(record)).some((one) => one.revision === record.revision)) return undefined;
+      // The existing folder has no readable record, so it is corrupt; reinstalling replaces it.
+      await this.remove(record);
       await rename(staged, folder);
     }
     await syncPath(parent);
-    return { ...made, files: filesIn(folder) };
+    return { ...record, files: filesIn(folder) };
   }
 
   async remove(one: Revision): Promise<void> {
     const folder = this.revisionFolder(one);
-    const aside = await this.aside();
+    const staging = await this.aside();
     try {
-      await rename(folder, join(aside, 'removed'));
+      await rename(folder, join(staging, 'removed'));
       await syncPath(dirname(folder));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     } finally {
-      await rm(aside, { recursive: true, force: true });
+      await rm(staging, { recursive: true, force: true });
     }
   }
 
@@ -118,7 +120,7 @@ export class ShedFolder {
     return join(this.folderOf(one), one.revision);
   }
 
-  /** A colon would end the path in the option that mounts it into a container. */
+  /** Returns a repository's folder. The host is sanitised, because a colon would break container mount options. */
   private folderOf({ shed, owner, name }: Repository): string {
     return join(this.root, shedHost(shed).replace(/[^\w.-]/g, '_'), owner, name);
   }

@@ -1,7 +1,7 @@
 /**
- * Installs a repository of a Tool Shed with all that it needs. Everything is fetched, unpacked and loaded aside first;
- * only then do the revisions go into place, the needed ones before those that need them. What is there already is not
- * asked about again, so a list with revisions can be repeated without the Tool Shed.
+ * This folder installs tools from Galaxy Tool Sheds. This file installs one repository with its dependencies.
+ * Everything is downloaded, extracted and test-loaded in a staging folder, then moved into place, dependencies first.
+ * Installed revisions are not queried again, so a list of pinned revisions can be reapplied offline.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ export interface InstallerOptions {
   /** The folder of installed tools. */
   tools: string;
   tables: Pick<DataTablesOptions, 'folder' | 'adopted'>;
-  /** A repository may need others from these Tool Sheds, and from its own. */
+  /** Tool Sheds from which dependencies may be installed, in addition to the repository's own. */
   sheds: readonly string[];
 }
 
@@ -43,22 +43,22 @@ export interface Wish extends Wanted {
 }
 
 export interface NewRepository extends InstalledRepository {
-  /** The full ids of its tools. */
+  /** The full ids of the repository's tools. */
   tools: string[];
-  /** Data tables that the node did not have before. */
+  /** Names of the data tables that this installation defined. */
   tables: string[];
-  /** What the operator should know, such as wrappers that this node does not load. */
+  /** Warnings for the operator, such as wrappers that failed to load. */
   notes: string[];
 }
 
 export interface Installation {
-  /** The revision that the wish came to mean. */
+  /** The revision that the request resolved to. */
   wanted: Revision;
-  /** Empty when everything was there already. */
+  /** The newly installed revisions. Empty if all were already installed. */
   added: NewRepository[];
 }
 
-interface Staged {
+interface StagedRevision {
   folder: string;
   record: RepositoryRecord;
   paths: string[];
@@ -67,7 +67,7 @@ interface Staged {
 }
 
 const REPOSITORIES_MAX = 500;
-const INSTALL_MS = 60 * 60 * 1000;
+const INSTALL_TIMEOUT_MS = 60 * 60 * 1000;
 
 export class Installer {
   readonly folder: ShedFolder;
@@ -81,18 +81,21 @@ export class Installer {
     this.client = new ShedClient(deps);
   }
 
-  /** Errors: those of `shed`, and the reason of the signal. */
-  async install(wish: Wish, fetching: Fetching): Promise<Installation> {
-    const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_MS, fetching.signal);
-    let aside: string | undefined;
+  /**
+   * Installs a repository revision and, if requested, its dependencies.
+   * @throws a `shed` error, or the signal's abort reason
+   */
+  async install(request: Wish, fetching: Fetching): Promise<Installation> {
+    const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_TIMEOUT_MS, fetching.signal);
+    let staging: string | undefined;
     try {
-      const { wanted, missing } = await this.plan(wish, signal);
+      const { wanted, missing } = await this.plan(request, signal);
       if (missing.length === 0) return { wanted, added: [] };
-      aside = await this.folder.aside();
-      const staged: Staged[] = [];
+      staging = await this.folder.aside();
+      const staged: StagedRevision[] = [];
       for (const [index, info] of missing.entries()) {
         fetching.say(`Fetching ${labelOf(info)}${missing.length > 1 ? ` (${index + 1} of ${missing.length})` : ''}.`);
-        staged.push(await this.stage(info, wish, join(aside, String(index)), { ...fetching, signal }));
+        staged.push(await this.stage(info, request, join(staging, String(index)), { ...fetching, signal }));
       }
       signal.throwIfAborted();
       const added: NewRepository[] = [];
@@ -100,44 +103,49 @@ export class Installer {
       return { wanted, added };
     } catch (cause) {
       if (!signal.aborted || fetching.signal.aborted) throw cause;
-      throw shedErrors('too-slow', { repository: labelOf(wish), time: inTime(INSTALL_MS) }, { cause });
+      throw shedErrors('too-slow', { repository: labelOf(request), time: inTime(INSTALL_TIMEOUT_MS) }, { cause });
     } finally {
       cancel();
-      if (aside !== undefined) await rm(aside, { recursive: true, force: true });
+      if (staging !== undefined) await rm(staging, { recursive: true, force: true });
     }
   }
 
-  /** What is not installed yet, each after those that it needs. A circle ends at the revision that was seen before. */
-  private async plan(wish: Wish, signal: AbortSignal): Promise<{ wanted: Revision; missing: RevisionInfo[] }> {
-    const { shed, owner, name } = wish;
+  /**
+   * Lists the revisions that are not yet installed, dependencies first. Each revision is visited once, so cycles end.
+   */
+  private async plan(request: Wish, signal: AbortSignal): Promise<{ wanted: Revision; missing: RevisionInfo[] }> {
+    const { shed, owner, name } = request;
     const seen = new Set<string>();
     const isNew = (one: Revision) => seen.size < seen.add(`${keyOf(one)}@${one.revision}`).size;
     const missing: RevisionInfo[] = [];
-    const visit = async (asked: Revision): Promise<string> => {
-      if (!isNew(asked)) return asked.revision;
+    const visit = async (requested: Revision): Promise<string> => {
+      if (!isNew(requested)) return requested.revision;
       if (seen.size > REPOSITORIES_MAX) {
-        throw shedErrors('too-many', { repository: labelOf(wish), max: REPOSITORIES_MAX });
+        throw shedErrors('too-many', { repository: labelOf(request), max: REPOSITORIES_MAX });
       }
-      const held = await this.folder.revisionsOf(asked);
-      const heldAs = (revision: string) => held.find((one) => one.revision === revision);
-      const found = heldAs(asked.revision) ?? (await this.client.info(asked, signal));
-      if (found.revision !== asked.revision && !isNew(found)) return found.revision;
-      for (const need of wish.withDependencies ? found.needs : []) {
+      const installed = await this.folder.revisionsOf(requested);
+      const findInstalled = (revision: string) => installed.find((one) => one.revision === revision);
+      const found = findInstalled(requested.revision) ?? (await this.client.info(requested, signal));
+      if (found.revision !== requested.revision && !isNew(found)) return found.revision;
+      for (const need of request.withDependencies ? found.needs : []) {
         await visit({ ...need, shed: listedShed(need.shed, [shed, ...this.options.sheds]) });
       }
-      if ('tools' in found && heldAs(found.revision) === undefined) missing.push(found);
+      if ('tools' in found && findInstalled(found.revision) === undefined) missing.push(found);
       return found.revision;
     };
-    const asked = wish.revision ?? (await this.client.choose(wish, signal));
-    return { wanted: { shed, owner, name, revision: await visit({ shed, owner, name, revision: asked }) }, missing };
+    const requested = request.revision ?? (await this.client.choose(request, signal));
+    return {
+      wanted: { shed, owner, name, revision: await visit({ shed, owner, name, revision: requested }) },
+      missing,
+    };
   }
 
-  private async stage(info: RevisionInfo, wish: Wish, folder: string, fetching: Fetching): Promise<Staged> {
+  private async stage(info: RevisionInfo, request: Wish, folder: string, fetching: Fetching): Promise<StagedRevision> {
     const { shed, owner, name, revision, number, needs } = info;
     await mkdir(folder, { mode: 0o700 });
     const files = filesIn(folder);
     const { by: fetchedBy, paths } = await fetchFiles(this.deps, info, files, fetching);
-    const section = ownSection(wish.section) ?? (await this.folder.revisionsOf(info)).at(-1)?.section;
+    const section = normalizeSection(request.section) ?? (await this.folder.revisionsOf(info)).at(-1)?.section;
     const installedAt = this.deps.clock.now();
     const record = { shed, owner, name, revision, number, installedAt, fetchedBy, section, needs };
     writeDurably(folder, RECORD_NAME, `${JSON.stringify(record, null, 2)}\n`);
@@ -147,27 +155,32 @@ export class Installer {
     );
     const tools = toolbox.tools().map(({ id }) => id);
     const problems = toolbox.problems().map(({ message }) => message.replaceAll(`${files}/`, ''));
-    // One tool that this node cannot load must not keep the others of a suite out.
-    if (tools.length === 0 && problems.length > 0 && keyOf(info) === keyOf(wish)) {
+    // Fail only for the requested repository: one unloadable dependency must not block the rest of a suite.
+    if (tools.length === 0 && problems.length > 0 && keyOf(info) === keyOf(request)) {
       throw shedErrors('no-tool-loads', { repository: labelOf(info), reason: problems[0] });
     }
     const notes = [
-      ...(info.isDeprecated ? ['Its owner has marked it as deprecated.'] : []),
-      ...problems.map((message) => `Left out: ${message}`),
+      ...(info.isDeprecated ? ["The repository's owner has marked it as deprecated."] : []),
+      ...problems.map((message) => `Skipped: ${message}`),
     ];
     return { folder, record, paths, tools, notes };
   }
 
-  /** Tables come first: a crash then leaves an empty table, and not a tool that lacks one for good. */
-  private async commit({ folder, record, paths, tools, notes }: Staged): Promise<NewRepository[]> {
-    const brought = bringTables(record, filesIn(folder), paths, this.options.tables);
+  /**
+   * Moves a staged revision into place. Its data tables are defined first, so a crash never leaves a tool without them.
+   */
+  private async commit({ folder, record, paths, tools, notes }: StagedRevision): Promise<NewRepository[]> {
+    const created = bringTables(record, filesIn(folder), paths, this.options.tables);
     const installed = await this.folder.put(folder, record);
-    return installed ? [{ ...installed, tools, tables: brought.tables, notes: [...notes, ...brought.notes] }] : [];
+    return installed ? [{ ...installed, tools, tables: created.tables, notes: [...notes, ...created.notes] }] : [];
   }
 }
 
-/** Ephemeris hands back the section that it saw, which for a tool without its programs is not the tool's own. */
-function ownSection(wish: SectionWish | undefined): SectionWish | undefined {
-  if (!wish?.id && !wish?.label) return undefined;
-  return wish.id === LACKING_SECTION.id || wish.label === LACKING_SECTION.name ? undefined : wish;
+/**
+ * Returns the requested section, unless it is empty or the "not installed" pseudo-section, which Ephemeris may echo
+ * back.
+ */
+function normalizeSection(request: SectionWish | undefined): SectionWish | undefined {
+  if (!request?.id && !request?.label) return undefined;
+  return request.id === LACKING_SECTION.id || request.label === LACKING_SECTION.name ? undefined : request;
 }

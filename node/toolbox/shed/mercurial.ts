@@ -1,7 +1,6 @@
 /**
- * A revision by `hg clone`. The clone is never checked out: Mercurial packs the
- * revision, and that archive goes through the same checks as one from the Tool Shed. It also keeps subrepositories,
- * which would be fetched from wherever the repository says, out of the matter.
+ * Fetches a revision with `hg clone`. The clone is never checked out: `hg archive` exports the revision, which then
+ * passes the same checks as a downloaded archive. This also avoids fetching subrepositories from arbitrary URLs.
  */
 import { execFile } from 'node:child_process';
 import { readdir, rm, stat } from 'node:fs/promises';
@@ -12,14 +11,17 @@ import type { Revision } from './names.js';
 
 export interface MercurialDeps {
   clock: Clock;
-  /** Where `hg` is looked for. */
+  /** The PATH on which to find `hg`. */
   path: string;
 }
 
-const LOOK_MS = 2000;
+const SIZE_POLL_MS = 2000;
 const OUTPUT_BYTES_MAX = 2 ** 20;
 
-/** Writes `archive`, a tar.gz file. Errors: plain ones, each a clause for the operator. */
+/**
+ * Clones a revision and writes it to `archive` as tar.gz. Throws a plain `Error` whose message is a clause for the
+ * operator.
+ */
 export async function archiveByClone(
   { clock, path }: MercurialDeps,
   { shed, owner, name, revision }: Revision,
@@ -31,44 +33,44 @@ export async function archiveByClone(
   }: { signal: AbortSignal; bytesMax: number; onBytes?(arrived: number, size: undefined): void },
 ): Promise<void> {
   const clone = `${archive}.clone`;
-  const ending = new AbortController();
-  const end = () => ending.abort(signal.reason);
+  const controller = new AbortController();
+  const end = () => controller.abort(signal.reason);
   signal.throwIfAborted();
   signal.addEventListener('abort', end, { once: true });
-  // Mercurial has no bound of its own on what a server sends.
+  // Poll the clone's size, because Mercurial does not limit how much a server sends.
   const watching = (async () => {
     for (let bytes = 0; bytes <= bytesMax; bytes = await sizeOf(clone)) {
       onBytes?.(bytes, undefined);
-      await sleep(clock, LOOK_MS, ending.signal);
+      await sleep(clock, SIZE_POLL_MS, controller.signal);
     }
-    ending.abort(new Error(`the clone is larger than ${inBytes(bytesMax)}`));
+    controller.abort(new Error(`the clone is larger than ${inBytes(bytesMax)}`));
   })().catch(() => {});
   try {
     const source = `${shed}/repos/${owner}/${name}`;
-    await hg(['clone', '--noupdate', '--rev', revision, '--', source, clone], path, ending.signal);
+    await hg(['clone', '--noupdate', '--rev', revision, '--', source, clone], path, controller.signal);
     // Mercurial reads a percent sign in the name of an archive as a pattern.
     const named = archive.replaceAll('%', '%%');
     const packing = ['archive', '--rev', revision, '--type', 'tgz', '--prefix', name];
-    await hg([...packing, '--repository', clone, '--', named], path, ending.signal);
+    await hg([...packing, '--repository', clone, '--', named], path, controller.signal);
   } finally {
     signal.removeEventListener('abort', end);
-    ending.abort();
+    controller.abort();
     await watching;
     await rm(clone, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 
-/** No configuration file is read, so neither hooks nor extensions of the operator's run. */
+/** Runs `hg` without any configuration file, so that none of the operator's hooks or extensions run. */
 function hg(args: readonly string[], path: string, signal: AbortSignal): Promise<void> {
   const env = { PATH: path, HGPLAIN: '1', HGRCPATH: '', HGENCODING: 'utf-8' };
-  const bounds = { maxBuffer: OUTPUT_BYTES_MAX, killSignal: 'SIGKILL' as const, signal };
+  const limits = { maxBuffer: OUTPUT_BYTES_MAX, killSignal: 'SIGKILL' as const, signal };
   return new Promise((resolve, reject) => {
     const all = ['--noninteractive', '--quiet', '--config', 'ui.clonebundles=false', ...args];
-    execFile('hg', all, { ...bounds, env }, (cause, _out, said) => {
+    execFile('hg', all, { ...limits, env }, (cause, _out, stderr) => {
       if (cause === null) return resolve();
       if (signal.aborted) return reject(signal.reason);
       const last =
-        said
+        stderr
           .trim()
           .split('\n')
           .findLast((line) => line.startsWith('abort')) ?? 'hg failed';

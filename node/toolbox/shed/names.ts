@@ -1,21 +1,21 @@
 /**
- * How Tool Sheds, repositories and revisions are named. These names become parts of paths, of URLs and of commands that
- * people paste into a shell, so each is held to a narrow form before it is used. Pure.
+ * Parses the names of Tool Sheds, repositories and revisions. They end up in paths, URLs and suggested shell commands,
+ * so each is validated strictly. No I/O.
  */
 import { z } from 'zod';
 import { shedErrors } from './errors.js';
 
 export const MAIN_SHED = 'https://toolshed.g2.bx.psu.edu';
 
-export const namePart = z.string().regex(/^\w[\w.+-]{0,99}$/, 'must be made of letters, digits and _ . + -');
-/** A Tool Shed names a changeset by the first 12 of Mercurial's 40 digits. */
+export const namePart = z.string().regex(/^\w[\w.+-]{0,99}$/, 'must contain only letters, digits and _ . + -');
+/** Schema of a changeset id. Normalises Mercurial's 40 digits to the first 12, which Tool Sheds use. */
 export const revision = z
   .string()
   .regex(/^(?:[0-9a-f]{12}|[0-9a-f]{40})$/i, 'must be the 12 hexadecimal digits of a revision')
   .transform((text) => text.slice(0, 12).toLowerCase());
 
 export interface Repository {
-  /** The origin of its Tool Shed: `https://host`, with a port where it has one. */
+  /** The Tool Shed's origin: `https://host`, with an optional port. */
   shed: string;
   owner: string;
   name: string;
@@ -25,14 +25,16 @@ export interface Revision extends Repository {
   revision: string;
 }
 
-/** Without a revision and without a tool, the newest revision is meant. */
+/** Selects a repository revision, directly or by tool version. With neither, it selects the newest revision. */
 export interface Wanted extends Repository {
   revision?: string | undefined;
-  /** Asks for the newest revision that has this version of this tool. */
+  /** Selects the newest revision that contains this version of this tool. */
   tool?: { id: string; version: string } | undefined;
 }
 
-/** The origin, or undefined for a text that is none. Lists of tools usually leave out the `https://`. */
+/**
+ * Parses a Tool Shed URL into its origin, or returns undefined if it is invalid. Tool lists often omit the `https://`.
+ */
 export function originOf(text: string): string | undefined {
   const whole = text.includes('://') ? text.trim() : `https://${text.trim()}`;
   if (!URL.canParse(whole)) return undefined;
@@ -44,23 +46,27 @@ export function originOf(text: string): string | undefined {
 export const shedAddress = z
   .string()
   .max(300)
-  .refine((text) => originOf(text) !== undefined, 'must be the address of a Tool Shed, without a path');
+  .refine((text) => originOf(text) !== undefined, 'must be a Tool Shed URL without a path');
 
-/** Errors: `shed/bad-address`. */
+/**
+ * Parses a Tool Shed URL into its origin.
+ * @throws `shed/bad-address`
+ */
 export function shedOf(text: string): string {
   const origin = originOf(text);
   if (origin === undefined) throw shedErrors('bad-address', { text });
   return origin;
 }
 
-/** As it stands in the ids of tools. */
+/** Returns a Tool Shed's host, as it appears in tool ids. */
 export function shedHost(shed: string): string {
   return new URL(shed).host;
 }
 
 /**
- * The one among `sheds` that a text means. Only the host is compared and our own scheme is kept, because Tool Sheds
- * still name each other with `http://` in old repositories. Errors: `shed/bad-address`, `shed/not-listed`.
+ * Returns the allowed Tool Shed that has the same host as `text`. The configured scheme wins, because old repositories
+ * still refer to Tool Sheds with `http://`.
+ * @throws `shed/bad-address`, `shed/not-listed`
  */
 export function listedShed(text: string, sheds: readonly string[]): string {
   const host = shedHost(shedOf(text));
@@ -73,20 +79,22 @@ export function labelOf({ owner, name, revision: at }: Pick<Wanted, 'owner' | 'n
   return `${owner}/${name}${at === undefined ? '' : `@${at}`}`;
 }
 
-/** The same for all revisions of a repository. */
+/** Returns `HOST/repos/OWNER/NAME`, which identifies a repository across revisions. */
 export function keyOf({ shed, owner, name }: Repository): string {
   return `${shedHost(shed)}/repos/${owner}/${name}`;
 }
 
 const named = z.object({ owner: namePart, name: namePart, revision: revision.optional() });
 
-/** `OWNER/NAME[@REVISION]`; undefined for a text of another form. */
+/** Parses `OWNER/NAME[@REVISION]`. Returns undefined for any other text. */
 export function readName(text: string): z.output<typeof named> | undefined {
   const [, owner, name, at] = /^([^/@]+)\/([^/@]+)(?:@(.*))?$/.exec(text) ?? [];
   return named.safeParse({ owner, name, revision: at }).data;
 }
 
-/** The full id of a tool, `SHED/repos/OWNER/NAME/TOOL/VERSION`; undefined for a text of another form. */
+/**
+ * Parses a full tool id, `SHED/repos/OWNER/NAME/TOOL/VERSION`, into a revision selector. Undefined for any other text.
+ */
 export function readToolId(text: string): Wanted | undefined {
   const [host = '', repos, owner, name, id, version, ...more] = text.split('/');
   const shed = originOf(host);
@@ -95,22 +103,26 @@ export function readToolId(text: string): Wanted | undefined {
   return { shed, ...repository, tool: { id, version } };
 }
 
-/** The command for each id that is one of a Tool Shed. Workflows come from strangers, so ids that a shell would read get none. */
+/**
+ * Returns an install command for each Tool Shed id. Ids with shell metacharacters are skipped: workflows are untrusted.
+ */
 export function installCommands(toolIds: Iterable<string>): string[] {
   return [...new Set(toolIds)]
     .filter((id) => /^\w[\w.:+/ -]*$/.test(id) && readToolId(id) !== undefined)
     .map((id) => `galaxy-node tool install ${id.includes(' ') ? `'${id}'` : id}`);
 }
 
-/** A value in an error has 300 characters, and half a command is of no use. */
+/**
+ * Maximum length of the commands in a hint. Error values are truncated at 300 characters, which would break a command.
+ */
 const HINT_CHARS_MAX = 230;
 
-/** A sentence to put after another, beginning with a blank; empty when no id is one of a Tool Shed. */
+/** Returns a sentence with a leading space that suggests install commands. Empty if no id is a Tool Shed id. */
 export function installHint(toolIds: Iterable<string>): string {
   const commands = installCommands(toolIds).map((command) => `\`${command}\``);
   const shown: string[] = [];
   for (const command of commands) if ([...shown, command].join(', ').length <= HINT_CHARS_MAX) shown.push(command);
   if (shown.length === 0) return '';
   const rest = commands.length - shown.length;
-  return ` The administrator runs ${shown.join(', ')}${rest > 0 ? `, and the same for ${rest} more` : ''}.`;
+  return ` Ask the administrator to run ${shown.join(', ')}${rest > 0 ? `, and the same for ${rest} more` : ''}.`;
 }

@@ -1,4 +1,7 @@
-/** Fetches the files of one revision: by Mercurial, or else as an archive, which the main Tool Shed denies to visitors. */
+/**
+ * Fetches a revision's files with Mercurial, falling back to the archive, which the main Tool Shed denies to anonymous
+ * users.
+ */
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -16,7 +19,10 @@ export interface Fetching {
   onBytes?: ((arrived: number, size: number | undefined) => void) | undefined;
 }
 
-/** `target` is not there yet. Errors: `shed/no-files`, `shed/bad-archive`. */
+/**
+ * Fetches a revision and extracts it into the new folder `target`.
+ * @throws `shed/no-files`, `shed/bad-archive`
+ */
 export async function fetchFiles(
   deps: MercurialDeps,
   of: Revision,

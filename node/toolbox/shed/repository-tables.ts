@@ -1,6 +1,6 @@
 /**
- * The data tables that a repository brings, and its sample `.loc` files. Nothing that the node has is overwritten:
- * somebody may have filled it.
+ * Installs a repository's data table definitions and sample `.loc` files. Existing files are never overwritten, because
+ * they may contain rows.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -13,12 +13,12 @@ import { columnNames } from '../data-tables/table-fields.js';
 import type { Repository } from './names.js';
 
 export interface BroughtTables {
-  /** Tables that the node did not have before. */
+  /** Names of the newly defined data tables. */
   tables: string[];
   notes: string[];
 }
 
-/** `paths`: the files of the repository, below `files`. */
+/** Installs a repository's data tables and sample files. `paths` lists its files, relative to the folder `files`. */
 export function bringTables(
   { owner, name }: Pick<Repository, 'owner' | 'name'>,
   files: string,
@@ -34,7 +34,7 @@ export function bringTables(
       try {
         return [{ file: join(files, path), tables: readConfiguration(join(files, path)) }];
       } catch (error) {
-        notes.push(`Its data tables were left out: ${describeError(error).replaceAll(`${files}/`, '')}`);
+        notes.push(`The repository's data tables were skipped: ${describeError(error).replaceAll(`${files}/`, '')}`);
         return [];
       }
     });
@@ -42,17 +42,19 @@ export function bringTables(
   const samples = read.map(({ file }) => file);
   const tables = defineSampleTables(samples, folder, `${owner}_${name}`, place.adopted);
   const known = createDataTables(place);
-  // The node may keep a table in a file of another name than the repository does.
+  // Map the repository's `.loc` file names to this node's, which may differ for the same table.
   const targets = new Map<string, string | undefined>();
   for (const theirs of read.flatMap((one) => one.tables)) {
     const ours = known.definition(theirs.name);
     if (ours === undefined) continue;
-    const [wanted, held] = [columnNames(theirs).join(', '), columnNames(ours).join(', ')];
-    if (wanted !== held)
-      notes.push(`Its tools expect the columns ${wanted} in ${theirs.name}, which has ${held} here.`);
+    const [wanted, actual] = [columnNames(theirs).join(', '), columnNames(ours).join(', ')];
+    if (wanted !== actual)
+      notes.push(
+        `The repository's tools expect the columns ${wanted} in ${theirs.name}, but this node's table has ${actual}.`,
+      );
     for (const loc of theirs.files.map((file) => basename(file))) {
       const target = ours.files.find((file) => basename(file) === loc) ?? ours.files[0];
-      targets.set(loc, wanted === held ? target : undefined);
+      targets.set(loc, wanted === actual ? target : undefined);
     }
   }
   for (const path of own.filter((one) => /\.loc\.sample$|(?:^|\/)tool-data\/[^/]+\.sample$/.test(one))) {

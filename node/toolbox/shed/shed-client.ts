@@ -1,4 +1,4 @@
-/** What a Tool Shed says of its repositories: which revisions can be installed, and what each of them needs. */
+/** Client for the Tool Shed API: lists a repository's installable revisions and their dependencies. */
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -26,19 +26,26 @@ export interface RevisionInfo extends Revision {
   tools: { id: string; version: string }[];
 }
 
-const ANSWER_MS = 120_000;
-/** The answer about a revision holds all tests of all its tools. */
-const ANSWER_BYTES_MAX = 32 * 2 ** 20;
+const RESPONSE_TIMEOUT_MS = 120_000;
+/** Maximum response size. It is large, because a revision's metadata includes all tests of all its tools. */
+const RESPONSE_BYTES_MAX = 32 * 2 ** 20;
 const REVISIONS_MAX = 1000;
 
 const revisions = z.array(revision).max(REVISIONS_MAX);
-/** Shed, name, owner and revision; then whether it goes first, and whether it is only needed to compile a package. */
-const need = z.tuple([shedAddress, namePart, namePart, revision], z.unknown());
-/** Lists of needs by the repository that has them. `root_key` is the key of the one that was asked about. */
-const needsByKey = z.record(z.string(), z.union([z.array(need), z.string(), z.null()]));
-/** Description, clone URL, revision, its number, owner, needs. */
+/** A dependency tuple: Tool Shed, name, owner, revision, "install first" flag and "only needed to compile" flag. */
+const dependency = z.tuple([shedAddress, namePart, namePart, revision], z.unknown());
+/** Dependency lists by repository key. `root_key` holds the key of the requested repository. */
+const dependenciesByKey = z.record(z.string(), z.union([z.array(dependency), z.string(), z.null()]));
+/** The install info tuple: description, clone URL, revision, revision number, owner, dependencies. */
 const installation = z.tuple(
-  [z.unknown(), z.unknown(), revision, z.coerce.number().int().nonnegative(), z.unknown(), needsByKey.nullable()],
+  [
+    z.unknown(),
+    z.unknown(),
+    revision,
+    z.coerce.number().int().nonnegative(),
+    z.unknown(),
+    dependenciesByKey.nullable(),
+  ],
   z.unknown(),
 );
 const installInfo = z.tuple([
@@ -50,7 +57,7 @@ const installInfo = z.tuple([
   z.record(z.string(), installation),
 ]);
 
-/** The operator chose this host, so it may be in a private network. A host that it redirects to may not. */
+/** Returns the private hosts that a Tool Shed request may reach: the configured host, but no other redirect target. */
 export function ownHost(shed: string): string[] {
   return [hostOf(new URL(shed))];
 }
@@ -58,34 +65,40 @@ export function ownHost(shed: string): string[] {
 export class ShedClient {
   constructor(private readonly deps: { clock: Clock }) {}
 
-  /** The oldest first. Errors: `shed/no-repository`, `shed/unreachable`, `shed/bad-answer`. */
+  /**
+   * Lists a repository's installable revisions, oldest first.
+   * @throws `shed/no-repository`, `shed/unreachable`, `shed/bad-answer`
+   */
   async revisions({ shed, owner, name }: Repository, signal: AbortSignal): Promise<string[]> {
-    const found = await this.ask(shed, 'get_ordered_installable_revisions', { name, owner }, revisions, signal);
+    const found = await this.request(shed, 'get_ordered_installable_revisions', { name, owner }, revisions, signal);
     if (found?.length) return found;
     throw shedErrors('no-repository', { shed: shedHost(shed), repository: labelOf({ owner, name }) });
   }
 
   /**
-   * A revision that a later one has replaced without a new version of a tool is answered with that later one.
-   * Errors: `shed/no-revision`, `shed/malicious`, `shed/unreachable`, `shed/bad-answer`.
+   * Fetches a revision's metadata. If a later revision superseded it without changing tool versions, returns that one.
+   * @throws `shed/no-revision`, `shed/malicious`, `shed/unreachable`, `shed/bad-answer`
    */
-  async info({ shed, owner, name, revision: asked }: Revision, signal: AbortSignal): Promise<RevisionInfo> {
-    const query = { name, owner, changeset_revision: asked };
-    const answer = await this.ask(shed, 'get_repository_revision_install_info', query, installInfo, signal);
-    const about = { shed: shedHost(shed), repository: labelOf({ owner, name }), revision: asked };
-    const [found] = Object.values(answer?.[2] ?? {});
-    if (answer === undefined || found === undefined) throw shedErrors('no-revision', about);
-    const [{ deprecated }, { malicious, valid_tools: tools }] = answer;
+  async info({ shed, owner, name, revision: requested }: Revision, signal: AbortSignal): Promise<RevisionInfo> {
+    const query = { name, owner, changeset_revision: requested };
+    const response = await this.request(shed, 'get_repository_revision_install_info', query, installInfo, signal);
+    const about = { shed: shedHost(shed), repository: labelOf({ owner, name }), revision: requested };
+    const [found] = Object.values(response?.[2] ?? {});
+    if (response === undefined || found === undefined) throw shedErrors('no-revision', about);
+    const [{ deprecated }, { malicious, valid_tools: tools }] = response;
     if (malicious) throw shedErrors('malicious', about);
     return {
       ...{ shed, owner, name, revision: found[2], number: found[3] },
       isDeprecated: deprecated === true,
-      needs: needsOf(found[5] ?? {}),
+      needs: getDirectDependencies(found[5] ?? {}),
       tools: (tools ?? []).map(({ id, version }) => ({ id, version: version ?? '1.0.0' })),
     };
   }
 
-  /** The revision that a wish without one means. Errors: `shed/no-version`, and those of `revisions`. */
+  /**
+   * Returns the newest revision, or the newest that contains the requested tool version.
+   * @throws `shed/no-version`, and the errors of `revisions`
+   */
   async choose(wanted: Wanted, signal: AbortSignal): Promise<string> {
     const { tool } = wanted;
     for (const one of (await this.revisions(wanted, signal)).reverse()) {
@@ -96,8 +109,8 @@ export class ShedClient {
     throw shedErrors('no-version', { repository: labelOf(wanted), tool: tool?.id, version: tool?.version });
   }
 
-  /** Undefined: the Tool Shed does not know what was asked about. */
-  private async ask<S extends z.ZodType>(
+  /** Calls the Tool Shed API and validates the response. Returns undefined for status 400 or 404. */
+  private async request<S extends z.ZodType>(
     shed: string,
     call: string,
     query: Record<string, string>,
@@ -107,8 +120,8 @@ export class ShedClient {
     const url = `${shed}/api/repositories/${call}?${new URLSearchParams(query)}`;
     let text: string;
     try {
-      text = await within(this.deps.clock, ANSWER_MS, signal, (limit) =>
-        fetchText(this.deps, { url }, { privateHosts: ownHost(shed), bytesMax: ANSWER_BYTES_MAX, signal: limit }),
+      text = await within(this.deps.clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
+        fetchText(this.deps, { url }, { privateHosts: ownHost(shed), bytesMax: RESPONSE_BYTES_MAX, signal: limit }),
       );
     } catch (cause) {
       signal.throwIfAborted();
@@ -121,16 +134,16 @@ export class ShedClient {
     try {
       json = JSON.parse(text);
     } catch {
-      throw refuse('its answer is not JSON');
+      throw refuse('the response is not JSON');
     }
     const { data, problem } = check(schema, json);
-    if (problem !== undefined) throw refuse(sentenceOf(problem, 'its answer'));
+    if (problem !== undefined) throw refuse(sentenceOf(problem, 'the response'));
     return data;
   }
 }
 
-/** Only the direct needs: each of them is asked about in its turn. */
-function needsOf(byKey: z.output<typeof needsByKey>): Revision[] {
+/** Extracts a repository's direct dependencies. The installer queries each of them for its own. */
+function getDirectDependencies(byKey: z.output<typeof dependenciesByKey>): Revision[] {
   const own = typeof byKey.root_key === 'string' ? byKey[byKey.root_key] : undefined;
   return (Array.isArray(own) ? [own] : Object.values(byKey))
     .flatMap((list) => (Array.isArray(list) ? list : []))

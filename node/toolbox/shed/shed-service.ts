@@ -1,6 +1,6 @@
 /**
- * What a running node does with Tool Sheds for its administrators' API calls. Installations take turns, and go on when
- * their caller has gone: Ephemeris expects that of a Galaxy behind a proxy that gave up, and then asks for the state.
+ * Installs and removes Tool Shed repositories for the admin API. Installations run one at a time and continue if the
+ * caller disconnects: after a proxy timeout, Ephemeris polls for the status.
  */
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
@@ -21,15 +21,15 @@ export interface RepositoryState extends Revision {
 }
 
 const WAITING_MAX = 32;
-const ENDED_MAX = 200;
+const FINISHED_MAX = 200;
 
 export class ShedService implements Part {
   private readonly installer: Installer;
-  private readonly turns = new Turns();
+  private readonly mutex = new Turns();
   private readonly stopping = new AbortController();
   private readonly waiting = new Set<RepositoryState>();
-  /** By the id of what was asked for: installations that failed, or that became another revision. */
-  private readonly ended = new Map<string, RepositoryState>();
+  /** Results of installations that failed or resolved to another revision, by the id of the requested revision. */
+  private readonly finished = new Map<string, RepositoryState>();
 
   constructor(
     private readonly deps: InstallerDeps & {
@@ -44,33 +44,37 @@ export class ShedService implements Part {
 
   async stop(): Promise<void> {
     this.stopping.abort(new Error('The node is stopping.'));
-    await this.inTurn(async () => {});
+    await this.runExclusive(async () => {});
   }
 
-  /** Failed installations are not listed: Ephemeris would take them for installed ones and never try again. */
+  /** Lists installed and pending repositories. Failed ones are omitted, or Ephemeris would consider them installed. */
   async list(): Promise<RepositoryState[]> {
     const all = [...(await this.installer.folder.all()).map(stateOf), ...this.waiting];
-    // One that is on disk counts as installed only when the toolbox has it too.
+    // A pending entry overrides the one on disk: a repository is only installed once the toolbox has loaded it.
     return [...new Map(all.map((one) => [one.id, one])).values()];
   }
 
   async get(id: string): Promise<RepositoryState | undefined> {
-    return (await this.list()).find((one) => one.id === id) ?? this.ended.get(id);
+    return (await this.list()).find((one) => one.id === id) ?? this.finished.get(id);
   }
 
-  /** Errors: those of `shed`. */
-  async install(asked: Wish & Revision, { withPrograms = false } = {}): Promise<RepositoryState[]> {
-    const wish = { ...asked, shed: listedShed(asked.shed, this.options.sheds) };
+  /**
+   * Queues an installation and returns the newly installed repositories.
+   * @throws a `shed` error
+   */
+  async install(requested: Wish & Revision, { withPrograms = false } = {}): Promise<RepositoryState[]> {
+    const request = { ...requested, shed: listedShed(requested.shed, this.options.sheds) };
     if (this.waiting.size >= WAITING_MAX) throw shedErrors('busy', { max: WAITING_MAX });
-    const { shed, owner, name, revision } = wish;
-    const state: RepositoryState = { shed, owner, name, revision, id: idOf(wish), status: 'Cloning' };
+    const { shed, owner, name, revision } = request;
+    const state: RepositoryState = { shed, owner, name, revision, id: idOf(request), status: 'Cloning' };
     this.waiting.add(state);
-    this.ended.delete(state.id);
+    this.finished.delete(state.id);
     try {
-      const { wanted, added } = await this.inTurn(() => this.run(wish));
+      const { wanted, added } = await this.runExclusive(() => this.run(request));
       if (wanted.revision !== revision) this.remember(state.id, { ...wanted, id: idOf(wanted), status: 'Installed' });
       if (!withPrograms) return added.map(stateOf);
-      // An installed revision counts too, because an earlier request may have been interrupted before its programs.
+      // Include an already installed revision: an earlier request may have stopped before creating its conda
+      // environments.
       const error = await this.installPrograms([...this.toolsOf(wanted), ...added.flatMap(({ tools }) => tools)]);
       return added.map((one) => ({ ...stateOf(one), ...(error && { error }) }));
     } catch (error) {
@@ -83,39 +87,44 @@ export class ShedService implements Part {
 
   /** Creates the conda environments of tools. Returns the reasons if some could not be created. */
   async installPrograms(tools: readonly string[]): Promise<string | undefined> {
-    const outcomes = await this.inTurn(async () => this.deps.createPrograms?.(tools, this.stopping.signal) ?? []);
+    const outcomes = await this.runExclusive(async () => this.deps.createPrograms?.(tools, this.stopping.signal) ?? []);
     const failed = outcomes.filter(({ state }) => state === 'failed');
     for (const { packages, error } of failed)
-      this.deps.log.warn({ packages, error }, 'a conda environment could not be created');
+      this.deps.log.warn({ packages, error }, 'failed to create a conda environment');
     return (
-      failed.map(({ packages, error }) => `No environment for ${packages.join(', ')}: ${error}`).join(' ') || undefined
+      failed
+        .map(({ packages, error }) => `Could not create an environment for ${packages.join(', ')}: ${error}`)
+        .join(' ') || undefined
     );
   }
 
   remove(one: Revision): Promise<void> {
-    return this.inTurn(async () => {
+    return this.runExclusive(async () => {
       await this.installer.folder.remove(one);
-      for (const [asked, { id }] of this.ended) if (id === idOf(one)) this.ended.delete(asked);
+      for (const [requested, { id }] of this.finished) if (id === idOf(one)) this.finished.delete(requested);
       await this.deps.toolbox.reload();
-      this.deps.log.info({ repository: labelOf(one), shed: one.shed }, 'a repository of a Tool Shed was removed');
+      this.deps.log.info({ repository: labelOf(one), shed: one.shed }, 'removed a Tool Shed repository');
     });
   }
 
-  /** The newest revision that its Tool Shed has. Errors: those of `shed`. */
+  /**
+   * Queries the Tool Shed for a repository's newest revision.
+   * @throws a `shed` error
+   */
   newest({ shed, owner, name }: Revision): Promise<string> {
     const listed = listedShed(shed, this.options.sheds);
     return this.installer.client.choose({ shed: listed, owner, name }, this.stopping.signal);
   }
 
-  private async run(wish: Wish): Promise<Installation> {
+  private async run(request: Wish): Promise<Installation> {
     const { signal } = this.stopping;
     signal.throwIfAborted();
-    // The Tool Shed may have been taken off the list while this waited for its turn.
-    listedShed(wish.shed, this.options.sheds);
-    const done = await this.installer.install(wish, { signal, say: () => {} });
+    // Check again: the Tool Shed may have been removed from `tools.sheds` while the request was queued.
+    listedShed(request.shed, this.options.sheds);
+    const done = await this.installer.install(request, { signal, say: () => {} });
     if (done.added.length > 0) await this.deps.toolbox.reload();
     for (const { shed, notes, ...one } of done.added) {
-      this.deps.log.info({ repository: labelOf(one), shed, notes }, 'a repository of a Tool Shed was installed');
+      this.deps.log.info({ repository: labelOf(one), shed, notes }, 'installed a Tool Shed repository');
     }
     return done;
   }
@@ -126,14 +135,14 @@ export class ShedService implements Part {
       .map(({ id }) => id);
   }
 
-  private inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.turns.take('repositories', work);
+  private runExclusive<T>(work: () => Promise<T>): Promise<T> {
+    return this.mutex.take('repositories', work);
   }
 
   private remember(id: string, state: RepositoryState): void {
-    this.ended.set(id, state);
-    const [oldest] = this.ended.keys();
-    if (this.ended.size > ENDED_MAX && oldest !== undefined) this.ended.delete(oldest);
+    this.finished.set(id, state);
+    const [oldest] = this.finished.keys();
+    if (this.finished.size > FINISHED_MAX && oldest !== undefined) this.finished.delete(oldest);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The YAML in which administrators of Galaxy list their tools, for Ephemeris: `tool_list.yaml`, and its `.lock` with
- * revisions. Every value is read as text, because a revision such as 123456789e12 would otherwise be a number. Pure.
+ * Reads and writes Ephemeris tool lists (`tool_list.yaml` and its `.lock`). All values are read as strings, because a
+ * revision such as 123456789e12 would otherwise parse as a number. No I/O.
  */
 import { parse, stringify } from 'yaml';
 import { z } from 'zod';
@@ -12,21 +12,21 @@ import type { InstalledRepository, SectionWish } from './installed.js';
 import type { Wish } from './installer.js';
 import { keyOf, namePart, revision, shedAddress, shedOf } from './names.js';
 
-/** An entry that is wrong fails alone. */
+/** A parsed tool list entry: an install request (`wish`), or an error that affects only this entry. */
 export type Listed = { wish: Wish } | { label: string; error: unknown };
 
 const ENTRIES_MAX = 20_000;
 const ALIASES_MAX = 100_000;
 
-const isNothing = (value: unknown) => value === null || (typeof value === 'string' && /^(?:|~|null)$/i.test(value));
+const isYamlNull = (value: unknown) => value === null || (typeof value === 'string' && /^(?:|~|null)$/i.test(value));
 const maybe = <S extends z.ZodType>(schema: S) =>
-  z.preprocess((value) => (isNothing(value) ? undefined : value), schema.optional());
+  z.preprocess((value) => (isYamlNull(value) ? undefined : value), schema.optional());
 const yesOrNo = z
   .string()
   .regex(/^(?:true|false|yes|no|on|off)$/i, 'must be true or false')
   .transform((text) => /^(?:true|yes|on)$/i.test(text));
 
-/** These may stand at the top for all entries, and in each entry. */
+/** Settings that may appear at the top level, as defaults, and in each entry. */
 const shared = z.object({
   tool_shed_url: maybe(shedAddress),
   tool_panel_section_id: maybe(z.string().max(255)),
@@ -42,10 +42,13 @@ const entry = shared.extend({
   revisions: maybe(z.array(revision).max(1000)),
   changeset_revision: maybe(revision),
 });
-/** Ephemeris finds its Galaxy by these; the command has its data folder. */
+/** Keys that Ephemeris uses to connect to Galaxy. They are accepted and ignored. */
 const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
 
-/** `defaults`: for what neither an entry nor the top of the file says. Errors: `shed/bad-list`. */
+/**
+ * Parses a tool list. `defaults` applies to settings that the file omits.
+ * @throws `shed/bad-list`
+ */
 export function readToolList(
   text: string,
   file: string,
@@ -65,7 +68,7 @@ export function readToolList(
     const { data: one, problem: wrong } = check(entry, given);
     if (wrong !== undefined) return [{ label: `entry ${index + 1}`, error: refuse(sentenceOf(wrong, 'the entry')) }];
     for (const note of unknownKeys(given, Object.keys(entry.shape))) notes.add(note);
-    const wish = {
+    const request = {
       shed: shedOf(one.tool_shed_url ?? top.tool_shed_url ?? defaults.shed),
       owner: one.owner,
       name: one.name,
@@ -74,7 +77,7 @@ export function readToolList(
         one.install_repository_dependencies ?? top.install_repository_dependencies ?? defaults.withDependencies,
     };
     const revisions = one.revisions?.length ? one.revisions : [one.changeset_revision];
-    return revisions.map((at) => ({ wish: { ...wish, revision: at } }));
+    return revisions.map((at) => ({ wish: { ...request, revision: at } }));
   });
   return { entries, notes: [...notes] };
 }
@@ -88,12 +91,14 @@ function unknownKeys(given: unknown, known: readonly string[]): string[] {
   return Object.keys(given ?? {})
     .filter((key) => !known.includes(key))
     .map((key) => {
-      const meant = nearMiss(key, known);
-      return `The key "${key}" is not known and has no effect.${meant ? ` Did you mean ${meant}?` : ''}`;
+      const suggestion = nearMiss(key, known);
+      return `The key "${key}" is not known and has no effect.${suggestion ? ` Did you mean ${suggestion}?` : ''}`;
     });
 }
 
-/** A list that installs exactly these revisions. `installed`: the oldest revision of each repository first. */
+/**
+ * Serialises installed revisions as a tool list that reproduces them. Each repository's revisions must be oldest first.
+ */
 export function toolListText(installed: readonly InstalledRepository[]): string {
   const tools = new Map<string, { revisions: string[]; [key: string]: unknown }>();
   for (const one of installed) {
@@ -103,6 +108,6 @@ export function toolListText(installed: readonly InstalledRepository[]): string 
       revisions: [...(tools.get(keyOf(one))?.revisions ?? []), one.revision],
     });
   }
-  // Ephemeris reads YAML 1.1, which takes more texts for numbers.
+  // Write YAML 1.1, which Ephemeris reads and in which more strings need quotes to avoid being numbers.
   return stringify({ install_repository_dependencies: false, tools: [...tools.values()] }, { version: '1.1' });
 }

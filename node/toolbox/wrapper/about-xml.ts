@@ -1,4 +1,4 @@
-/** Who made a tool, how to cite it, where else it is described: `<citations>`, `<creator>`, `<xrefs>`. */
+/** Parses a tool's `<citations>`, `<creator>` and `<xrefs>`. */
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { Creator } from '../loaded.js';
 import type { Note } from '../problem.js';
@@ -6,7 +6,7 @@ import { elements, textOf, type XmlElement } from './wrapper-xml.js';
 
 const CITATION_CHARS_MAX = 20_000;
 const ATTRIBUTE_CHARS_MAX = 1000;
-/** As schema.org has them. */
+/** The schema.org properties allowed on a creator. */
 const CREATOR_ATTRIBUTES = new Set([
   'name',
   'url',
@@ -24,7 +24,7 @@ const CREATOR_ATTRIBUTES = new Set([
   'jobTitle',
 ]);
 
-/** A DOI is brought to its plain form; what is neither a DOI nor BibTeX is left out with a note. */
+/** Parses citations and normalises DOIs. Entries that are neither a DOI nor BibTeX are skipped with a warning. */
 export function parseCitations(parent: XmlElement | undefined, notes: Note[]): { type: string; content: string }[] {
   return elements(parent, 'citation').flatMap((child) => {
     const { type = 'doi' } = child.attributes;
@@ -33,11 +33,12 @@ export function parseCitations(parent: XmlElement | undefined, notes: Note[]): {
       notes.push({ file: child.file, line: child.line, message });
       return [];
     };
-    if (text === '') return leaveOut('an empty <citation> is left out');
+    if (text === '') return leaveOut('an empty <citation> is ignored');
     if (type === 'bibtex') return [{ type, content: text }];
-    if (type !== 'doi') return leaveOut(`a <citation> of type "${type}" is left out; it is doi or bibtex`);
+    if (type !== 'doi') return leaveOut(`a <citation> of type "${type}" is ignored: only doi and bibtex are supported`);
     const doi = text.replace(/^(?:https?:\/\/)?(?:dx\.)?doi\.org\//i, '').replace(/^doi:\s*/i, '');
-    if (!/^10\.\d{3,9}\/[^\s"<>]+$/.test(doi)) return leaveOut(`"${text.slice(0, 100)}" is no DOI, and is left out`);
+    if (!/^10\.\d{3,9}\/[^\s"<>]+$/.test(doi))
+      return leaveOut(`"${text.slice(0, 100)}" is not a valid DOI and is ignored`);
     return [{ type, content: doi }];
   });
 }
@@ -55,7 +56,7 @@ export function parseCreators(parent: XmlElement | undefined): Creator[] {
     const attributes: Record<string, string> = {};
     for (const [key, value] of Object.entries(child.attributes)) {
       const text = clean(value).slice(0, ATTRIBUTE_CHARS_MAX);
-      // Shown as a link by the client.
+      // Allow only HTTP URLs, because the client renders these attributes as links.
       const unsafe = (key === 'url' || key === 'image') && !/^https?:\/\//i.test(text);
       if (CREATOR_ATTRIBUTES.has(key) && !unsafe) attributes[key] = text;
     }
@@ -63,7 +64,7 @@ export function parseCreators(parent: XmlElement | undefined): Creator[] {
   });
 }
 
-/** Without control characters and changes of direction; line ends and tabs stay. */
+/** Removes control characters and bidirectional text controls, except newlines and tabs. */
 function clean(text: string): string {
   return replaceControlCharacters(text, '', '\t\n').replace(/[\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, '');
 }

@@ -10,15 +10,15 @@ const EVENTS = ['validate_input', 'exec_before_job', 'exec_before_process', 'exe
 
 export interface CodeHook {
   event: (typeof EVENTS)[number];
-  /** The function in the module. */
+  /** Name of the hook function in the Python module. */
   name: string;
   module: CompiledModule;
 }
 
-/** The interpreter refuses `__class__`, so the hooks' objects offer it under this name. */
+/** Alias for `__class__` on the objects passed to hooks, because the interpreter forbids the real name. */
 export const CLASS_ATTRIBUTE = 'its_class';
 const GALAXY_CLASSES = new Map([['DataToolParameter', define('DataToolParameter', '', () => null, true)]]);
-/** A hook around the job can be honoured if it sets the datatype or the metadata of outputs. */
+/** Matches hook code that sets an output's datatype or metadata, the only supported kind of `exec_` hook. */
 const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
 
 export function parseHooks({ root, codeText }: Expanded, notes: Note[]): CodeHook[] {
@@ -44,7 +44,8 @@ function hooksIn(code: XmlElement, text: string, notes: Note[]): CodeHook[] {
   const hooks = EVENTS.map((event) => ({ event, name: renamed[event] ?? event })).filter(
     ({ event, name }) => event in renamed || bodies.has(name),
   );
-  if (hooks.length === 0) return note('the Python of <code> is not run: what it would offer to choose is typed');
+  if (hooks.length === 0)
+    return note('the Python in <code> is not run: users must type values instead of selecting from its options');
   const aroundJob = hooks.filter(({ event }) => event !== 'validate_input');
   const refused = aroundJob.find(({ name }) => !SETS_OUTPUTS.test(bodies.get(name) ?? ''));
   if (refused) throw unsupported(`<code> with the hook ${refused.event}`, code);
@@ -56,6 +57,6 @@ function hooksIn(code: XmlElement, text: string, notes: Note[]): CodeHook[] {
     if (!(error instanceof TemplateError)) throw error;
     if (aroundJob.length > 0)
       throw unsupported(`<code> with Python outside the supported subset (${error.message})`, code);
-    return note(`the checks of <code> are not run: ${error.message}`);
+    return note(`the validation hook in <code> is not run: ${error.message}`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * `data_manager_conf.xml`: which data tables a data manager fills, where its files go, and how the values that it
- * writes become those of the table. It is plain data, because it is kept with a run until the run has ended.
+ * Parses `data_manager_conf.xml`: which data tables a data manager fills, where its files are moved, and how its values
+ * are translated. The result is plain data, because it is stored with the job until the job finishes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -14,13 +14,13 @@ const CONF_NAME = 'data_manager_conf.xml';
 export const DATA_MANAGER = 'manage_data';
 export const DATA_MANAGERS_SECTION = { id: 'data_managers', name: 'Data Managers' };
 
-/** Both are templates, and empty where the file says nothing. */
+/** The source or target of a `<move>`. `base` and `path` are templates, empty if not specified. */
 const place = z.object({ base: z.string(), path: z.string() });
 const column = z.object({
-  /** What the tool calls it, and what the table does. */
+  /** The column's name in the tool's output. `tableName` is its name in the data table. */
   name: z.string(),
   tableName: z.string(),
-  /** The output whose extra files are meant. Only a column that names one is moved and translated. */
+  /** The output whose extra files the column refers to. Moves and translations only apply if it is set. */
   output: z.string().optional(),
   moves: z.array(z.object({ source: place, target: place, relativeLinks: z.boolean() })),
   translations: z.array(z.object({ kind: z.enum(['template', 'abspath']), text: z.string() })),
@@ -28,28 +28,34 @@ const column = z.object({
 });
 export const dataManager = z.object({
   tables: z.array(z.object({ name: z.string(), columns: z.array(column) })),
-  /** It may fill tables that it does not name. */
+  /** Whether the data manager may write to tables that it does not declare. */
   undeclaredTables: z.boolean(),
 });
 export type DataManager = z.output<typeof dataManager>;
 export type ManagedColumn = z.output<typeof column>;
 
-/** The entry of a wrapper, from the nearest file beside or above it and inside `boundary`. Errors: those of wrappers. */
+/**
+ * Reads a wrapper's entry from the nearest `data_manager_conf.xml` in its folder or a parent within `boundary`.
+ * @throws `toolbox/wrapper`, `toolbox/unsupported`, `toolbox/template`
+ */
 export function dataManagerOf(wrapper: Spot, boundary: string): DataManager {
   const path = resolve(wrapper.file);
   for (let folder = dirname(path); !outside(boundary, folder); folder = dirname(folder)) {
-    const entry = entryIn(join(folder, CONF_NAME), path);
+    const entry = findEntry(join(folder, CONF_NAME), path);
     if (entry !== undefined) return parseEntry(entry);
     if (folder === dirname(folder)) break;
   }
   throw malformed(
-    `a tool with tool_type="${DATA_MANAGER}" needs an entry in a ${CONF_NAME} beside or above it`,
+    `a tool with tool_type="${DATA_MANAGER}" needs an entry in a ${CONF_NAME} in its folder or a parent folder`,
     wrapper,
   );
 }
 
-/** A file that was copied from a Galaxy names its tools from another folder, so the name alone counts second. */
-function entryIn(file: string, wrapper: string): XmlElement | undefined {
+/**
+ * Finds a wrapper's entry by path, or else by file name, since a file copied from a Galaxy server has other relative
+ * paths.
+ */
+function findEntry(file: string, wrapper: string): XmlElement | undefined {
   if (!existsSync(file)) return undefined;
   const entries = elements(parseXml(readFileSync(file), file), 'data_manager');
   const named = (entry: XmlElement) => entry.attributes.tool_file ?? element(entry, 'tool')?.attributes.file ?? '';
@@ -102,6 +108,6 @@ function parseColumn(given: XmlElement): ManagedColumn {
 
 function nameOf(given: XmlElement): string {
   const { name } = given.attributes;
-  if (!name) throw malformed(`a <${given.name}> without a name`, given);
+  if (!name) throw malformed(`a <${given.name}> has no name`, given);
   return name;
 }

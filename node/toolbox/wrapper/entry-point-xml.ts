@@ -1,4 +1,7 @@
-/** `<entry_points>` of an interactive tool: the web servers in its container, and the variables that tell it their paths. */
+/**
+ * Parses an interactive tool's `<entry_points>`: its web servers, and the environment variables that receive their
+ * paths.
+ */
 import { malformed } from '../errors.js';
 import type { Note } from '../problem.js';
 import type { EntryPoint } from '../tool.js';
@@ -10,7 +13,7 @@ export const INJECT_PATH = 'entry_point_path_for_label';
 
 const ENTRY_POINTS_MAX = 16;
 const HEADER_NAME = /^[A-Za-z][A-Za-z0-9-]{0,99}$/;
-/** These say where a request goes and where it ends. */
+/** Headers that must not carry the entry point's path, because they control routing, framing or cookies. */
 const RESERVED_HEADER = /^(host|connection|upgrade|content-length|transfer-encoding|cookie)$/i;
 
 export function parseEntryPoints(root: XmlElement, rendering: Rendering, notes: Note[]): EntryPoint[] {
@@ -34,18 +37,19 @@ function entryPointOf(given: XmlElement, toolName: string, rendering: Rendering,
   const { attributes, file, line } = given;
   const port = textOf(element(given, 'port')).trim();
   if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535) {
-    throw malformed(`the <port> of an <entry_point> is a number from 1 to 65535, and not "${port}"`, given);
+    throw malformed(`the <port> of an <entry_point> must be a number from 1 to 65535, not "${port}"`, given);
   }
   const pathHeader = attributes.requires_path_in_header_named?.trim();
   if (pathHeader && (!HEADER_NAME.test(pathHeader) || RESERVED_HEADER.test(pathHeader))) {
-    throw malformed(`"${pathHeader}" cannot be the name of the header that tells the path`, given);
+    throw malformed(`"${pathHeader}" is not an allowed header name for requires_path_in_header_named`, given);
   }
   if (flag(attributes.requires_domain, true)) {
     notes.push({
       file,
       line,
-      message: 'the entry point asks for a host name of its own and gets a path: links that begin with / lead nowhere',
-      mend: 'Have the tool serve under its path, and say requires_domain="False".',
+      message:
+        'the entry point requires its own domain but is served under a path, so links that begin with / will not work',
+      mend: 'Make the tool serve under its entry point path, and set requires_domain="False".',
     });
   }
   const name = attributes.name?.trim() || toolName;

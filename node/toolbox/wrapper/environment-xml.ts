@@ -1,4 +1,4 @@
-/** `<environment_variables>` and `<configfiles>`: what a tool finds beside its command line. */
+/** Parses a wrapper's `<environment_variables>` and `<configfiles>`. */
 import { malformed, unsupported } from '../errors.js';
 import type { ConfigFile, EnvironmentVariable } from '../loaded.js';
 import { INJECT_PATH, INTERACTIVE } from './entry-point-xml.js';
@@ -12,13 +12,14 @@ export function parseEnvironment(
 ): EnvironmentVariable[] {
   return elements(parent, 'environment_variable').flatMap((child) => {
     const { name, inject } = child.attributes;
-    // Its entry point knows of it.
+    // Variables that receive an entry point's path are handled in entry-point-xml.ts.
     const isPath = inject === INJECT_PATH && toolType === INTERACTIVE;
     if (inject !== undefined && inject !== '' && !isPath) {
-      // An API key or a token of the person in a job's environment: a job could act in her name, on any node.
-      throw unsupported(`inject="${inject}", which would give the job a secret or an address of its user`, child);
+      // Never inject the user's API key or token: the job could then impersonate the user on any node.
+      throw unsupported(`inject="${inject}" (passing the user's secrets or addresses to the job)`, child);
     }
-    if (!name || !/^[A-Za-z_]\w*$/.test(name)) throw malformed(`"${name ?? ''}" cannot be a variable's name`, child);
+    if (!name || !/^[A-Za-z_]\w*$/.test(name))
+      throw malformed(`"${name ?? ''}" is not a valid environment variable name`, child);
     if (isPath) return [];
     return { name, template: templateIn(child, rendering), strip: flag(child.attributes.strip, false) };
   });
@@ -30,9 +31,9 @@ export function parseConfigFiles(parent: XmlElement | undefined, rendering: Rend
   return elements(parent).map((child, index): ConfigFile => {
     const { filename, name = filename ?? `config_${index}` } = child.attributes;
     if (filename !== undefined && !/^\w[\w.-]*$/.test(filename)) {
-      throw malformed(`"${filename}" cannot be a configuration file's name`, child);
+      throw malformed(`"${filename}" is not a valid config file name`, child);
     }
-    if (!/^\w[\w.-]*$/.test(name)) throw malformed(`"${name}" cannot be a configuration file's name`, child);
+    if (!/^\w[\w.-]*$/.test(name)) throw malformed(`"${name}" is not a valid config file name`, child);
     switch (child.name) {
       case 'configfile':
         return { kind: 'template', name, filename, template: templateIn(child, rendering) };

@@ -1,4 +1,4 @@
-/** When a job has failed: `<stdio>`, `detect_errors`, and what a profile means by default. */
+/** Builds the rules that detect job failure, from `<stdio>`, `detect_errors` and the profile's default. */
 import { malformed, unsupported } from '../errors.js';
 import { pythonPattern } from '../parameters/python-pattern.js';
 import type { Note } from '../problem.js';
@@ -6,7 +6,7 @@ import type { FailureRule } from '../tool.js';
 import type { ProfileRules } from './profile.js';
 import { elements, type XmlElement } from './wrapper-xml.js';
 
-/** Plain data goes to another process, so the open ends of a range are numbers too. */
+/** Finite limits for open-ended exit code ranges, because the rules are serialised for another process. */
 const LOWEST = -2147483648;
 const HIGHEST = 2147483647;
 type Level = FailureRule['level'];
@@ -38,12 +38,12 @@ const ANY_STDERR: FailureRule = {
   source: 'stderr',
   pattern: '[\\s\\S]',
   level: 'fatal',
-  description: 'The tool wrote to its error output',
+  description: 'The tool wrote to standard error',
 };
 
 /**
- * As Galaxy has it: `<stdio>` comes first and stands alone unless `detect_errors` adds to it; a tool that says nothing
- * has what its profile means; and where no rule comes of all this, anything on standard error is a failure.
+ * Builds a tool's failure rules as Galaxy does: `<stdio>` first, then those of `detect_errors`, or the profile's
+ * default if there is neither. If no rules result, any output on standard error is a failure.
  */
 export function failureRules(
   command: XmlElement | undefined,
@@ -51,12 +51,12 @@ export function failureRules(
   profile: Pick<ProfileRules, 'stderrIsFailure'>,
   notes: Note[],
 ): FailureRule[] {
-  const own = stdio.flatMap((one) => elements(one)).flatMap((child) => ruleOf(child, notes));
-  const rules = [...own, ...detected(command, stdio.length > 0, profile)];
+  const own = stdio.flatMap((one) => elements(one)).flatMap((child) => parseRule(child, notes));
+  const rules = [...own, ...getDetectErrorsRules(command, stdio.length > 0, profile)];
   return rules.length > 0 ? rules : [ANY_STDERR];
 }
 
-function detected(
+function getDetectErrorsRules(
   command: XmlElement | undefined,
   hasStdio: boolean,
   profile: Pick<ProfileRules, 'stderrIsFailure'>,
@@ -84,7 +84,7 @@ function outOfMemory(command: XmlElement | undefined): FailureRule[] {
   return [{ when: 'exit-code', from: code, to: code, level: 'fatal_oom', description: 'Out of memory error occurred' }];
 }
 
-function ruleOf(given: XmlElement, notes: Note[]): FailureRule[] {
+function parseRule(given: XmlElement, notes: Note[]): FailureRule[] {
   const { file, line } = given;
   const level = levelOf(given);
   const description = given.attributes.desc ?? given.attributes.description ?? '';
@@ -94,22 +94,28 @@ function ruleOf(given: XmlElement, notes: Note[]): FailureRule[] {
     return [];
   }
   const { match } = given.attributes;
-  if (match === undefined) throw malformed('a <regex> without match', given);
-  // Python's pattern crosses as it was written; that it can be read is found out here and not after the job.
+  if (match === undefined) throw malformed('a <regex> has no match attribute', given);
+  // Compile only to validate the pattern at load time; the rule carries its Python source.
   pythonPattern(match, given);
   return [{ when: 'output', source: sourceOf(given), pattern: match, level, description }];
 }
 
-/** `stdout`, `output`, `stderr`, `error`, `both`, several with commas; whatever says neither means both. */
+/**
+ * Parses which streams a `<regex>` searches: `stdout`, `output`, `stderr`, `error`, `both`, or a list. Defaults to
+ * both.
+ */
 function sourceOf(given: XmlElement): 'stdout' | 'stderr' | 'both' {
   const { src, source, sources } = given.attributes;
-  const said = (src ?? source ?? sources ?? 'both').toLowerCase();
-  const [out, err] = [said.includes('out') || said.includes('both'), said.includes('err') || said.includes('both')];
+  const streams = (src ?? source ?? sources ?? 'both').toLowerCase();
+  const [out, err] = [
+    streams.includes('out') || streams.includes('both'),
+    streams.includes('err') || streams.includes('both'),
+  ];
   if (out === err) return 'both';
   return out ? 'stdout' : 'stderr';
 }
 
-/** As Galaxy: what is not understood is fatal. Quality control messages are for the log. */
+/** Parses a rule's error level. As in Galaxy, unknown levels are fatal; `qc` messages are only logged. */
 function levelOf(given: XmlElement): Level {
   const text = (given.attributes.level ?? 'fatal').toLowerCase();
   if (/log|qc|none/.test(text)) return 'log';
@@ -117,11 +123,11 @@ function levelOf(given: XmlElement): Level {
   return text.includes('fatal_oom') ? 'fatal_oom' : 'fatal';
 }
 
-/** `1`, `1:5`, `1:`, `:-1`, `:`. */
+/** Parses an exit code range: `1`, `1:5`, `1:`, `:-1` or `:`. */
 function rangeOf(given: XmlElement): { from: number; to: number } {
   const text = (given.attributes.range ?? given.attributes.value ?? '').replace(/\s+/g, '');
   const found = /^(?:(-?\d+)|(-?\d*):(-?\d*))$/.exec(text);
-  if (!found) throw malformed(`the exit code range "${text}" is not understood`, given);
+  if (!found) throw malformed(`the exit code range "${text}" is not valid`, given);
   if (found[1] !== undefined) return { from: Number(found[1]), to: Number(found[1]) };
   const from = found[2] ? Number(found[2]) : LOWEST;
   const to = found[3] ? Number(found[3]) : HIGHEST;

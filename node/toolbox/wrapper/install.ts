@@ -1,7 +1,7 @@
 /**
- * Puts wrappers into a node's own tool folder: what they need beside them too (macros, scripts, test data). Everything is
- * copied aside and loaded from there first; only what loads is moved into place, in one rename, and what does not is told. Nothing outside the
- * wrapper's folder or repository is copied, however it is linked.
+ * Installs local wrappers into the node's tool folder, with their macros, scripts and test data. Files are copied to a
+ * staging folder, test-loaded and moved into place by one rename. Wrappers that fail to load are reported and skipped.
+ * Links are never followed outside the wrapper's folder or repository.
  */
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
@@ -21,18 +21,18 @@ import { isYaml } from './wrapper-file.js';
 import { parseXml } from './wrapper-xml.js';
 
 export interface Installed {
-  /** Where it is now. */
+  /** The folder that the tools were installed into. */
   folder: string;
   tools: Tool[];
-  /** An older one of the same name was replaced. */
+  /** Whether an earlier installation with the same name was replaced. */
   replaced: boolean;
-  /** Wrappers that this node does not load. They were left out, the others are there. */
+  /** Wrappers that failed to load and were not installed. */
   refused: ToolProblem[];
-  /** Data tables of which the repository brings a sample; absolute paths of the copies. */
+  /** Absolute paths of the installed sample data table configurations. */
   sampleTables: string[];
 }
 
-/** The cause of a refusal, for who has room for more than one sentence. */
+/** The `cause` of a failed installation, listing each wrapper's problem for callers that can display them all. */
 export class RefusedWrappers extends Error {
   constructor(readonly problems: readonly ToolProblem[]) {
     super(problems.map(({ message }) => message).join('\n'));
@@ -42,12 +42,12 @@ export class RefusedWrappers extends Error {
 const FILES_MAX = 20_000;
 const BYTES_MAX = 2 * 2 ** 30;
 const LEVELS_MAX = 20;
-/** Parts of a repository that are of no use to a tool. */
-const LEFT_OUT = new Set(['node_modules', '__pycache__', 'tool_test_output.html', 'tool_test_output.json']);
+/** Files and folders that are not copied, because tools do not need them. */
+const EXCLUDED_NAMES = new Set(['node_modules', '__pycache__', 'tool_test_output.html', 'tool_test_output.json']);
 
 /**
- * `tools`: the node's folder for them. Errors: `toolbox/install`, `toolbox/folder`; a wrapper that does not load is refused
- * with the loader's words, which name file and line.
+ * Installs the wrapper or folder `source` into the node's tool folder `tools`.
+ * @throws `toolbox/install` (with the loader's message, file and line), `toolbox/folder`
  */
 export async function installTools(
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; log: Logger },
@@ -55,29 +55,29 @@ export async function installTools(
   tools: string,
 ): Promise<Installed> {
   const path = resolve(source);
-  const about = await stat(path).catch(() => undefined);
-  if (about === undefined) throw refused(source, 'there is no such file or folder');
-  // What is wrong is said of the author's files, not of the copies.
-  const { tools: before, problems } = await loaded(deps, path, source);
-  const plan = about.isDirectory() ? await planFolder(path) : await planFile(path);
+  const stats = await stat(path).catch(() => undefined);
+  if (stats === undefined) throw installError(source, 'there is no such file or folder');
+  // Load the originals first, so that problems refer to the author's files rather than the copies.
+  const { tools: before, problems } = await loadWrappers(deps, path, source);
+  const plan = stats.isDirectory() ? await planFolder(path) : await planFile(path);
   const refusedFiles = new Set(problems.map(({ file, wrapper }) => wrapper ?? file));
   plan.files = plan.files.filter((file) => !refusedFiles.has(file));
   await mkdir(tools, { recursive: true, mode: 0o700 });
   const staging = join(tools, `.installing-${process.pid}`);
-  const aside = join(tools, `.replaced-${process.pid}`);
+  const previous = join(tools, `.replaced-${process.pid}`);
   await rm(staging, { recursive: true, force: true });
-  await rm(aside, { recursive: true, force: true });
+  await rm(previous, { recursive: true, force: true });
   try {
     await copyAll(plan, staging);
-    const { tools: copied } = await loaded(deps, staging, source);
-    if (copied.length < before.length) throw refused(source, 'not all of it could be copied');
+    const { tools: copied } = await loadWrappers(deps, staging, source);
+    if (copied.length < before.length) throw installError(source, 'some of its tools fail to load after being copied');
     const folder = join(tools, plan.name);
     const replaced = existsSync(folder);
-    if (replaced) await rename(folder, aside);
+    if (replaced) await rename(folder, previous);
     try {
       await rename(staging, folder);
     } catch (error) {
-      if (replaced) await rename(aside, folder);
+      if (replaced) await rename(previous, folder);
       throw error;
     }
     const sampleTables = plan.files
@@ -86,11 +86,11 @@ export async function installTools(
     return { folder, tools: copied, replaced, refused: problems, sampleTables };
   } finally {
     await rm(staging, { recursive: true, force: true });
-    await rm(aside, { recursive: true, force: true });
+    await rm(previous, { recursive: true, force: true });
   }
 }
 
-/** Says in which section of the panel tools stand; a section that is not there yet is made, last. */
+/** Moves tools to a panel section in `sections.yml`, appending the section if it does not exist. */
 export async function placeInSection(tools: string, ids: readonly string[], section: string): Promise<Section> {
   const before = await readSections(tools);
   const id = section.toLowerCase().replace(/[^a-z0-9]+/g, '_');
@@ -104,34 +104,36 @@ export async function placeInSection(tools: string, ids: readonly string[], sect
 }
 
 interface Plan {
-  /** The name of the folder that it gets. */
+  /** Name of the destination folder. */
   name: string;
-  /** Everything is relative to this. */
+  /** The source folder that the files' destination paths are relative to. */
   base: string;
   files: string[];
 }
 
-async function loaded(
+async function loadWrappers(
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; log: Logger },
   path: string,
-  said: string,
+  displayPath: string,
 ): Promise<{ tools: Tool[]; problems: ToolProblem[] }> {
   const toolbox = await createToolbox(deps, { folders: [path], bundled: false });
   const tools = toolbox.tools();
   const problems = toolbox.problems();
   if (tools.length > 0) return { tools, problems };
   const [first, second] = problems;
-  if (first === undefined) throw refused(said, 'there is no tool wrapper in it');
-  if (second === undefined) throw refused(said, first.message.replace(/\.$/, ''));
+  if (first === undefined) throw installError(displayPath, 'it contains no tool wrapper');
+  if (second === undefined) throw installError(displayPath, first.message.replace(/\.$/, ''));
   const reason = `none of its ${problems.length} wrappers can be used`;
-  throw toolErrors('install', { path: said, reason }, { cause: new RefusedWrappers(problems) });
+  throw toolErrors('install', { path: displayPath, reason }, { cause: new RefusedWrappers(problems) });
 }
 
 async function planFolder(path: string): Promise<Plan> {
   return { name: safeName(basename(path)), base: path, files: await filesBelow(path) };
 }
 
-/** A wrapper alone: itself, what it imports, and what stands beside it and is no other tool. */
+/**
+ * Lists the files to install for a single wrapper: the wrapper, its imports, and adjacent files other than wrappers.
+ */
 export async function planFile(path: string): Promise<Plan> {
   const library = new SourceLibrary();
   const wrapper = await library.read(path);
@@ -141,10 +143,10 @@ export async function planFile(path: string): Promise<Plan> {
   const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);
   const above = dirname(folder);
   const beside = await readdir(folder, { withFileTypes: true });
-  // Where wrappers of many tools share a folder, each brings what could be its own.
+  // If several wrappers share a folder, copy every file that could belong to this one.
   for (const entry of beside) {
     const full = join(folder, entry.name);
-    if (entry.name.startsWith('.') || LEFT_OUT.has(entry.name)) continue;
+    if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
     if (entry.isDirectory() && !(await hasWrapper(full))) for (const file of await filesBelow(full)) files.add(file);
     else if (entry.isFile() && !entry.name.endsWith('.xml')) files.add(full);
   }
@@ -162,15 +164,15 @@ async function hasWrapper(folder: string): Promise<boolean> {
 }
 
 export async function filesBelow(folder: string, level = 0): Promise<string[]> {
-  if (level > LEVELS_MAX) throw refused(folder, `it is more than ${LEVELS_MAX} folders deep`);
+  if (level > LEVELS_MAX) throw installError(folder, `it is more than ${LEVELS_MAX} folders deep`);
   const files: string[] = [];
   for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.name.startsWith('.') || LEFT_OUT.has(entry.name)) continue;
+    if (entry.name.startsWith('.') || EXCLUDED_NAMES.has(entry.name)) continue;
     const full = join(folder, entry.name);
-    const about = entry.isSymbolicLink() ? await stat(full).catch(() => undefined) : entry;
-    if (about?.isDirectory()) files.push(...(await filesBelow(full, level + 1)));
-    else if (about?.isFile()) files.push(full);
-    if (files.length > FILES_MAX) throw refused(folder, `it holds more than ${FILES_MAX} files`);
+    const stats = entry.isSymbolicLink() ? await stat(full).catch(() => undefined) : entry;
+    if (stats?.isDirectory()) files.push(...(await filesBelow(full, level + 1)));
+    else if (stats?.isFile()) files.push(full);
+    if (files.length > FILES_MAX) throw installError(folder, `it contains more than ${FILES_MAX} files`);
   }
   return files;
 }
@@ -181,10 +183,10 @@ async function copyAll({ base, files }: Plan, target: string): Promise<void> {
   for (const file of files) {
     const real = await realpath(file);
     if (!`${real}${sep}`.startsWith(`${boundary}${sep}`)) {
-      throw refused(file, 'it is a link that leads out of the folder');
+      throw installError(file, 'it is a link that points outside the folder');
     }
     bytes += (await stat(real)).size;
-    if (bytes > BYTES_MAX) throw refused(base, `its files are larger than ${BYTES_MAX / 2 ** 30} GiB together`);
+    if (bytes > BYTES_MAX) throw installError(base, `its files exceed ${BYTES_MAX / 2 ** 30} GiB in total`);
     const to = join(target, relative(base, file));
     await mkdir(dirname(to), { recursive: true, mode: 0o700 });
     await cp(real, to, { dereference: true });
@@ -203,6 +205,6 @@ function safeName(name: string): string {
   return name.replace(/[^\w.-]+/g, '_').replace(/^\.+/, '') || 'tool';
 }
 
-function refused(path: string, reason: string) {
+function installError(path: string, reason: string) {
   return toolErrors('install', { path, reason });
 }

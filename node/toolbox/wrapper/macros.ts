@@ -1,15 +1,13 @@
 /**
- * Macros: `<expand macro="x">` gives way to the text of the macro of that name. The rules are Galaxy's:
- *
- * - `<yield name="a"/>` in a macro gives way to what is inside `<token name="a">` of the `<expand>`, in the order of
- *   these tokens; then every `<yield/>` that is left to the rest of what is inside the `<expand>`.
- * - Parameters (`tokens="x"` are required, `token_x="…"` has a default) are replaced in the macro's text after that, so
- *   in what was yielded too; `token_quote` says what stands around their names.
- * - Then the `<expand>`s in the result are expanded. A macro that comes back to itself is refused.
- * - Definitions of imported files come first, a later definition of the same name wins.
- *
- * All is done before a wrapper is read, into new trees whose elements keep the file and line that they came from.
- * Rejected: macros as functions that are called while reading: a yield may stand anywhere, even in a token.
+ * Expands `<expand macro="x">` elements by Galaxy's rules:
+ * - `<yield name="a"/>` is replaced by the content of `<token name="a">` in the `<expand>`, in token order. Remaining
+ *   yields are replaced by the rest of the `<expand>`.
+ * - Parameters (`tokens="x"` is required, `token_x="…"` has a default) are substituted next, also in yielded content.
+ *   `token_quote` sets their delimiter.
+ * - Nested `<expand>` elements are expanded last. Recursive macros are rejected.
+ * - Imported definitions come first, and a later definition of the same name wins.
+ * Expansion builds new trees that retain source locations. It is a separate pass before parsing, because a yield can
+ * appear anywhere, even in a token.
  */
 import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { malformed, toolErrors } from '../errors.js';
@@ -17,7 +15,7 @@ import { type Budget, nestedTokens, TOKEN_CHARS_MAX, type Token, TokenReplacer }
 import { elements, isElement, spotOfLine, textOf, type XmlElement, type XmlText } from './wrapper-xml.js';
 
 const ELEMENTS_MAX = 100_000;
-/** Elements looked at while tokens are replaced. */
+/** Maximum number of elements visited during token substitution. */
 const STEPS_MAX = 2_000_000;
 const DEPTH_MAX = 200;
 
@@ -37,10 +35,10 @@ export interface Expanded {
   codeText?: (code: XmlElement) => string | undefined;
 }
 
-/** The `<macros>` of the file that an `<import>` names. Throws when it cannot be had. */
+/** Resolves an `<import>` to the `<macros>` element of the imported file. Throws if the file is unavailable. */
 export type Imported = (importing: XmlElement) => XmlElement;
 
-/** The wrapper without macros. */
+/** Returns the wrapper's XML tree with all macros and tokens expanded. */
 export function expandMacros(root: XmlElement, imported: Imported): Expanded {
   const definitions: Definitions = { macros: new Map(), tokens: new Map(), templates: new Map() };
   const own = elements(root, 'macros');
@@ -58,7 +56,7 @@ export function expandMacros(root: XmlElement, imported: Imported): Expanded {
   return { root: expanded, templates };
 }
 
-/** What `<macros>` defines, what it imports first. Elements that are no definitions say nothing, as in Galaxy. */
+/** Adds the definitions in `<macros>` to `definitions`, imports first. Other elements are ignored, as in Galaxy. */
 export function define(macros: XmlElement, definitions: Definitions, imported: Imported, stack: string[]): void {
   for (const importing of elements(macros, 'import')) {
     const found = imported(importing);
@@ -82,12 +80,12 @@ export function define(macros: XmlElement, definitions: Definitions, imported: I
 
 function defineOne(child: XmlElement, type: string, definitions: Definitions): void {
   const { name } = child.attributes;
-  // Nothing can ask for it.
+  // An unnamed definition cannot be referenced, so skip it.
   if (name === undefined || name === '') return;
   if (type === 'xml') definitions.macros.set(name, child);
   else if (type === 'token') definitions.tokens.set(name, tokenOf(child, name));
   else if (type === 'template') definitions.templates.set(name, textOf(child));
-  else throw malformed(`a macro of type "${type}"; it is xml, token or template`, child);
+  else throw malformed(`unknown macro type "${type}"; expected xml, token or template`, child);
 }
 
 function tokenOf(child: XmlElement, name: string): Token {
@@ -102,7 +100,7 @@ class Expander {
     private readonly budget: Budget,
   ) {}
 
-  /** `active`: the macros whose text this is, outermost first. */
+  /** Expands the macros in a list of nodes. `active` is the stack of macros being expanded, outermost first. */
   children(nodes: Nodes, active: readonly string[], depth = 0): Nodes {
     const result: (XmlElement | XmlText)[] = [];
     for (const node of nodes) {
@@ -110,8 +108,8 @@ class Expander {
         result.push(node);
         continue;
       }
-      if (--this.budget.elements < 0) this.tooMuch(node, `more than ${ELEMENTS_MAX} elements`);
-      if (depth > DEPTH_MAX) this.tooMuch(node, `elements that are nested more than ${DEPTH_MAX} deep`);
+      if (--this.budget.elements < 0) this.throwLimitError(node, `more than ${ELEMENTS_MAX} elements`);
+      if (depth > DEPTH_MAX) this.throwLimitError(node, `elements that are nested more than ${DEPTH_MAX} deep`);
       if (node.name === 'expand') result.push(...this.expand(node, active, depth));
       else if (node.children.length === 0) result.push(node);
       else result.push({ ...node, children: this.children(node.children, active, depth + 1) });
@@ -121,48 +119,48 @@ class Expander {
 
   private expand(node: XmlElement, active: readonly string[], depth: number): Nodes {
     const name = node.attributes.macro;
-    if (name === undefined) throw malformed('an <expand> without macro', node);
+    if (name === undefined) throw malformed('an <expand> has no macro attribute', node);
     if (active.includes(name)) {
       throw toolErrors('recursion', { file: node.file, line: node.line, chain: [...active, name].join(' → ') });
     }
     const macro = this.macros.get(name);
-    if (!macro) throw malformed(`there is no macro "${name}"${nearest(name, this.macros.keys())}`, node);
-    const body = this.yielded(macro.children, node);
+    if (!macro) throw malformed(`there is no macro "${name}"${suggestName(name, this.macros.keys())}`, node);
+    const body = this.fillYields(macro.children, node);
     const parameters = parametersOf(macro, node);
     const replaced = parameters.length === 0 ? body : new TokenReplacer(parameters, this.budget).nodes(body);
     return this.children(replaced, [...active, name], depth + 1);
   }
 
-  /** The macro's text with its yields filled. */
-  private yielded(macro: Nodes, expand: XmlElement): Nodes {
+  /** Returns the macro's body with each `<yield>` replaced by content from the `<expand>`. */
+  private fillYields(macro: Nodes, expand: XmlElement): Nodes {
     let body = macro;
     const isToken = (child: XmlElement | XmlText) => isElement(child) && child.name === 'token';
     for (const token of expand.children) {
       if (!isElement(token) || token.name !== 'token') continue;
       const { name } = token.attributes;
-      if (name === undefined) throw malformed('a <token> in an <expand> without a name', token);
-      body = this.filled(body, token.children, (at) => at.attributes.name === name);
+      if (name === undefined) throw malformed('a <token> in an <expand> has no name', token);
+      body = this.replaceYields(body, token.children, (at) => at.attributes.name === name);
     }
-    return this.filled(
+    return this.replaceYields(
       body,
       expand.children.filter((child) => !isToken(child)),
       () => true,
     );
   }
 
-  private filled(nodes: Nodes, content: Nodes, fits: (at: XmlElement) => boolean): Nodes {
+  private replaceYields(nodes: Nodes, content: Nodes, matches: (at: XmlElement) => boolean): Nodes {
     if (!nodes.some(isElement)) return nodes;
     const result: (XmlElement | XmlText)[] = [];
     let changed = false;
     for (const node of nodes) {
       if (!isElement(node)) result.push(node);
-      else if (node.name === 'yield' && fits(node)) {
+      else if (node.name === 'yield' && matches(node)) {
         this.budget.elements -= content.length;
-        if (this.budget.elements < 0) this.tooMuch(node, `more than ${ELEMENTS_MAX} elements`);
+        if (this.budget.elements < 0) this.throwLimitError(node, `more than ${ELEMENTS_MAX} elements`);
         result.push(...content);
         changed = true;
       } else {
-        const children = this.filled(node.children, content, fits);
+        const children = this.replaceYields(node.children, content, matches);
         result.push(children === node.children ? node : { ...node, children });
         changed ||= children !== node.children;
       }
@@ -170,12 +168,12 @@ class Expander {
     return changed ? result : nodes;
   }
 
-  private tooMuch({ file, line }: XmlElement, what: string): never {
+  private throwLimitError({ file, line }: XmlElement, what: string): never {
     throw toolErrors('growth', { file, line, what });
   }
 }
 
-/** Parameters of a macro as tokens: what `<expand x="…">` says, else the macro's default. */
+/** Returns a macro's parameters as tokens, with values from `<expand x="…">` or the macro's defaults. */
 function parametersOf(macro: XmlElement, expand: XmlElement): Token[] {
   const defaults = new Map<string, string | undefined>();
   let quote = '@';
@@ -197,8 +195,8 @@ function parametersOf(macro: XmlElement, expand: XmlElement): Token[] {
   });
 }
 
-/** `; is it "…"?` when there is a name that differs little. */
-function nearest(name: string, names: Iterable<string>): string {
+/** Returns a "did you mean" suffix if there is a similar name, otherwise ''. */
+function suggestName(name: string, names: Iterable<string>): string {
   const near = nearMiss(name, names);
-  return near === undefined ? '' : `; is "${near}" meant?`;
+  return near === undefined ? '' : ` (did you mean "${near}"?)`;
 }

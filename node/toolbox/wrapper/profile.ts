@@ -1,11 +1,9 @@
 /**
- * What a wrapper's `profile` means: the version of Galaxy whose habits it was written for. The list is Galaxy's own
- * (its tool schema, "Tool profile"), as data; what follows from it for a tool is `profileOf`, and nothing else in this
- * folder compares versions. Where both habits can be told apart by what is written (either form of galaxy.json, a nested
- * parameter by its whole path or its last name, format="input"), both are understood whatever the profile.
- *
- * A wrapper without a profile has the oldest. One that is newer than all we know is refused, as Galaxy refuses one that
- * is newer than itself: what it relies on cannot be known.
+ * Tool profiles: a wrapper's `profile` is the Galaxy version whose behaviour it expects. The list of changes comes from
+ * Galaxy's tool schema ("Tool profile"), and only this file compares profile versions. Where old and new syntax are
+ * distinguishable (both forms of galaxy.json, full or short parameter paths, format="input"), every profile accepts
+ * both.
+ * The default is the oldest profile. As in Galaxy, a profile newer than any known one is rejected.
  */
 import { malformed, type Spot, toolErrors } from '../errors.js';
 
@@ -15,76 +13,79 @@ export interface ProfileChange {
   what: string;
 }
 
-/** What the rest of the toolbox asks. */
+/** The behaviour switches that follow from a wrapper's profile. */
 export interface ProfileRules {
-  /** As written, or the oldest. */
+  /** The declared profile version, or the oldest if none is declared. */
   profile: string;
-  /** Without `<stdio>` and `detect_errors`: anything on standard error is a failure, instead of the exit code. */
+  /** Whether, by default, output on standard error means failure rather than a non-zero exit code. */
   stderrIsFailure: boolean;
-  /** `<command interpreter>` is obeyed. */
+  /** Whether the `interpreter` attribute of `<command>` is honoured. */
   interpreter: boolean;
-  /** A tool without a version is 1.0.0. */
+  /** Whether the tool may omit its version, which then defaults to 1.0.0. */
   versionOptional: boolean;
-  /** HOME is a folder of the job's own. */
+  /** Whether each job gets its own HOME folder. */
   jobHome: boolean;
-  /** A default that the parameter itself would refuse is an error. */
+  /** Whether an invalid default value of a parameter is a load error. */
   strictDefaults: boolean;
-  /** Whose Python the templates are written in. */
+  /** The Python major version that the templates are written for. */
   python: 2 | 3;
-  /** In a JSON configuration file nothing chosen is null and several values are a list. */
+  /** Whether JSON config files use null for an empty selection and a list for multiple values. */
   typedJson: boolean;
-  /** `set -e`. */
+  /** Whether the command runs with `set -e`. */
   strictShell: boolean;
-  /** Elements of an expected collection are in the order in which the test lists them. */
+  /** Whether tests check the order of an output collection's elements. */
   elementOrder: boolean;
-  /** Blanks around `from_work_dir` do not count. */
+  /** Whether whitespace around `from_work_dir` is trimmed. */
   trimFromWorkDir: boolean;
-  /** A text that may be empty, and is, is None for the template. */
+  /** Whether templates see an empty optional text parameter as None. */
   emptyTextIsNone: boolean;
-  /** A `data_column` must name its dataset. */
+  /** Whether a `data_column` parameter must have a `data_ref`. */
   dataRefRequired: boolean;
-  /** A test that names what is no parameter cannot be run; older ones often do. */
+  /** Whether a test that sets an unknown parameter is invalid. Older wrappers often have such tests. */
   testNamesStrict: boolean;
 }
 
 export const OLDEST_PROFILE = '16.01';
-/** The newest whose changes are in the list below, and later releases that brought none. */
+/** The newest supported profile. Releases after the last entry of `PROFILE_CHANGES` changed nothing. */
 export const NEWEST_PROFILE = '26.1';
 
-/** In order. `what` is said to authors by lint. */
+/** The behaviour changes of each profile, oldest first. The linter shows `what` to tool authors. */
 export const PROFILE_CHANGES: readonly ProfileChange[] = [
   { since: '16.04', name: 'extra-files', what: 'extra outputs are found by <discover_datasets> only' },
-  { since: '16.04', name: 'interpreter', what: 'interpreter= gives way to $__tool_directory__' },
-  { since: '16.04', name: 'template-files', what: '$param_file gives way to <configfile>' },
-  { since: '16.04', name: 'versionOptional', what: 'a tool must say its version' },
+  { since: '16.04', name: 'interpreter', what: 'interpreter= is replaced by $__tool_directory__' },
+  { since: '16.04', name: 'template-files', what: '$param_file is replaced by <configfile>' },
+  { since: '16.04', name: 'versionOptional', what: 'a tool must declare its version' },
   { since: '16.04', name: 'stderrIsFailure', what: 'an exit code other than 0 is a failure, output on stderr is not' },
-  { since: '18.01', name: 'jobHome', what: 'each job has a home folder of its own' },
-  { since: '18.09', name: 'strictDefaults', what: 'a default that is not allowed is an error' },
+  { since: '18.01', name: 'jobHome', what: 'each job has its own home folder' },
+  { since: '18.09', name: 'strictDefaults', what: 'an invalid default value is an error' },
   { since: '19.05', name: 'python', what: 'templates are Python 3' },
-  { since: '20.05', name: 'typedJson', what: 'JSON configuration files hold null and lists' },
-  { since: '20.09', name: 'strictShell', what: 'the command ends at the first step that fails (set -e)' },
+  { since: '20.05', name: 'typedJson', what: 'JSON config files use null and lists' },
+  { since: '20.09', name: 'strictShell', what: 'the command stops at the first step that fails (set -e)' },
   { since: '20.09', name: 'elementOrder', what: 'tests check the order of collection elements' },
-  { since: '21.09', name: 'trimFromWorkDir', what: 'blanks around from_work_dir count' },
-  { since: '21.09', name: 'data-sources', what: 'data source tools bring their own Python' },
-  { since: '23.0', name: 'emptyTextIsNone', what: 'an empty text that may be empty is None for the template' },
+  { since: '21.09', name: 'trimFromWorkDir', what: 'whitespace around from_work_dir is significant' },
+  { since: '21.09', name: 'data-sources', what: 'data source tools must provide their own Python' },
+  { since: '23.0', name: 'emptyTextIsNone', what: 'an empty optional text parameter is None in templates' },
   { since: '24.0', name: 'data-sources', what: 'data source tools get declared request parameters only' },
-  { since: '24.2', name: 'dataRefRequired', what: 'a data_column must name its dataset' },
-  { since: '24.2', name: 'testNamesStrict', what: 'a test names parameters that are there' },
+  { since: '24.2', name: 'dataRefRequired', what: 'a data_column requires a data_ref' },
+  { since: '24.2', name: 'testNamesStrict', what: 'tests may only set parameters that exist' },
   { since: '25.1', name: 'credentials', what: 'credentials are declared in <requirements>' },
 ];
 
-/** Negative when `a` is older. `16.4` is `16.04`. */
+/** Compares profile versions; negative if `a` is older. `16.4` equals `16.04`. */
 export function compareProfiles(a: string, b: string): number {
   const [year = 0, month = 0] = a.split('.').map(Number);
   const [otherYear = 0, otherMonth = 0] = b.split('.').map(Number);
   return year - otherYear || month - otherMonth;
 }
 
-/** Throws `toolbox/profile` for one that is newer than all we know, `toolbox/wrapper` for one that is none. */
+/**
+ * Returns the behaviour switches for a wrapper's profile.
+ * @throws `toolbox/profile` if the profile is too new, `toolbox/wrapper` if it is invalid
+ */
 export function profileOf(written: string | undefined, pythonVersion: string | undefined, spot: Spot): ProfileRules {
   const profile = written?.trim() || OLDEST_PROFILE;
   if (!/^\d{1,2}(?:\.\d{1,2}){0,3}$/.test(profile))
-    throw malformed(`profile="${profile}" is no version of Galaxy`, spot);
+    throw malformed(`profile="${profile}" is not a valid Galaxy version`, spot);
   if (compareProfiles(profile, NEWEST_PROFILE) > 0) {
     throw toolErrors('profile', { file: spot.file, line: spot.line, profile, newest: NEWEST_PROFILE });
   }
@@ -111,6 +112,6 @@ export function profileOf(written: string | undefined, pythonVersion: string | u
 function pythonOf(written: string | undefined, otherwise: 2 | 3, spot: Spot): 2 | 3 {
   if (written === undefined) return otherwise;
   const major = /^\s*([23])(?:\.\d+)*\s*$/.exec(written)?.[1];
-  if (major === undefined) throw malformed(`python_template_version="${written}" is no version of Python`, spot);
+  if (major === undefined) throw malformed(`python_template_version="${written}" is not a valid Python version`, spot);
   return major === '2' ? 2 : 3;
 }

@@ -1,6 +1,6 @@
 /**
- * A template in a wrapper. It is compiled when it is first needed, or checked when its tool is read for the first time;
- * its errors name the file and line that the text came from, be that a token in a macro file.
+ * Lazily compiled wrapper templates, which can also be checked when a tool is first loaded. Errors are mapped to the
+ * original file and line, even for text from a token in a macro file.
  */
 import {
   type CompiledExpression,
@@ -13,9 +13,9 @@ import { type Spot, translated } from '../errors.js';
 import { spotOfLine, templateOf, type XmlElement } from './wrapper-xml.js';
 
 export interface Rendering {
-  /** Compile now, so that what is not supported is refused when the tool is read. */
+  /** Whether to compile immediately, so that unsupported constructs are rejected at load time. */
   check: boolean;
-  /** Whose Python the wrapper was written for: profile.ts. */
+  /** The Python major version that the wrapper was written for (profile.ts). */
   python: 2 | 3;
 }
 
@@ -25,7 +25,7 @@ export function templateIn(given: XmlElement, { check, python }: Rendering): Tem
   return template(() => compileTemplate(text, place, { python }), where, check);
 }
 
-/** A template in an attribute, which has one line. */
+/** Creates a template from an attribute value. All its errors are reported at `spot`. */
 export function templateAt(text: string, spot: Spot, { check, python }: Rendering): Template {
   return template(
     () => compileTemplate(text, spot, { python }),
@@ -34,7 +34,7 @@ export function templateAt(text: string, spot: Spot, { check, python }: Renderin
   );
 }
 
-/** Filters and validators are Python 3 whatever the profile says: Galaxy itself evaluates them. */
+/** Creates a filter or validator expression. It is Python 3 in every profile, because Galaxy evaluates it directly. */
 export function expressionIn(given: XmlElement, check: boolean): CompiledExpression {
   const { text, place } = templateOf(given);
   const where = (line: number) => spotOfLine(given, line - place.line);
@@ -42,25 +42,28 @@ export function expressionIn(given: XmlElement, check: boolean): CompiledExpress
   return { evaluate: (names, limits) => use((compiled) => compiled.evaluate(names, limits)) };
 }
 
-function template(compile: () => Template, where: Where, check: boolean): Template {
+function template(compile: () => Template, where: LineMapper, check: boolean): Template {
   const use = lazily(compile, where, check);
   return { render: (names, limits) => use((compiled) => compiled.render(names, limits)) };
 }
 
-/** Compiled once. What goes wrong then or in use is moved once to where its line comes from: a second time it would be lost. */
-function lazily<T>(compile: () => T, where: Where, check: boolean): <R>(use: (compiled: T) => R) => R {
-  let held: { compiled: T } | undefined;
+/**
+ * Compiles on first use, and maps compile and run errors to their source location. Mapping twice would give a wrong
+ * line.
+ */
+function lazily<T>(compile: () => T, where: LineMapper, check: boolean): <R>(use: (compiled: T) => R) => R {
+  let cached: { compiled: T } | undefined;
   const get = () => {
-    held ??= { compiled: compile() };
-    return held.compiled;
+    cached ??= { compiled: compile() };
+    return cached.compiled;
   };
-  if (check) translated(true, () => placed(where, get));
-  return (use) => placed(where, () => use(get()));
+  if (check) translated(true, () => mapErrorLocation(where, get));
+  return (use) => mapErrorLocation(where, () => use(get()));
 }
 
-type Where = (line: number) => Spot;
+type LineMapper = (line: number) => Spot;
 
-function placed<T>(where: Where, work: () => T): T {
+function mapErrorLocation<T>(where: LineMapper, work: () => T): T {
   try {
     return work();
   } catch (error) {

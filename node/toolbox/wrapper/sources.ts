@@ -1,10 +1,8 @@
 /**
- * The files that make one wrapper: itself and the macro files it imports, read once, each with its hash. After this a
- * tool can be made from them without the disk, at any time and with the same result, whatever happens to the files.
- *
- * Imports stay inside the tool's folder tree: the repository that the folder is in, when there is one (public
- * repositories link or import macro files of a sister folder), else the folder itself. A relative name is looked up
- * beside the wrapper first, as Galaxy does, then beside the file that imports.
+ * Reads and hashes a wrapper and its imported macro files. The tool can then be rebuilt from memory at any time,
+ * regardless of later changes on disk.
+ * Imports must stay inside the enclosing repository (public ones share macro files between folders), or else inside the
+ * tool folder. A name is resolved relative to the wrapper first, as in Galaxy, then relative to the importing file.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -17,9 +15,9 @@ import { element, elements, parseXml, textOf, WRAPPER_BYTES_MAX, type XmlElement
 
 const IMPORTS_MAX = 50;
 const PARSED_MAX = 64;
-/** How far above a folder its repository is looked for. */
+/** Maximum number of folder levels to search upwards for the repository root. */
 const LEVELS_MAX = 8;
-/** Without a repository a single wrapper may import from as far above as this: `../../macros.xml`. */
+/** Number of parent folders that a single wrapper outside a repository may import from: `../../macros.xml`. */
 const LEVELS_ABOVE_FILE = 2;
 
 export interface SourceFile {
@@ -30,13 +28,13 @@ export interface SourceFile {
 
 export interface WrapperSources {
   wrapper: SourceFile;
-  /** By importing file and name, see `importKey`. */
+  /** The imported files, keyed by importing file and import name (`importKey`). */
   imports: Map<string, SourceFile>;
-  /** Places where an import was looked for in vain: a file that appears there changes the tool. */
+  /** Paths that were tried for an import but did not exist. Creating one of them invalidates the cached tool. */
   absent: string[];
 }
 
-/** Where a wrapper's imports may be. */
+/** Returns the folder that a wrapper's imports must stay inside. */
 export function importBoundary(path: string, kind: 'file' | 'folder'): string {
   const start = resolve(kind === 'file' ? dirname(path) : path);
   let folder = start;
@@ -60,12 +58,12 @@ export function importKey(file: string, name: string): string {
   return `${file}\0${name}`;
 }
 
-/** Reads files, each once as long as the library is kept. */
+/** A cache that reads each source file once during its lifetime. */
 export class SourceLibrary {
   private readonly files = new Map<string, Promise<SourceFile>>();
   private readonly real = new Map<string, Promise<string>>();
 
-  /** Rejects as `readFile` does, and with `toolbox/wrapper` for a file that is too large. */
+  /** Reads and hashes a file. Rejects with file system errors, or with `toolbox/wrapper` if the file is too large. */
   read(path: string): Promise<SourceFile> {
     let reading = this.files.get(path);
     if (!reading) {
@@ -76,7 +74,7 @@ export class SourceLibrary {
     return reading;
   }
 
-  /** Where a path leads, links followed. */
+  /** Returns the cached `realpath` of a path. */
   realPath(path: string): Promise<string> {
     let found = this.real.get(path);
     if (!found) {
@@ -88,7 +86,7 @@ export class SourceLibrary {
   }
 }
 
-/** Opened once, because a start does this thousands of times: each further question to the disk is felt. */
+/** Reads a file through one handle to minimise system calls, because startup reads thousands of wrappers. */
 async function readSource(path: string): Promise<SourceFile> {
   const file = await open(path);
   try {
@@ -113,16 +111,19 @@ export function sourceOf(path: string, bytes: Buffer): SourceFile {
   return { path, bytes, hash: createHash('sha256').update(bytes).digest('base64url') };
 }
 
-/** Macro files parsed lately: the tools of one folder share theirs, and come one after the other. */
+/** LRU cache of parsed macro files. Tools in one folder share macro files and are loaded consecutively. */
 const parsed = new Recent<string, XmlElement>(PARSED_MAX);
 
-/** What defines macros in a file: its root, whatever that is called, or the `<macros>` of another tool. */
+/** Returns the element that holds a file's macro definitions: the root, or `<macros>` if the file is another tool. */
 export function parsedMacros(source: SourceFile): XmlElement {
   const root = parsed.getOrMake(importKey(source.path, source.hash), () => parseXml(source.bytes, source.path));
   return root.name === 'tool' ? (element(root, 'macros') ?? root) : root;
 }
 
-/** Adds to `sources` what the wrapper imports, and what that imports. Throws `toolbox/import`. */
+/**
+ * Reads a wrapper's imports recursively into its `WrapperSources`.
+ * @throws `toolbox/import`
+ */
 export async function gatherImports(
   root: XmlElement,
   { wrapper, imports, absent }: WrapperSources,
@@ -134,61 +135,62 @@ export async function gatherImports(
       const name = textOf(importing).trim();
       const key = importKey(importing.file, name);
       if (imports.has(key)) continue;
-      if (imports.size >= IMPORTS_MAX) throw refused(importing, name, `these are more than ${IMPORTS_MAX} imports`);
+      if (imports.size >= IMPORTS_MAX) throw importError(importing, name, `there are more than ${IMPORTS_MAX} imports`);
       const source = await find(importing, name);
       imports.set(key, source);
       await walk(parsedMacros(source));
     }
   };
   const find = async (importing: XmlElement, name: string): Promise<SourceFile> => {
-    if (name === '') throw refused(importing, name, 'no file is named');
-    if (isAbsolute(name)) throw refused(importing, name, 'an import is relative to the wrapper');
+    if (name === '') throw importError(importing, name, 'the file name is empty');
+    if (isAbsolute(name)) throw importError(importing, name, 'the path must be relative to the wrapper');
     const places = new Set([dirname(wrapper.path), dirname(importing.file)].map((folder) => join(folder, name)));
     for (const path of places) {
-      if (outside(boundary, path)) throw refused(importing, name, 'it leaves the tool folder');
+      if (outside(boundary, path)) throw importError(importing, name, 'the path is outside the tool folder');
       try {
         if (outside(await library.realPath(boundary), await library.realPath(path))) {
-          throw refused(importing, name, 'it leaves the tool folder through a link');
+          throw importError(importing, name, 'the path follows a link outside the tool folder');
         }
         return await library.read(path);
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
         if (code === 'ENOENT' || code === 'ENOTDIR') absent.push(path);
-        else if (typeof code === 'string' && /^E[A-Z]+$/.test(code)) throw refused(importing, name, printable(code));
+        else if (typeof code === 'string' && /^E[A-Z]+$/.test(code))
+          throw importError(importing, name, printable(code));
         else throw error;
       }
     }
-    throw refused(importing, name, 'there is no such file');
+    throw importError(importing, name, 'there is no such file');
   };
   for (const macros of elements(root, 'macros')) await walk(macros);
   for (const code of elements(root, 'code')) {
     const name = code.attributes.file?.trim();
-    // What cannot be read is refused as any other <code>.
-    const source = name ? await find(code, name).catch(refusedImport) : undefined;
+    // An unreadable <code> file is rejected later, by `parseHooks`.
+    const source = name ? await find(code, name).catch(ignoreImportError) : undefined;
     if (name && source) imports.set(importKey(code.file, name), source);
   }
 }
 
-function refusedImport(error: unknown): undefined {
+function ignoreImportError(error: unknown): undefined {
   if (!isDomainError(error)) throw error;
 }
 
-/** Neither the folder itself nor anything below it. Both absolute, or from the same place. */
+/** Whether `path` is outside `folder`. Both must be absolute, or relative to the same base. */
 export function outside(folder: string, path: string): boolean {
-  const way = relative(folder, path);
-  return way === '..' || way.startsWith('../') || isAbsolute(way);
+  const relativePath = relative(folder, path);
+  return relativePath === '..' || relativePath.startsWith('../') || isAbsolute(relativePath);
 }
 
-function refused({ file, line }: XmlElement, name: string, reason: string) {
+function importError({ file, line }: XmlElement, name: string, reason: string) {
   return toolErrors('import', { file, line, name: printable(name), reason });
 }
 
-/** For `expandMacros`: from what has been read. */
+/** Creates an import resolver for `expandMacros` from sources that are already read. */
 export function importedFrom(sources: WrapperSources): (importing: XmlElement) => XmlElement {
   return (importing) => {
     const name = textOf(importing).trim();
     const source = sources.imports.get(importKey(importing.file, name));
-    if (!source) throw refused(importing, name, 'it was not read');
+    if (!source) throw importError(importing, name, 'the imported file was not loaded');
     return parsedMacros(source);
   };
 }

@@ -1,18 +1,18 @@
-/** A wrapper's `<test>`, as data: what goes in, and what must come out. test-xml.ts reads it, a runner runs it. */
+/** Types for a wrapper's `<test>` cases: inputs and expected outputs. Parsed by test-xml.ts. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { Spot } from '../errors.js';
 
 export interface ToolTest {
-  /** From 1, in the order of the wrapper. */
+  /** The test's position in the wrapper, starting at 1. */
   number: number;
   spot: Spot;
-  /** Why it cannot be run; what could be read is there all the same. */
+  /** Parse errors that prevent the test from running. The other fields hold whatever could be parsed. */
   problems: TestProblem[];
   inputs: TestInput[];
   outputs: TestOutput[];
   collections: TestOutputCollection[];
   expectFailure: boolean;
-  /** For tests of the test runner itself: this test must fail. */
+  /** Whether the test itself is expected to fail. Used to test the test runner. */
   expectTestFailure: boolean;
   expectExitCode: number | undefined;
   expectNumOutputs: number | undefined;
@@ -27,26 +27,26 @@ export interface TestProblem extends Spot {
   message: string;
 }
 
-/** What a parameter is given. Whether `value` names files depends on the parameter's type, which the tool knows. */
+/** The value that a test gives a parameter. For data parameters, `value` names files. */
 export interface TestInput {
   spot: Spot;
-  /** `a|b_0|c`; a name without path may mean a nested parameter. */
+  /** The parameter path, such as `a|b_0|c`. A bare name may also refer to a nested parameter. */
   path: string;
-  /** As written; undefined when it is given otherwise. */
+  /** The raw `value` attribute. Undefined if the value is given in another form. */
   value: string | undefined;
-  /** `values="a,b"`. */
+  /** The list from `values="a,b"`. */
   values: string[] | undefined;
   json: JsonValue | undefined;
   ftype: string | undefined;
   dbkey: string | undefined;
-  /** An address to fetch the file from. */
+  /** A URL to download the input file from. */
   location: string | undefined;
-  /** `File` or `Directory`, the name the dataset gets, tags, … */
+  /** The remaining XML attributes, such as the class (`File` or `Directory`) and tags. */
   attributes: Record<string, string>;
   metadata: Record<string, string>;
   /** Files of a composite dataset, in order. */
   compositeData: string[];
-  /** `<edit_attributes type="name" value="x"/>`. */
+  /** Changes to the uploaded dataset's attributes, from `<edit_attributes type="name" value="x"/>`. */
   edits: { type: string; value: string }[];
   collection: TestCollection | undefined;
 }
@@ -57,7 +57,7 @@ export interface TestCollection {
   elements: { identifier: string; input?: TestInput; collection?: TestCollection }[];
 }
 
-/** What a dataset that came out is compared with. */
+/** The checks that a test applies to an output dataset. */
 export interface TestExpectation {
   spot: Spot;
   file: string | undefined;
@@ -71,13 +71,13 @@ export interface TestExpectation {
   sort: boolean;
   decompress: boolean;
   md5: string | undefined;
-  /** `sha256$…`. */
+  /** The expected checksum with its algorithm, such as `sha256$…`. */
   checksum: string | undefined;
-  /** For images. */
+  /** The distance metric for image comparisons. */
   metric: string;
   eps: number;
   pinLabels: string | undefined;
-  /** How many datasets or elements. */
+  /** The expected number of datasets or elements. */
   count: number | undefined;
   metadata: Record<string, string>;
   assertions: Assertion[] | undefined;
@@ -111,7 +111,7 @@ export interface TestOutputCollection {
   elements: TestElement[];
 }
 
-/** `<has_text text="x"/>`, `<has_archive_member path="x"><has_text …/></has_archive_member>`. */
+/** A test assertion such as `<has_text text="x"/>`. Some, like `<has_archive_member>`, contain nested assertions. */
 export interface Assertion {
   spot: Spot;
   name: string;

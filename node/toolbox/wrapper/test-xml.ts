@@ -1,6 +1,6 @@
 /**
- * `<tests>` → test cases. A test that cannot be understood is kept with its problem: the tool works, that test does
- * not. Inputs may be nested in `<conditional>`, `<repeat>` and `<section>` or named by path; both become paths.
+ * Parses `<tests>`. An invalid test is returned with its problems and does not prevent the tool from loading. Inputs
+ * nested in `<conditional>`, `<repeat>` or `<section>` are flattened to parameter paths.
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { Spot } from '../errors.js';
@@ -20,7 +20,7 @@ import {
 import { element, elements, flag, type XmlElement } from './wrapper-xml.js';
 
 const DEPTH_MAX = 20;
-/** Galaxy's. */
+/** Galaxy's defaults for the `delta`, `eps` and `metric` attributes. */
 const DELTA = 10_000;
 const EPS = 0.01;
 const METRIC = 'mae';
@@ -43,7 +43,7 @@ class TestReader {
     const { given } = this;
     return {
       number: this.number,
-      spot: spotOf(given),
+      spot: getLocation(given),
       problems: this.problems,
       inputs: this.inputs(given, '', 0),
       outputs: elements(given, 'output').flatMap((one) => this.output(one)),
@@ -62,7 +62,7 @@ class TestReader {
 
   private inputs(parent: XmlElement, prefix: string, depth: number): TestInput[] {
     if (depth > DEPTH_MAX) {
-      this.wrong(parent, `inputs are nested more than ${DEPTH_MAX} deep`);
+      this.addProblem(parent, `inputs are nested more than ${DEPTH_MAX} deep`);
       return [];
     }
     const repeats = new Map<string, number>();
@@ -81,7 +81,7 @@ class TestReader {
             return this.inputs(child, `${prefix}${known}_${index}|`, depth + 1);
           });
         case 'credentials':
-          this.wrong(child, 'it needs <credentials>, which this node does not support');
+          this.addProblem(child, 'it needs <credentials>, which this node does not support');
           return [];
         default:
           return [];
@@ -91,7 +91,7 @@ class TestReader {
 
   private named<T>(child: XmlElement, name: string | undefined, read: (name: string) => T[]): T[] {
     if (name) return read(name);
-    this.wrong(child, `a <${child.name}> without a name`);
+    this.addProblem(child, `a <${child.name}> has no name`);
     return [];
   }
 
@@ -99,7 +99,7 @@ class TestReader {
     const { name: _, value, values, value_json: json, ftype, dbkey, location, ...attributes } = given.attributes;
     const collection = element(given, 'collection');
     return {
-      spot: spotOf(given),
+      spot: getLocation(given),
       path,
       value,
       values: values?.split(','),
@@ -120,9 +120,9 @@ class TestReader {
 
   private collection(given: XmlElement, depth: number): TestCollection {
     const { type = '', name = 'Unnamed Collection' } = given.attributes;
-    if (type === '') this.wrong(given, 'a <collection> without a type');
+    if (type === '') this.addProblem(given, 'a <collection> has no type');
     if (depth > DEPTH_MAX) {
-      this.wrong(given, `collections are nested more than ${DEPTH_MAX} deep`);
+      this.addProblem(given, `collections are nested more than ${DEPTH_MAX} deep`);
       return { type, name, elements: [] };
     }
     return {
@@ -130,7 +130,7 @@ class TestReader {
       name,
       elements: elements(given, 'element').map((one) => {
         const identifier = one.attributes.name ?? '';
-        if (identifier === '') this.wrong(one, 'an <element> without a name');
+        if (identifier === '') this.addProblem(one, 'an <element> has no name');
         const inner = element(one, 'collection');
         if (inner) return { identifier, collection: this.collection(inner, depth + 1) };
         return { identifier, input: this.input(one, identifier) };
@@ -143,11 +143,11 @@ class TestReader {
     return this.named(given, name, (known) => {
       const discovered = elements(given, 'discovered_dataset').map((one) => {
         const { designation = '' } = one.attributes;
-        if (designation === '') this.wrong(one, 'a <discovered_dataset> without a designation');
+        if (designation === '') this.addProblem(one, 'a <discovered_dataset> has no designation');
         return { ...this.expectation(one), designation };
       });
       const expected = { ...this.expectation(given), name: known, discovered };
-      if (discovered.length === 0) this.checksSomething(given, expected);
+      if (discovered.length === 0) this.requireChecks(given, expected);
       return [expected];
     });
   }
@@ -156,7 +156,7 @@ class TestReader {
     const { name, type, ...attributes } = given.attributes;
     return this.named(given, name, (known) => [
       {
-        spot: spotOf(given),
+        spot: getLocation(given),
         name: known,
         type,
         count: this.numeric(given, 'count', true),
@@ -168,14 +168,14 @@ class TestReader {
 
   private elements(given: XmlElement, depth: number): TestElement[] {
     if (depth > DEPTH_MAX) {
-      this.wrong(given, `elements are nested more than ${DEPTH_MAX} deep`);
+      this.addProblem(given, `elements are nested more than ${DEPTH_MAX} deep`);
       return [];
     }
     return elements(given, 'element').map((one) => {
       const identifier = one.attributes.name ?? '';
-      if (identifier === '') this.wrong(one, 'an <element> without a name');
+      if (identifier === '') this.addProblem(one, 'an <element> has no name');
       const expected = { ...this.expectation(one), identifier, elements: this.elements(one, depth + 1) };
-      if (expected.elements.length === 0) this.checksSomething(one, expected);
+      if (expected.elements.length === 0) this.requireChecks(one, expected);
       return expected;
     });
   }
@@ -184,11 +184,11 @@ class TestReader {
     const { attributes } = given;
     const compare = (attributes.compare ?? 'diff').toLowerCase();
     const known = COMPARES.find((one) => one === compare);
-    if (!known) this.wrong(given, `compare="${compare}" is not known`);
+    if (!known) this.addProblem(given, `compare="${compare}" is not known`);
     const location = attributes.location;
     const file = attributes.file ?? attributes.value ?? location?.split('/').at(-1);
     return {
-      spot: spotOf(given),
+      spot: getLocation(given),
       file,
       location,
       json: this.json(given, attributes.value_json),
@@ -214,18 +214,18 @@ class TestReader {
   private extraFile(given: XmlElement): TestExtraFile {
     const { type = 'file', name } = given.attributes;
     const kind = type === 'directory' ? 'directory' : 'file';
-    if (kind === 'file' && name === undefined) this.wrong(given, 'an <extra_files> without a name');
+    if (kind === 'file' && name === undefined) this.addProblem(given, 'an <extra_files> has no name');
     return { ...this.expectation(given), kind, name };
   }
 
-  /** Galaxy says so too: an output that nothing is expected of is a mistake. */
-  private checksSomething(given: XmlElement, expected: TestExpectation): void {
+  /** Reports a test output that defines no checks, which Galaxy also treats as an error. */
+  private requireChecks(given: XmlElement, expected: TestExpectation): void {
     const { file, md5, checksum, json, assertions: asserted, extraFiles, metadata, ftype, count } = expected;
-    const said = file ?? md5 ?? checksum ?? json ?? asserted ?? ftype ?? count;
-    // Nothing is looked at of a job that is to fail.
+    const firstCheck = file ?? md5 ?? checksum ?? json ?? asserted ?? ftype ?? count;
+    // The outputs of a job that is expected to fail are not checked.
     if (flag(this.given.attributes.expect_failure, false)) return;
-    if (said !== undefined || extraFiles.length > 0 || Object.keys(metadata).length > 0) return;
-    this.wrong(given, `nothing is expected of <${given.name} name="${given.attributes.name ?? ''}">`);
+    if (firstCheck !== undefined || extraFiles.length > 0 || Object.keys(metadata).length > 0) return;
+    this.addProblem(given, `<${given.name} name="${given.attributes.name ?? ''}"> defines nothing to check`);
   }
 
   private json(given: XmlElement, text: string | undefined): JsonValue | undefined {
@@ -233,7 +233,7 @@ class TestReader {
     try {
       return JSON.parse(text) as JsonValue;
     } catch {
-      this.wrong(given, 'value_json is not JSON');
+      this.addProblem(given, 'value_json is not JSON');
       return undefined;
     }
   }
@@ -243,12 +243,12 @@ class TestReader {
     if (text === undefined) return undefined;
     const number = Number(text);
     if (text.trim() !== '' && (whole ? Number.isInteger(number) : Number.isFinite(number))) return number;
-    this.wrong(given, `${name}="${text}" is not a ${whole ? 'whole ' : ''}number`);
+    this.addProblem(given, `${name}="${text}" is not a ${whole ? 'whole ' : ''}number`);
     return undefined;
   }
 
-  private wrong(at: XmlElement, message: string): void {
-    this.problems.push({ ...spotOf(at), message });
+  private addProblem(at: XmlElement, message: string): void {
+    this.problems.push({ ...getLocation(at), message });
   }
 }
 
@@ -258,7 +258,7 @@ function assertions(parent: XmlElement | undefined): Assertion[] | undefined {
 
 function assertion(given: XmlElement): Assertion {
   return {
-    spot: spotOf(given),
+    spot: getLocation(given),
     name: given.name,
     attributes: { ...given.attributes },
     children: elements(given).map(assertion),
@@ -271,6 +271,6 @@ function pairs(parent: XmlElement, child: string, key: string): Record<string, s
   );
 }
 
-function spotOf({ file, line }: Spot): Spot {
+function getLocation({ file, line }: Spot): Spot {
   return { file, line };
 }

@@ -1,14 +1,12 @@
 /**
- * Tokens: `@VERSION@` in a text, an attribute's value or an attribute's name gives way to what `<token>` or an
- * `<expand>` says. As in Galaxy they are replaced one after the other, in the order of their definition, and a token may
- * hold others, but not itself.
- *
- * A text remembers where each of its lines comes from, so that a refusal inside a token of a macro file names that file.
+ * Substitutes macro tokens such as `@VERSION@` in text, attribute values and attribute names. As in Galaxy, tokens are
+ * applied in definition order and may contain other tokens, but not themselves. Each line retains its source location,
+ * so errors inside a token point to the macro file.
  */
 import { malformed, type Spot, toolErrors } from '../errors.js';
 import { isElement, type XmlElement, type XmlText } from './wrapper-xml.js';
 
-/** Characters that the tokens of one wrapper may make. */
+/** Maximum total number of characters that token substitution may produce for one wrapper. */
 export const TOKEN_CHARS_MAX = 16 * 1024 * 1024;
 const TOKEN_CHARS_EACH_MAX = 1024 * 1024;
 
@@ -16,25 +14,25 @@ export interface Token extends XmlText {
   name: string;
 }
 
-/** What is left of what one wrapper's macros may make. */
+/** The remaining limits for expanding one wrapper's macros. */
 export interface Budget {
   elements: number;
-  /** Elements that a replacement may still look at. */
+  /** Number of elements that token substitution may still visit. */
   steps: number;
   chars: number;
 }
 
-/** Tokens with the tokens in their values replaced. Throws when one holds itself. */
+/** Expands the tokens inside other tokens' values. Throws if a token contains itself. */
 export function nestedTokens(given: readonly Token[], budget: Budget): Token[] {
   const tokens = [...given];
-  // In Galaxy's order: each token is put into all others, once. After that none holds another, or there is a ring.
+  // Like Galaxy, substitute each token into all others once. That resolves all nesting unless there is a cycle.
   for (const inner of tokens.keys()) {
     const { name } = tokens[inner] as Token;
     for (const [index, outer] of tokens.entries()) {
       if (!outer.text.includes(name)) continue;
-      if (index === inner) throw malformed(`the token "${name}" holds itself`, outer);
+      if (index === inner) throw malformed(`the token "${name}" contains itself`, outer);
       const text = replaceIn(outer, [tokens[inner] as Token], budget);
-      if (text.text.length > TOKEN_CHARS_EACH_MAX) throw tooMuch(outer, budget);
+      if (text.text.length > TOKEN_CHARS_EACH_MAX) throw limitError(outer, budget);
       tokens[index] = { ...text, name: outer.name };
     }
   }
@@ -42,17 +40,17 @@ export function nestedTokens(given: readonly Token[], budget: Budget): Token[] {
 }
 
 export class TokenReplacer {
-  /** What any token begins with: a text without these characters holds none. */
-  private readonly beginnings: string[];
+  /** The first characters of all token names, used to skip text that cannot contain a token. */
+  private readonly firstChars: string[];
 
   constructor(
     private readonly tokens: readonly Token[],
     private readonly budget: Budget,
   ) {
-    this.beginnings = [...new Set(tokens.map(({ name }) => name[0] ?? ''))];
+    this.firstChars = [...new Set(tokens.map(({ name }) => name[0] ?? ''))];
   }
 
-  /** The very same nodes when there is no token in them. */
+  /** Substitutes tokens in XML nodes. Returns the same array if nothing changed. */
   nodes(nodes: readonly (XmlElement | XmlText)[]): readonly (XmlElement | XmlText)[] {
     if (this.tokens.length === 0) return nodes;
     let changed: (XmlElement | XmlText)[] | undefined;
@@ -68,7 +66,7 @@ export class TokenReplacer {
 
   element(given: XmlElement): XmlElement {
     if (this.tokens.length === 0) return given;
-    if (--this.budget.steps < 0) throw tooMuch(given, this.budget);
+    if (--this.budget.steps < 0) throw limitError(given, this.budget);
     const attributes = this.attributes(given);
     const children = this.nodes(given.children);
     if (attributes === given.attributes && children === given.children) return given;
@@ -76,14 +74,14 @@ export class TokenReplacer {
   }
 
   private text(given: XmlText): XmlText {
-    return this.mayHold(given.text) ? replaceIn(given, this.tokens, this.budget) : given;
+    return this.mayContainToken(given.text) ? replaceIn(given, this.tokens, this.budget) : given;
   }
 
   private attributes(given: XmlElement): Readonly<Record<string, string>> {
     let changed: Record<string, string> | undefined;
     for (const key in given.attributes) {
       const value = given.attributes[key] as string;
-      if (!this.mayHold(value) && !this.mayHold(key)) continue;
+      if (!this.mayContainToken(value) && !this.mayContainToken(key)) continue;
       changed ??= { ...given.attributes };
       const newKey = this.plain(key, given);
       if (newKey !== key) delete changed[key];
@@ -97,8 +95,8 @@ export class TokenReplacer {
     return replaceIn({ text, file, line }, this.tokens, this.budget).text;
   }
 
-  private mayHold(text: string): boolean {
-    for (const beginning of this.beginnings) if (text.includes(beginning)) return true;
+  private mayContainToken(text: string): boolean {
+    for (const beginning of this.firstChars) if (text.includes(beginning)) return true;
     return false;
   }
 }
@@ -116,14 +114,14 @@ function replaceOne(given: XmlText, token: Token, budget: Budget): XmlText {
   const parts = given.text.split(token.name);
   const length = given.text.length + (parts.length - 1) * (token.text.length - token.name.length);
   budget.chars -= length;
-  if (budget.chars < 0) throw tooMuch(given, budget);
+  if (budget.chars < 0) throw limitError(given, budget);
   const text = parts.join(token.text);
   const { file, line } = given;
   if (!given.lines && !token.text.includes('\n')) return { text, file, line };
   return { text, file, line, lines: mappedLines(given, token, parts) };
 }
 
-/** Where each line of the new text comes from. */
+/** Returns the source location of each line of the text after a token is substituted. */
 function mappedLines(given: XmlText, token: Token, parts: readonly string[]): Spot[] {
   const inside = (text: XmlText, count: number): Spot =>
     text.lines?.[count] ?? { file: text.file, line: text.line + count };
@@ -140,8 +138,8 @@ function mappedLines(given: XmlText, token: Token, parts: readonly string[]): Sp
   return lines;
 }
 
-function tooMuch({ file, line }: Spot, { chars, steps }: Budget) {
-  const made = chars < 0 ? `more than ${TOKEN_CHARS_MAX} characters` : 'a token that is too long';
-  const what = steps < 0 ? 'too many elements with tokens in them' : made;
+function limitError({ file, line }: Spot, { chars, steps }: Budget) {
+  const excess = chars < 0 ? `more than ${TOKEN_CHARS_MAX} characters` : 'a token that is too long';
+  const what = steps < 0 ? 'too many elements with tokens in them' : excess;
   return toolErrors('growth', { file, line, what });
 }

@@ -1,6 +1,6 @@
 /**
- * A folder of wrappers: every `*.xml`, `*.yml` and `*.yaml` below it (five levels), and `sections.yml`, which says in
- * which panel section a tool stands. A tool that no section names stands under "Tools".
+ * Scans a tool folder for `*.xml`, `*.yml` and `*.yaml` wrappers, five levels deep, and reads its `sections.yml`, which
+ * assigns tools to panel sections. Unassigned tools appear under "Tools".
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,14 +12,14 @@ import { toolErrors } from '../errors.js';
 
 const LEVELS_MAX = 5;
 const FILES_MAX = 10_000;
-/** What stands beside wrappers and holds none. */
-const NO_WRAPPERS = new Set(['test-data', 'test_data', 'tool-data', 'static', 'node_modules', '__pycache__']);
+/** Subfolders that never contain wrappers and are not scanned. */
+const SKIPPED_FOLDERS = new Set(['test-data', 'test_data', 'tool-data', 'static', 'node_modules', '__pycache__']);
 
 export interface Section {
   id: string;
   name: string;
   tools: string[];
-  /** Its tools run and stand in no panel: they are for tests. */
+  /** Whether the section is hidden from the panel. Its tools, meant for tests, can still run. */
   hidden?: boolean | undefined;
 }
 
@@ -34,17 +34,20 @@ const sectionsFile = z.array(
   }),
 );
 
-/** Files in a stable order. Throws `toolbox/folder`. */
+/**
+ * Lists the candidate wrapper files below a folder, in a stable order.
+ * @throws `toolbox/folder`
+ */
 export async function wrapperFiles(folder: string): Promise<string[]> {
   const files: string[] = [];
   const walk = async (path: string, level: number): Promise<void> => {
     const entries = await readdir(path, { withFileTypes: true });
     for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
       if (entry.name.startsWith('.')) continue;
-      if (entry.isDirectory() && NO_WRAPPERS.has(entry.name)) continue;
+      if (entry.isDirectory() && SKIPPED_FOLDERS.has(entry.name)) continue;
       if (entry.isDirectory() && level < LEVELS_MAX) await walk(join(path, entry.name), level + 1);
       else if (entry.isFile() && isWrapperName(entry.name)) files.push(join(path, entry.name));
-      if (files.length > FILES_MAX) throw new Error(`it holds more than ${FILES_MAX} wrappers`);
+      if (files.length > FILES_MAX) throw new Error(`it contains more than ${FILES_MAX} wrappers`);
     }
   };
   try {
@@ -59,7 +62,10 @@ export function isWrapperName(name: string): boolean {
   return /\.(?:xml|ya?ml)$/.test(name) && name !== 'sections.yml';
 }
 
-/** The folder's `sections.yml`; empty when there is none. Throws `toolbox/sections`. */
+/**
+ * Reads a folder's `sections.yml`. Returns an empty list if the file does not exist.
+ * @throws `toolbox/sections`
+ */
 export async function readSections(folder: string): Promise<Section[]> {
   const file = join(folder, 'sections.yml');
   let text: string;
@@ -80,12 +86,12 @@ export async function readSections(folder: string): Promise<Section[]> {
   throw toolErrors('sections', { file, reason: sentenceOf(problem) });
 }
 
-/** The same section of several folders is one; the last that says whether it is hidden decides. */
+/** Merges sections with the same id. The last explicit `hidden` value wins. */
 export function mergedSections(given: readonly Section[]): Section[] {
   const merged = new Map<string, Section>();
   for (const { id, name, tools, hidden } of given) {
-    const held = merged.get(id);
-    merged.set(id, { id, name, tools: [...(held?.tools ?? []), ...tools], hidden: hidden ?? held?.hidden });
+    const existing = merged.get(id);
+    merged.set(id, { id, name, tools: [...(existing?.tools ?? []), ...tools], hidden: hidden ?? existing?.hidden });
   }
   return [...merged.values()];
 }

@@ -1,9 +1,9 @@
 /**
- * What was found out about wrappers at earlier starts, so that a start reads files and compares hashes instead of
- * compiling thousands of templates. A record holds for exactly the bytes of the wrapper and of all it imports, and for
- * exactly this program. The file is thrown away when anything about it is odd: it can always be made again.
- * Rejected: caching expanded trees or compiled templates: larger than the sources, and slower to read than to make for
- * the few tools that are used.
+ * Caches wrapper load results across restarts, so that startup compares hashes instead of compiling thousands of
+ * templates. An entry is valid only for identical wrapper and import contents and the same program build. An invalid
+ * cache file is discarded and rebuilt.
+ * Expanded trees and compiled templates are not cached: they are larger than the sources, and slower to read than to
+ * rebuild for the few tools in use.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -32,7 +32,9 @@ const headFields = z.looseObject({
   help: text,
   notes: z.array(note),
 });
-/** The head of a tool as it was written by this same program, whose fingerprint and checksum have been compared. */
+/**
+ * Schema of cached tool metadata. A shallow check suffices, because the fingerprint and checksum are verified first.
+ */
 const head = z.custom<ToolHead>((value) => headFields.safeParse(value).success);
 
 const record = z.strictObject({
@@ -51,7 +53,7 @@ const record = z.strictObject({
     z.strictObject({ kind: z.literal('other') }),
   ]),
 });
-type VerdictRecord = z.infer<typeof record>;
+type CacheRecord = z.infer<typeof record>;
 
 const header = z.strictObject({ format: z.literal(FORMAT), fingerprint: text, sha256: text });
 
@@ -64,12 +66,12 @@ export class VerdictCache {
     private readonly writes: boolean,
     private readonly fingerprint: string,
     private readonly log: Pick<Logger, 'info' | 'warn'>,
-    private readonly records: Map<string, VerdictRecord>,
+    private readonly records: Map<string, CacheRecord>,
   ) {}
 
   /**
-   * Without a file it remembers only as long as the process lives. `seed` is another such file, with which it begins while
-   * its own has nothing.
+   * Opens the cache, which is in-memory only if `file` is undefined. `seed` is another cache file, used if `file` has
+   * no entries.
    */
   static async open(
     log: Pick<Logger, 'info' | 'warn'>,
@@ -83,24 +85,26 @@ export class VerdictCache {
     return new VerdictCache(file, writes, fingerprint, log, records);
   }
 
-  /** What was found out about these very bytes, with the imports read again; undefined when anything has changed. */
+  /**
+   * Returns the cached load result with freshly read imports, or undefined if the wrapper or any import has changed.
+   */
   async find(wrapper: SourceFile, boundary: string, library: SourceLibrary): Promise<ReadWrapper | undefined> {
     this.seen.add(wrapper.path);
-    const held = this.records.get(wrapper.path);
-    if (!held || held.hash !== wrapper.hash || held.boundary !== boundary) return undefined;
-    if (held.absent.some((path) => existsSync(path))) return undefined;
-    const sources: WrapperSources = { wrapper, imports: new Map(), absent: [...held.absent] };
-    for (const { from, name, path, hash: expected } of held.imports) {
+    const cached = this.records.get(wrapper.path);
+    if (!cached || cached.hash !== wrapper.hash || cached.boundary !== boundary) return undefined;
+    if (cached.absent.some((path) => existsSync(path))) return undefined;
+    const sources: WrapperSources = { wrapper, imports: new Map(), absent: [...cached.absent] };
+    for (const { from, name, path, hash: expected } of cached.imports) {
       const source = await library.read(path).catch(() => undefined);
       if (source?.hash !== expected) return undefined;
       sources.imports.set(importKey(from, name), source);
     }
-    return { sources, verdict: held.verdict as Verdict };
+    return { sources, verdict: cached.verdict as Verdict };
   }
 
   put({ sources, verdict }: ReadWrapper, boundary: string): void {
     const { path, hash: own } = sources.wrapper;
-    // What was wrong with an import may be put right without any file that is known here having changed.
+    // Do not cache import or internal errors: they can be fixed without changing any tracked file.
     if (verdict.kind === 'problem' && (verdict.code === 'toolbox/import' || verdict.code === 'internal')) {
       if (this.records.delete(path)) this.changed = true;
       return;
@@ -113,7 +117,7 @@ export class VerdictCache {
     this.records.set(path, { file: path, boundary, hash: own, imports, absent: sources.absent, verdict });
   }
 
-  /** Keeps what was asked for since the last time, and writes it down. Never rejects: a cache is no promise. */
+  /** Drops entries not looked up since the last save, and writes the cache file. Write errors are only logged. */
   async save(): Promise<void> {
     for (const path of this.records.keys()) {
       if (this.seen.has(path)) continue;
@@ -123,16 +127,19 @@ export class VerdictCache {
     this.seen = new Set();
     if (!this.changed || this.file === undefined || !this.writes) return;
     this.changed = false;
-    const aside = `${this.file}.new`;
+    const tempFile = `${this.file}.new`;
     try {
       const body = JSON.stringify([...this.records.values()]);
       const sha256 = createHash('sha256').update(body).digest('base64url');
       await mkdir(dirname(this.file), { recursive: true });
-      await writeFile(aside, `${JSON.stringify({ format: FORMAT, fingerprint: this.fingerprint, sha256 })}\n${body}`);
-      await rename(aside, this.file);
+      await writeFile(
+        tempFile,
+        `${JSON.stringify({ format: FORMAT, fingerprint: this.fingerprint, sha256 })}\n${body}`,
+      );
+      await rename(tempFile, this.file);
     } catch (error) {
-      this.log.warn({ file: this.file, error }, 'the tool cache cannot be written');
-      await rm(aside, { force: true }).catch(() => {});
+      this.log.warn({ file: this.file, error }, 'failed to write the tool cache');
+      await rm(tempFile, { force: true }).catch(() => {});
     }
   }
 }
@@ -141,30 +148,33 @@ async function read(
   file: string,
   fingerprint: string,
   log: Pick<Logger, 'info' | 'warn'>,
-): Promise<Map<string, VerdictRecord>> {
+): Promise<Map<string, CacheRecord>> {
   try {
     const { size } = await stat(file);
-    if (size > FILE_BYTES_MAX) throw new Error('it is too large');
+    if (size > FILE_BYTES_MAX) throw new Error('the cache file is too large');
     const content = await readFile(file, 'utf8');
     const end = content.indexOf('\n');
-    const said = header.parse(JSON.parse(content.slice(0, Math.max(0, end))));
-    if (said.fingerprint !== fingerprint) {
-      log.info({ file }, 'the tool cache is of another version, and is made again');
+    const fileHeader = header.parse(JSON.parse(content.slice(0, Math.max(0, end))));
+    if (fileHeader.fingerprint !== fingerprint) {
+      log.info({ file }, 'the tool cache is from another version; rebuilding it');
       return new Map();
     }
     const body = content.slice(end + 1);
-    if (createHash('sha256').update(body).digest('base64url') !== said.sha256) throw new Error('its checksum is wrong');
+    if (createHash('sha256').update(body).digest('base64url') !== fileHeader.sha256)
+      throw new Error('the cache checksum does not match');
     const records = z.array(record).max(RECORDS_MAX).parse(JSON.parse(body));
     return new Map(records.map((one) => [one.file, one]));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
-      log.info({ file, error }, 'the tool cache is damaged, and is made again');
+      log.info({ file, error }, 'the tool cache is corrupt; rebuilding it');
     }
     return new Map();
   }
 }
 
-/** Changes with the code that reads wrappers: sizes and times of its files, and the version. */
+/**
+ * Hashes the version and the sizes and times of the toolbox's code files, so that code changes invalidate the cache.
+ */
 async function programFingerprint(): Promise<string> {
   const found = createHash('sha256').update(`${FORMAT} ${packageVersion()} ${process.version}`);
   const paths = await programFiles();
@@ -173,7 +183,7 @@ async function programFingerprint(): Promise<string> {
   return found.digest('base64url');
 }
 
-/** All code of the toolbox: what a wrapper's templates, parameters or outputs may be is decided in many of its folders. */
+/** Lists all code files of the toolbox, since many of its folders affect whether a wrapper is valid. */
 export async function programFiles(): Promise<string[]> {
   const entries = await readdir(dirname(import.meta.dirname), { recursive: true, withFileTypes: true });
   return entries

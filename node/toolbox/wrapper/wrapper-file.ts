@@ -1,7 +1,6 @@
 /**
- * A wrapper's file → what this node says to it: a tool, a problem, or "no wrapper". The file and its macros are kept as
- * bytes; the tool's body is made from them when it is needed, and made again when it has not been needed for long.
- * Rejected: keeping every tool whole, which for thousands of tools is most of a gigabyte that nobody looks at.
+ * Loads a file as a tool, a problem or "not a wrapper". The raw wrapper and macro files stay in memory, and the tool
+ * body is parsed on demand into an LRU cache. Retaining the bodies of thousands of tools would take most of a gigabyte.
  */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
@@ -24,7 +23,7 @@ import { decodeSource } from './xml-bytes.js';
 export type Verdict =
   | { kind: 'tool'; head: ToolHead }
   | { kind: 'problem'; problem: ToolProblem; code: string }
-  /** XML of another kind: macros, data tables, test data. */
+  /** A file that is not a wrapper, such as macros, data tables or test data. */
   | { kind: 'other' };
 
 export interface ReadWrapper {
@@ -32,15 +31,15 @@ export interface ReadWrapper {
   verdict: Verdict;
 }
 
-/** Bodies in memory. */
+/** Maximum number of parsed tool bodies in memory. */
 const BODIES_MAX = 256;
 const HEAD_BYTES = 64 * 1024;
 
-/** Reads a wrapper that is not known yet, compiling all its templates. Never rejects for what a wrapper says. */
+/** Loads an uncached wrapper and compiles all its templates. Invalid content is returned as a problem, not thrown. */
 export async function readWrapper(wrapper: SourceFile, boundary: string, library: SourceLibrary): Promise<ReadWrapper> {
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
   try {
-    if (isYaml(wrapper.path)) return { sources, verdict: yamlVerdict(wrapper) };
+    if (isYaml(wrapper.path)) return { sources, verdict: loadYamlTool(wrapper) };
     const name = rootName(wrapper);
     if (name !== undefined && name !== 'tool') return { sources, verdict: { kind: 'other' } };
     const root = parseXml(wrapper.bytes, wrapper.path);
@@ -48,7 +47,7 @@ export async function readWrapper(wrapper: SourceFile, boundary: string, library
     await gatherImports(root, sources, boundary, library);
     const expanded = expandedFrom(root, sources);
     const { head } = readTool(expanded, { file: wrapper.path, check: true });
-    // A copy: slices of the wrapper's text would keep all of it in memory, as a string beside the bytes.
+    // Deep-copy the metadata: string slices would retain the wrapper's entire decoded text in memory.
     return { sources, verdict: { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolHead } };
   } catch (error) {
     const code = isDomainError(error) ? error.code : 'internal';
@@ -56,8 +55,8 @@ export async function readWrapper(wrapper: SourceFile, boundary: string, library
   }
 }
 
-/** GalaxyUserTool; any other YAML is none of ours. */
-function yamlVerdict({ path, bytes }: SourceFile): Verdict {
+/** Loads a YAML file as a GalaxyUserTool. Any other YAML is not a wrapper. */
+function loadYamlTool({ path, bytes }: SourceFile): Verdict {
   const text = decodeSource(bytes, path);
   if (!looksLikeUserTool(text)) return { kind: 'other' };
   const { head } = readUserTool(text, { file: path, check: true });
@@ -68,7 +67,7 @@ export function isYaml(path: string): boolean {
   return /\.ya?ml$/.test(path);
 }
 
-/** The tree without macros. Throws what `readWrapper` says as a problem. */
+/** Parses a wrapper and expands its macros. Unlike `readWrapper`, throws on errors. */
 export async function expandWrapper(
   wrapper: SourceFile,
   boundary: string,
@@ -76,7 +75,7 @@ export async function expandWrapper(
 ): Promise<Expanded & { sources: WrapperSources }> {
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
   const root = parseXml(wrapper.bytes, wrapper.path);
-  // A macro file has holes that only a wrapper fills.
+  // Do not expand a macro file on its own: it depends on definitions from the wrapper that imports it.
   if (root.name !== 'tool') return { root, templates: new Map(), sources };
   await gatherImports(root, sources, boundary, library);
   return { ...expandedFrom(root, sources), sources };
@@ -90,7 +89,7 @@ function expandedFrom(root: XmlElement, sources: WrapperSources): Expanded {
   };
 }
 
-/** The name of the root element, as far as a glance tells: most XML beside wrappers is something else. */
+/** Detects the root element's name without a full parse, since most XML files in tool folders are not wrappers. */
 function rootName({ bytes }: SourceFile): string | undefined {
   let text = bytes.subarray(0, HEAD_BYTES).toString('latin1');
   for (;;) {
@@ -101,14 +100,14 @@ function rootName({ bytes }: SourceFile): string | undefined {
   }
 }
 
-/** The bodies that were needed last. */
+/** LRU cache of parsed tool bodies. */
 export class Bodies extends Recent<object, ToolBody> {
   constructor() {
     super(BODIES_MAX);
   }
 }
 
-/** A tool whose body comes when it is asked for. */
+/** Creates a tool whose body is parsed on first access. */
 export function toolFrom(head: ToolHead, sources: WrapperSources, bodies: Bodies): LoadedTool {
   return Object.assign(new LazyBody(sources, bodies), head, { section: { id: '', name: '' } });
 }
@@ -192,11 +191,11 @@ class LazyBody implements ToolBody {
   }
 
   get #body(): ToolBody {
-    return this.#bodies.getOrMake(this, () => bodyFrom(this.#sources));
+    return this.#bodies.getOrMake(this, () => parseBody(this.#sources));
   }
 }
 
-function bodyFrom(sources: WrapperSources): ToolBody {
+function parseBody(sources: WrapperSources): ToolBody {
   const { path, bytes } = sources.wrapper;
   if (isYaml(path)) return readUserTool(decodeSource(bytes, path), { file: path, check: false }).body;
   const expanded = expandedFrom(parseXml(bytes, path), sources);

@@ -1,6 +1,6 @@
 /**
- * A wrapper's XML as a light tree that knows, for every element and text, file and line, so that macros can be expanded
- * by making new trees and a refusal can still name the place.
+ * A lightweight XML tree in which every node has its file and line, so that errors can be located after macro
+ * expansion.
  */
 import { malformed, type Spot } from '../errors.js';
 import { decodeSource, WRAPPER_BYTES_MAX } from './xml-bytes.js';
@@ -10,7 +10,7 @@ export { WRAPPER_BYTES_MAX } from './xml-bytes.js';
 
 export interface XmlText extends Spot {
   text: string;
-  /** Where each line of the text comes from, when tokens of several lines have been put into it. */
+  /** The source location of each line. Set after multi-line tokens have been substituted. */
   lines?: readonly Spot[];
 }
 
@@ -25,7 +25,10 @@ export function isElement(node: XmlElement | XmlText): node is XmlElement {
   return 'name' in node;
 }
 
-/** The root element. Throws `toolbox/wrapper`. */
+/**
+ * Parses an XML file and returns its root element.
+ * @throws `toolbox/wrapper`
+ */
 export function parseXml(source: string | Uint8Array, file: string): XmlElement {
   const text = typeof source === 'string' ? source : decodeSource(source, file);
   if (text.length > WRAPPER_BYTES_MAX) {
@@ -53,20 +56,20 @@ export function element(parent: XmlElement | undefined, name: string): XmlElemen
   return undefined;
 }
 
-/** All text directly inside, CDATA included. */
+/** Returns the concatenated text and CDATA directly inside an element. */
 export function textOf(parent: XmlElement | undefined): string {
   let text = '';
   for (const child of parent?.children ?? []) if (!isElement(child)) text += child.text;
   return text;
 }
 
-/** The text as a template and the place of its first character. */
+/** Returns an element's text and the location where that text starts. */
 export function templateOf(parent: XmlElement): { text: string; place: Spot } {
   const first = parent.children.find((child): child is XmlText => !isElement(child));
   return { text: textOf(parent), place: { file: first?.file ?? parent.file, line: first?.line ?? parent.line } };
 }
 
-/** Where line `index` (from 0) of an element's text stands, tokens and comments in it considered. */
+/** Returns the source location of a zero-based line of an element's text, accounting for tokens and comments. */
 export function spotOfLine(parent: XmlElement, index: number): Spot {
   let left = index;
   let last: Spot = parent;
@@ -80,7 +83,7 @@ export function spotOfLine(parent: XmlElement, index: number): Spot {
   return { file: last.file, line: last.line + Math.max(0, left) };
 }
 
-/** Galaxy's reading of a yes-or-no attribute. */
+/** Parses a boolean attribute as Galaxy does. */
 export function flag(value: string | undefined, otherwise: boolean): boolean {
   if (value === undefined) return otherwise;
   return ['true', 'yes', 'on', '1'].includes(value.trim().toLowerCase());

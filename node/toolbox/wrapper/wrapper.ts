@@ -1,6 +1,7 @@
 /**
- * A wrapper without macros → a tool. Everything that is not supported is refused here, by name and line, before
- * anything runs. What only Galaxy's own services would use is left out with a note.
+ * This folder finds, parses and installs tool wrappers. This file turns a macro-expanded wrapper into a tool.
+ * Unsupported features are rejected at load time with their location; features that only Galaxy's own services use are
+ * ignored with a warning.
  */
 
 import { malformed, unsupported } from '../errors.js';
@@ -24,8 +25,8 @@ import type { ToolTest } from './test-case.js';
 import { parseTests } from './test-xml.js';
 import { element, elements, flag, templateOf, textOf, type XmlElement } from './wrapper-xml.js';
 
-/** Understood, or without effect on what runs. */
-const KNOWN = new Set([
+/** Children of `<tool>` that are supported or do not affect jobs. */
+const KNOWN_ELEMENTS = new Set([
   'description',
   'macros',
   'edam_topics',
@@ -54,30 +55,30 @@ const KNOWN = new Set([
   'hidden',
 ]);
 
-/** Would be Python of the wrapper's inside the server, or a service that a node does not have. */
-const REFUSED = new Set(['action', 'type', 'expression', 'entry_points', 'request_param_translation']);
+/** Unsupported children of `<tool>`: they would run wrapper Python in the server, or need a service that nodes lack. */
+const UNSUPPORTED_ELEMENTS = new Set(['action', 'type', 'expression', 'entry_points', 'request_param_translation']);
 
-/** Tools whose work the node does itself. */
+/** Ids of the tools that the node implements itself. */
 const INTERNAL = new Set(['upload1', '__DATA_FETCH__']);
-/** Its users choose the data at another site. */
+/** The `tool_type` of tools that import data selected on an external site. */
 const DATA_SOURCE = 'data_source';
 const EXPRESSION = 'expression';
 const TEXT_CHARS_MAX = 255;
 
 export interface WrapperOptions {
   file: string;
-  /** Compile every template now, so that what it cannot do is refused now and not at the first run. */
+  /** Whether to compile all templates immediately, so that errors appear at load time rather than on the first run. */
   check: boolean;
 }
 
-/** Head and body. `expanded.root` is a `<tool>`. */
+/** Parses a macro-expanded `<tool>` into its metadata (`head`) and body. */
 export function readTool(expanded: Expanded, options: WrapperOptions): { head: ToolHead; body: ToolBody } {
   const { root } = expanded;
   const notes: Note[] = [];
   const rules = profileOf(root.attributes.profile, root.attributes.python_template_version, root);
   const internal = root.attributes.tool_type === 'node';
   const isSource = root.attributes.tool_type === DATA_SOURCE;
-  // A data source names Galaxy's own script here, whose work the node does itself.
+  // Ignore a data source's command: it calls Galaxy's download script, which the node replaces.
   const command = isSource ? undefined : element(root, 'command');
   const ownAction = isOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
   const isExpression = root.attributes.tool_type === EXPRESSION;
@@ -87,10 +88,10 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   checkKind(root, internal, rules);
   checkRequiredFiles(element(root, 'required_files'));
   if (!command && action === 'command') throw malformed('the tool has no <command>', root);
-  const body = bodyOf(expanded, command, rules, notes, options.check);
+  const body = parseBody(expanded, command, rules, notes, options.check);
   body.hooks = hooks;
   if (isExpression) body.expression = expressionOf(root, body);
-  const head = headOf(root, action, rules, notes, options.file);
+  const head = parseMetadata(root, action, rules, notes, options.file);
   if (root.attributes.tool_type === INTERACTIVE) {
     head.entryPoints = parseEntryPoints(root, { check: options.check, python: rules.python }, notes);
   }
@@ -98,7 +99,7 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   return { head, body };
 }
 
-function headOf(
+function parseMetadata(
   root: XmlElement,
   action: ToolHead['action'],
   rules: ProfileRules,
@@ -132,7 +133,7 @@ function headOf(
   };
 }
 
-function bodyOf(
+function parseBody(
   { root, templates }: Expanded,
   command: XmlElement | undefined,
   rules: ProfileRules,
@@ -174,7 +175,7 @@ function bodyOf(
       const others = ['configfiles', 'environment_variables'].flatMap((name) => elements(element(root, name)));
       return [...[command, ...others].map((one) => textOf(one)), ...templates.values()].join('\n');
     },
-    // Nobody but the test runner asks, and no test makes a tool unusable.
+    // Parse tests lazily: only the test runner needs them, and they never affect whether the tool loads.
     get tests() {
       tests ??= parseTests(elements(root, 'tests'));
       return tests;
@@ -187,10 +188,10 @@ function checkElements({ root }: Expanded, notes: Note[]): void {
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
     if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE) continue;
     if (child.name === EXPRESSION && root.attributes.tool_type === EXPRESSION) continue;
-    if (REFUSED.has(child.name)) throw unsupported(`<${child.name}>`, child);
-    if (KNOWN.has(child.name)) continue;
+    if (UNSUPPORTED_ELEMENTS.has(child.name)) throw unsupported(`<${child.name}>`, child);
+    if (KNOWN_ELEMENTS.has(child.name)) continue;
     const { file, line } = child;
-    notes.push({ file, line, message: `<${child.name}> is no element of a tool, and is left out` });
+    notes.push({ file, line, message: `unknown element <${child.name}> in <tool> is ignored` });
   }
 }
 
@@ -198,7 +199,7 @@ function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): vo
   const { id, name, version, tool_type: toolType } = root.attributes;
   if (!id) throw malformed('the tool has no id', root);
   if (!version?.trim() && !rules.versionOptional) {
-    throw malformed(`the tool has no version, which profile ${rules.profile} asks for`, root);
+    throw malformed(`the tool has no version, which profile ${rules.profile} requires`, root);
   }
   for (const text of [id, version, name]) {
     if ((text?.length ?? 0) > TEXT_CHARS_MAX) {
@@ -206,7 +207,7 @@ function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): vo
     }
   }
   if (internal && !INTERNAL.has(id) && !isOperationId(id))
-    throw unsupported('tool_type="node" for a tool that is not the node\'s own', root);
+    throw unsupported('tool_type="node" for a tool that is not built in', root);
   if (
     toolType !== undefined &&
     !['default', DATA_SOURCE, INTERACTIVE, DATA_MANAGER, EXPRESSION].includes(toolType) &&
@@ -231,7 +232,7 @@ function interpreterOf(command: XmlElement, rules: ProfileRules, notes: Note[]):
   const { interpreter } = command.attributes;
   if (!interpreter || rules.interpreter) return interpreter || undefined;
   const { file, line } = command;
-  notes.push({ file, line, message: `interpreter="${interpreter}" is left out, as profile ${rules.profile} has it` });
+  notes.push({ file, line, message: `interpreter="${interpreter}" is ignored in profile ${rules.profile}` });
   return undefined;
 }
 
@@ -241,11 +242,13 @@ function versionCommandOf(given: XmlElement | undefined): ToolBody['versionComma
   return { text: text.trim(), interpreter: given.attributes.interpreter, spot: place };
 }
 
-/** They are for a Galaxy that copies tools to where jobs run; here a job sees the tool's whole folder. */
+/**
+ * Only validates `<required_files>`. Galaxy uses it to stage files remotely, but our jobs see the tool's whole folder.
+ */
 function checkRequiredFiles(given: XmlElement | undefined): void {
   for (const child of elements(given)) {
     if (child.name !== 'include' && child.name !== 'exclude') continue;
-    if (!child.attributes.path) throw malformed(`an <${child.name}> in <required_files> without a path`, child);
+    if (!child.attributes.path) throw malformed(`an <${child.name}> in <required_files> has no path`, child);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * A file's bytes → text: by byte order mark, else by what the XML declaration says, else UTF-8. Bytes that are not in
- * that encoding are refused, never replaced by question marks that would then stand in a command.
+ * Decodes wrapper files by their BOM, then their XML declaration, then as UTF-8. Invalid bytes are rejected, because
+ * replacement characters could end up in a command.
  */
 import { malformed } from '../errors.js';
 
@@ -19,18 +19,21 @@ const ENCODINGS: ReadonlyMap<string, string> = new Map([
 
 export { decodeSource as decodeXml };
 
-/** Throws `toolbox/wrapper`. */
+/**
+ * Decodes the bytes of a wrapper file into text.
+ * @throws `toolbox/wrapper`
+ */
 export function decodeSource(bytes: Uint8Array, file: string): string {
   if (bytes.length > WRAPPER_BYTES_MAX) {
     throw malformed(`it is larger than ${WRAPPER_BYTES_MAX} bytes`, { file, line: 1 });
   }
   const encoding = encodingOf(bytes, file);
   try {
-    // Latin-1 proper: what TextDecoder calls so is windows-1252, which has letters where the standard has controls.
+    // Use Buffer for true Latin-1: TextDecoder treats that name as windows-1252, which differs in the control range.
     if (encoding === 'latin1') return Buffer.from(bytes).toString('latin1');
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    throw malformed(`its bytes are not ${encoding}`, { file, line: 1 });
+    throw malformed(`it is not valid ${encoding}`, { file, line: 1 });
   }
 }
 
@@ -43,9 +46,9 @@ function encodingOf(bytes: Uint8Array, file: string): string {
   if (a === 0xef && b === 0xbb && c === 0xbf) return 'utf-8';
   if (a !== 0x3c || b !== 0x3f) return 'utf-8';
   const head = Buffer.from(bytes.subarray(0, 200)).toString('latin1');
-  const said = /^<\?xml[^>]*?\bencoding\s*=\s*["']([\w.:-]+)["']/.exec(head)?.[1];
-  if (said === undefined) return 'utf-8';
-  const known = ENCODINGS.get(said.toLowerCase());
-  if (!known) throw malformed(`it is encoded in ${said}; save it as UTF-8`, { file, line: 1 });
+  const declared = /^<\?xml[^>]*?\bencoding\s*=\s*["']([\w.:-]+)["']/.exec(head)?.[1];
+  if (declared === undefined) return 'utf-8';
+  const known = ENCODINGS.get(declared.toLowerCase());
+  if (!known) throw malformed(`it is encoded in ${declared}; save it as UTF-8`, { file, line: 1 });
   return known;
 }

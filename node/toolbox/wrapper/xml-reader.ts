@@ -1,10 +1,8 @@
 /**
- * A strict XML reader for wrappers: one pass over the text, no recursion, a bound on everything, and line and column
- * of every element. A DOCTYPE may name the root and nothing more, so no entity is ever declared, and nothing outside the
- * text is ever read.
- *
- * Rejected: @xmldom/xmldom, which builds a whole DOM (several times slower, and start-up reads thousands of wrappers),
- * tells no place for some errors, and has depth and entities as somebody else's policy. Tests compare the two.
+ * A strict, single-pass, non-recursive XML parser with size limits and source positions. A DOCTYPE may only name the
+ * root, so no entities are declared and nothing external is read.
+ * The xmldom package is not used: it is several times slower (startup reads thousands of wrappers), reports some errors
+ * without a position, and sets its own depth and entity policy. Tests compare the two parsers.
  */
 import { printable } from '../../../protocol/runtime/errors.js';
 import type { XmlElement, XmlText } from './wrapper-xml.js';
@@ -16,7 +14,7 @@ export const XML_LIMITS = {
   nameCharsMax: 256,
 };
 
-/** Where and why a text is not a wrapper's XML. */
+/** An XML syntax or limit error, with its position. */
 export class XmlFault extends Error {
   constructor(
     readonly reason: string,
@@ -41,10 +39,15 @@ const ENTITIES: ReadonlyMap<string, string> = new Map([
 const NAME = /[A-Za-z_:][\w:.-]*/y;
 const NAME_ANY = /[\p{L}_:][\p{L}\p{N}\p{M}_:.·-]*/uy;
 const PLAIN_VALUE = /^[^&\t\n<]*$/;
-/** What is no `Char` of XML 1.0, section 2.2; the halves of surrogate pairs are looked at when bytes become text. */
+/**
+ * Matches characters outside `Char` (XML 1.0, section 2.2). Unpaired surrogates are caught earlier, during decoding.
+ */
 const FORBIDDEN = /[^\t\n\r\u0020-\ufffd]/;
 
-/** The root element. Throws XmlFault. */
+/**
+ * Parses XML text and returns the root element.
+ * @throws `XmlFault`
+ */
 export function readXml(given: string, file: string): XmlElement {
   const source = given.includes('\r') ? given.replace(/\r\n?/g, '\n') : given;
   return new Reader(source, file).read();
@@ -56,7 +59,7 @@ class Reader {
   /** Offset of the first character of `line`. */
   private lineStart = 0;
   private elements = 0;
-  /** Offset of the next line end; found once each, so that one long line costs no more than many short ones. */
+  /** Offset of the next newline. Cached, so that a long line is not scanned repeatedly. */
   private newline: number;
 
   constructor(
@@ -71,7 +74,7 @@ class Reader {
     const forbidden = FORBIDDEN.exec(source);
     if (forbidden) {
       this.moveTo(forbidden.index);
-      throw this.fault(`it holds the character ${codeName(forbidden[0])}, which XML does not allow`);
+      throw this.fault(`it contains the character ${codeName(forbidden[0])}, which XML does not allow`);
     }
     if (source.startsWith('<?xml') && /\s/.test(source[5] ?? '')) this.skipTo('?>', 'the XML declaration');
     const open: Open[] = [];
@@ -88,7 +91,7 @@ class Reader {
         if (source.startsWith('<!--', this.at)) this.comment();
         else if (source.startsWith('<![CDATA[', this.at)) this.cdata(current);
         else if (source.startsWith('<!DOCTYPE', this.at)) {
-          if (root || doctype || current) throw this.fault('a DOCTYPE stands where none may be');
+          if (root || doctype || current) throw this.fault('a DOCTYPE is only allowed once, before the root element');
           doctype = true;
           this.doctype();
         } else throw this.fault('unknown markup after <!');
@@ -134,7 +137,7 @@ class Reader {
       this.moveTo(to);
       return;
     }
-    // Between elements it says nothing, and would be half of the tree.
+    // Drop whitespace between elements: it is insignificant and would double the size of the tree.
     const next = source[to + 1];
     const between = next !== '!' && !(next === '/' && parent.children.length === 0);
     if (between && !/\S/.test(raw)) {
@@ -144,7 +147,7 @@ class Reader {
     const wrong = raw.indexOf(']]>');
     if (wrong >= 0) {
       this.moveTo(this.at + wrong);
-      throw this.fault(']]> stands outside a CDATA section');
+      throw this.fault(']]> appears outside a CDATA section');
     }
     const { line } = this;
     const text = raw.includes('&') ? this.decoded(raw, this.at) : raw;
@@ -157,7 +160,7 @@ class Reader {
     if (end < 0) throw this.fault('a comment is never closed');
     if (this.source[end + 2] !== '>') {
       this.moveTo(end);
-      throw this.fault('a comment holds --');
+      throw this.fault('a comment contains --');
     }
     this.moveTo(end + 3);
   }
@@ -175,21 +178,21 @@ class Reader {
   private doctype(): void {
     const end = this.source.indexOf('>', this.at);
     const inside = this.source.slice(this.at + 9, end < 0 ? undefined : end);
-    if (inside.includes('[')) throw this.fault('it declares entities of its own in a DOCTYPE');
-    if (/\b(?:SYSTEM|PUBLIC)\b/.test(inside)) throw this.fault('its DOCTYPE refers to something outside the file');
+    if (inside.includes('[')) throw this.fault('entity declarations in a DOCTYPE are not allowed');
+    if (/\b(?:SYSTEM|PUBLIC)\b/.test(inside)) throw this.fault('external references in a DOCTYPE are not allowed');
     if (end < 0) throw this.fault('the DOCTYPE is never closed');
     this.moveTo(end + 1);
   }
 
   private startTag(): { element: Open; empty: boolean } {
     if (++this.elements > XML_LIMITS.elementsMax) {
-      throw this.fault(`it holds more than ${XML_LIMITS.elementsMax} elements`);
+      throw this.fault(`it contains more than ${XML_LIMITS.elementsMax} elements`);
     }
     const { line } = this;
     const column = this.at - this.lineStart + 1;
     const from = this.at++;
     const name = this.name();
-    if (name === '') throw this.fault('a < stands where no element begins; write &lt;');
+    if (name === '') throw this.fault('unescaped < in text; write &lt;');
     const attributes: Record<string, string> = {};
     const element = { name, attributes, children: [] as (XmlElement | XmlText)[], file: this.file, line, column };
     let count = 0;
@@ -209,7 +212,7 @@ class Reader {
         this.at = from;
         throw new XmlFault(`the tag <${name} is never closed`, line, column);
       }
-      if (before === this.at) throw this.fault(`${printable(next)} stands where a space, / or > must be in <${name}>`);
+      if (before === this.at) throw this.fault(`expected a space, / or > in <${name}>, found ${printable(next)}`);
       if (++count > XML_LIMITS.attributesMax) {
         throw this.fault(`<${name}> has more than ${XML_LIMITS.attributesMax} attributes`);
       }
@@ -239,7 +242,7 @@ class Reader {
       const wrong = raw.indexOf('<');
       if (wrong >= 0) {
         this.moveTo(from + wrong);
-        throw this.fault(`the value of ${key} in <${tag}> holds <; write &lt;`);
+        throw this.fault(`the value of ${key} in <${tag}> contains <; write &lt;`);
       }
       attributes[key] = this.decoded(raw.replace(/[\t\n]/g, ' '), from);
     }
@@ -254,8 +257,8 @@ class Reader {
     if (name === '' || this.source[this.at] !== '>') throw this.fault('an end tag is not closed');
     if (open?.name !== name) {
       this.at = at;
-      const instead = open ? `<${open.name}> of line ${open.line} is still open` : 'nothing is open';
-      throw this.fault(`</${name}> stands where ${instead}`);
+      const instead = open ? `<${open.name}> from line ${open.line} is still open` : 'no element is open';
+      throw this.fault(`unexpected </${name}>: ${instead}`);
     }
     this.at++;
   }
@@ -288,7 +291,7 @@ class Reader {
     this.moveTo(end + mark.length);
   }
 
-  /** References replaced. `from`: where `raw` begins, for the place of a fault. */
+  /** Decodes entity and character references. `from` is the offset of `raw` in the source, for error positions. */
   private decoded(raw: string, from: number): string {
     return raw.replace(
       /&(#x?[0-9a-fA-F]+|[\w:.-]+)?(;?)/g,
@@ -296,13 +299,13 @@ class Reader {
         const known = name === undefined || end === '' ? undefined : reference(name);
         if (known !== undefined) return known;
         this.moveTo(from + offset);
-        if (name === undefined || end === '') throw this.fault('an & stands alone; write &amp;');
-        throw this.fault(`${whole} is no entity that is declared here`);
+        if (name === undefined || end === '') throw this.fault('unescaped &; write &amp;');
+        throw this.fault(`unknown entity ${whole}`);
       },
     );
   }
 
-  /** Moves on, counting lines. */
+  /** Advances to an offset and updates the line number. */
   private moveTo(to: number): void {
     while (this.newline < to) {
       this.line++;
