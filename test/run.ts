@@ -1,6 +1,6 @@
 /**
  * `npm test` and the other test commands: runs stages in order, and prints a line for each and a closing count. A stage's own
- * output goes to a log file, and is shown if the stage fails. See docs/TESTING.md.
+ * output goes to a log file, and is shown if the stage fails. See docs/develop/testing.md.
  *
  *   node dist/test/run.js [--groups fast,integration,e2e,long|all] [--verbose] [WORD…]
  */

@@ -234,7 +234,7 @@ groups:
             Fewer holders than replication.copies have them, and repair has not caught up. With replication.hours this
             is normal outside those hours.
           action: >-
-            Run "galaxy-node status", and see the table of causes under "At risk" in COPIES.md.
+            Run "galaxy-node status", and see the table of causes under "At risk" in docs/operate/replication.md.
 
       - alert: GalaxyChangesAtRisk
         expr: galaxy_copies_at_risk_changes > 0

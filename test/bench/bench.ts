@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger |
- * grow | confirm | wan`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * grow | confirm | wan`: measures and prints, a table for people or one JSON object. What it prints is what docs/design/benchmarks.md holds.
  */
 import { benchCatalog } from './bench-catalog.js';
 import '../../protocol/runtime/polyfill.js';

@@ -1,5 +1,5 @@
 /**
- * The site that `service install` writes for Caddy, and the example files for nginx, do what docs/PROXY.md asks of any proxy. A plain
+ * The site that `service install` writes for Caddy, and the example files for nginx, do what docs/operate/proxy.md asks of any proxy. A plain
  * server takes the program's place, so the test sees each piece arrive while the rest is held back.
  */
 import { execFileSync, spawn } from 'node:child_process';

@@ -1,5 +1,5 @@
 /**
- * docs/TUTORIAL.md, as a newcomer follows it: each `sh` block in order, in one shell, as an ordinary user. A `text` block
+ * docs/start/tutorial.md, as a newcomer follows it: each `sh` block in order, in one shell, as an ordinary user. A `text` block
  * says what the block before it prints. The page names its addresses and ports, so this test does not take free ones.
  */
 import { chownSync, readdirSync, readFileSync } from 'node:fs';
@@ -57,7 +57,7 @@ itWith(
     printed = await shell.run(commands);
     expect(matches(shown, printed), `${commands}\nprinted\n${printed}\ninstead of\n${shown}`).toBe(true);
   };
-  const steps = stepsOf(readFileSync(`${ROOT}/docs/TUTORIAL.md`, 'utf8'));
+  const steps = stepsOf(readFileSync(`${ROOT}/docs/start/tutorial.md`, 'utf8'));
   const playThrough = async (words: string) => {
     const last = steps.findIndex(({ commands }) => commands.includes(words));
     expect(last, `a block with "${words}"`).not.toBe(-1);

@@ -170,8 +170,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(await output(run(process.execPath, args, { cwd: at('prefix/lib') }))).toMatch(/^12D3KooW\w+\n$/);
   });
 
-  it('runs the example of docs/EMBEDDING.md', async () => {
-    const [, example = ''] = /```js\n(.*?)```/s.exec(readFileSync(installed('docs/EMBEDDING.md'), 'utf8')) ?? [];
+  it('runs the example of docs/reference/embedding.md', async () => {
+    const [, example = ''] = /```js\n(.*?)```/s.exec(readFileSync(installed('docs/reference/embedding.md'), 'utf8')) ?? [];
     writeFileSync(at('prefix/lib/example.mjs'), example);
     // As a user who cannot write into the package, where a later test expects no web client.
     mkdirSync(at('embedder'));

@@ -43,7 +43,7 @@ export class Operator {
     world.trace.step(`${machine.name} ${why}`);
     this.later(() => {
       if (machine.isRunning || !world.machines.includes(machine)) return;
-      // A node can die between its receipt and its exit. Starting it would make it serve again (docs/LEAVING.md).
+      // A node can die between its receipt and its exit. Starting it would make it serve again (docs/operate/draining.md).
       const drained = world.nodes.find((node) => node === machine && node.hasReceipt);
       if (drained !== undefined) return world.onEnd(drained, undefined);
       world.trace.step(`${machine.name} starts`);

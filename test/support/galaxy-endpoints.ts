@@ -66,11 +66,11 @@ export function isBelow({ method, path }: Endpoint, route: Endpoint): boolean {
 }
 
 /**
- * What a node serves, as docs/API.md lists it; a test holds that list to the routes. Ids are written as in Galaxy's types
+ * What a node serves, as docs/reference/api.md lists it; a test holds that list to the routes. Ids are written as in Galaxy's types
  * where these know the endpoint.
  */
 export function servedEndpoints(): Endpoint[] {
-  const text = readFileSync(join(packageRoot(), 'docs/API.md'), 'utf8');
+  const text = readFileSync(join(packageRoot(), 'docs/reference/api.md'), 'utf8');
   const rows = text.matchAll(/^\| `([A-Z]+) (\/[^`]*)` \|(?! absent)/gm);
   return [...rows].map(([, method, path]) => ({ method: method as string, path: path as string }));
 }

@@ -1,4 +1,4 @@
-/** Gives a network of real processes a standby, with the commands of docs/STANDBY.md. */
+/** Gives a network of real processes a standby, with the commands of docs/operate/standby.md. */
 import { join } from 'node:path';
 import { commandJson, type DemoNetwork } from '../../bin/demo/network.js';
 import { type Program, runProgram, runToEnd } from '../../bin/demo/processes.js';

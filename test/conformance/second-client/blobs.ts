@@ -1,4 +1,4 @@
-/** Names, fetches and verifies blobs: docs/protocol/blob.md. */
+/** Names, fetches and verifies blobs: docs/design/protocol/blob.md. */
 import assert from 'node:assert/strict';
 import type { Connection } from '@libp2p/interface';
 import { blake3 } from '@napi-rs/blake-hash';

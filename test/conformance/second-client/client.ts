@@ -1,4 +1,4 @@
-/** A member that only reads, written from docs/PROTOCOL.md. Nothing in this folder imports anything of the project. */
+/** A member that only reads, written from docs/design/protocol/README.md. Nothing in this folder imports anything of the project. */
 // libp2p needs Promise.withResolvers, which Node 20 lacks.
 import 'core-js/actual/promise/with-resolvers.js';
 import assert from 'node:assert/strict';

@@ -1,4 +1,4 @@
-/** Frames and calls: "Framing" of docs/PROTOCOL.md. */
+/** Frames and calls: "Framing" of docs/design/protocol/README.md. */
 import type { Connection, Stream } from '@libp2p/interface';
 import { type ByteStream, byteStream } from '@libp2p/utils';
 import { z } from 'zod';

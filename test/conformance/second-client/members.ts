@@ -1,4 +1,4 @@
-/** The member list: step 5 of docs/PROTOCOL.md. */
+/** The member list: step 5 of docs/design/protocol/README.md. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import type { Connection } from '@libp2p/interface';

@@ -1,4 +1,4 @@
-/** Registers for as long as it takes to learn where the others are: step 4 of docs/PROTOCOL.md. */
+/** Registers for as long as it takes to learn where the others are: step 4 of docs/design/protocol/README.md. */
 import { randomBytes } from 'node:crypto';
 import type { Connection } from '@libp2p/interface';
 import { z } from 'zod';

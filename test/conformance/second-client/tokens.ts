@@ -1,4 +1,4 @@
-/** What the coordinator signs: "Tokens" of docs/PROTOCOL.md. */
+/** What the coordinator signs: "Tokens" of docs/design/protocol/README.md. */
 import assert from 'node:assert/strict';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { compactVerify, decodeProtectedHeader } from 'jose';

@@ -1,4 +1,4 @@
-/** docs/MONITORING.md, the alerts and the dashboard name the metrics that the programs declare, and Prometheus takes them. */
+/** docs/operate/monitoring.md, the alerts and the dashboard name the metrics that the programs declare, and Prometheus takes them. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -26,7 +26,7 @@ interface Panel {
   targets?: { expr: string; legendFormat?: string }[];
 }
 
-const FILE = 'docs/MONITORING.md';
+const FILE = 'docs/operate/monitoring.md';
 const ALERTS = 'docs/monitoring/alerts.yml';
 const rules = (parse(textOf(ALERTS)) as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
 const { panels } = JSON.parse(textOf('docs/monitoring/grafana-dashboard.json')) as { panels: Panel[] };

@@ -5,7 +5,7 @@ import { playScript } from '../../sim/mends/scene.js';
 import { SCRIPTS } from '../../sim/mends/scripts.js';
 import { sourcesWithout } from '../../sim/mends/take-out.js';
 
-const rows = readFileSync('docs/MENDS.md', 'utf8').split('\n');
+const rows = readFileSync('docs/develop/simulator.md', 'utf8').split('\n');
 
 describe.each(MENDS)('the mend $name', (mend) => {
   it('can be taken out of the source, and the docs say what breaks then', () => {

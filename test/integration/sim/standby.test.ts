@@ -1,4 +1,4 @@
-/** A coordinator that moves, and one with a standby, in directed worlds. docs/STANDBY.md states what is expected. */
+/** A coordinator that moves, and one with a standby, in directed worlds. docs/operate/standby.md states what is expected. */
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
 import { seatObstacles } from '../../../coordinator/directory/seat.js';

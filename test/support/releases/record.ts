@@ -16,9 +16,9 @@ for (const [aspect, describe] of Object.entries(DESCRIBERS)) {
   writeFileSync(join(RECORDS, version, `${aspect}.tsv`), record, { flag: 'wx' });
 }
 
-/** A new release promises only the modules of docs/EMBEDDING.md, without the members that the source declares private. */
+/** A new release promises only the modules of docs/reference/embedding.md, without the members that the source declares private. */
 function supportedPart(modules: Listing): Listing {
-  const manual = readFileSync(join(checkout, 'docs/EMBEDDING.md'), 'utf8');
+  const manual = readFileSync(join(checkout, 'docs/reference/embedding.md'), 'utf8');
   const supported = Object.entries(modules).filter(([path]) => manual.includes(`\`dist/${path}\``));
   return Object.fromEntries(
     supported.map(([path, names]) => {

@@ -47,6 +47,6 @@ it.each<[string, object, Partial<PublicFacts>?]>([
 });
 
 it('the manual lists the same points', () => {
-  const rows = readFileSync('docs/PUBLIC.md', 'utf8').matchAll(/^\| ([^|]+) \|/gm);
+  const rows = readFileSync('docs/operate/public-checklist.md', 'utf8').matchAll(/^\| ([^|]+) \|/gm);
   expect(Array.from(rows, ([, name]) => name)).toEqual(['check', ...Object.keys(PUBLIC_CHECKLIST), 'job isolation']);
 });

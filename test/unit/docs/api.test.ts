@@ -1,11 +1,11 @@
-/** docs/API.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
+/** docs/reference/api.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EMPTY_LISTS } from '../../../node/api/site/absent.js';
 import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
 import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
 import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
 
-const FILE = 'docs/API.md';
+const FILE = 'docs/reference/api.md';
 const HOW = 'run `UPDATE_DOCS=1 npx vitest run test/unit/docs/api.test.ts`';
 const ALWAYS_EMPTY = 'always an empty list';
 
@@ -46,7 +46,7 @@ function resourceOf({ path }: Endpoint): string {
   return first === 'api' ? (second as string) : (first as string);
 }
 
-describe('docs/API.md', () => {
+describe('docs/reference/api.md', () => {
   const endpoints = galaxyEndpoints();
   let routes: readonly Endpoint[];
   beforeAll(async () => {

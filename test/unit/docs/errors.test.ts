@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { cell, expectSection, HOW, section, table } from '../../fixtures/docs/markdown.js';
 import { catalogue, type DeclaredError, errorsIn } from './catalogue.js';
 
-const FILE = 'docs/ERRORS.md';
+const FILE = 'docs/reference/errors.md';
 
 function render(errors: readonly DeclaredError[]): string {
   const parts: string[] = [];
@@ -25,7 +25,7 @@ function areaOf({ code }: DeclaredError): string {
   return code.split('/')[0] as string;
 }
 
-describe('docs/ERRORS.md', () => {
+describe('docs/reference/errors.md', () => {
   const errors = catalogue();
 
   it('is made of every error that the programs declare', () => {

@@ -2,9 +2,9 @@ import { it } from 'vitest';
 import { describeLimit, INPUT_LIMITS, type Unit } from '../../../protocol/runtime/input/limits.js';
 import { expectSection, table } from '../../fixtures/docs/markdown.js';
 
-it('docs/LIMITS.md lists the limits in force', () => {
+it('docs/reference/limits.md lists the limits in force', () => {
   const rows = Object.entries(INPUT_LIMITS).flatMap(([kind, { max }]) =>
     Object.entries(max).map(([unit, count]) => [`\`${kind}.${unit}\``, describeLimit(unit as Unit, count)]),
   );
-  expectSection('docs/LIMITS.md', 'inputs', table(['limit', 'at most'], rows));
+  expectSection('docs/reference/limits.md', 'inputs', table(['limit', 'at most'], rows));
 });

@@ -70,7 +70,7 @@ describe('what the documents point to', () => {
 
   it('a source file that is named in backquotes is there', () => {
     const named = documents
-      .filter((file) => !file.startsWith('docs/decisions/'))
+      .filter((file) => !file.startsWith('docs/design/decisions/'))
       .flatMap((file) =>
         [
           ...textOf(file).matchAll(

@@ -6,7 +6,7 @@ import { expectSection, filesBelow, textOf } from '../../fixtures/docs/markdown.
 import { definitions } from '../../fixtures/fuzz/calls.js';
 import { shapesOf } from './shapes.js';
 
-const PAGE = 'docs/protocol/messages.md';
+const PAGE = 'docs/design/protocol/messages.md';
 /** The pages of protocols that have none under their own name. */
 const PAGES: Record<string, string[]> = { members: ['register', 'membership'] };
 
@@ -41,7 +41,7 @@ describe('the pages of the protocol', () => {
 
   it('name each call on the page of its protocol', () => {
     const missing = calls.filter(({ protocol, name }) =>
-      (PAGES[protocol] ?? [protocol]).every((page) => !textOf(`docs/protocol/${page}.md`).includes(`\`${name}\``)),
+      (PAGES[protocol] ?? [protocol]).every((page) => !textOf(`docs/design/protocol/${page}.md`).includes(`\`${name}\``)),
     );
     expect(missing.map(({ protocol, name }) => `${protocol}: ${name}`)).toEqual([]);
   });

@@ -4,7 +4,7 @@ import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js'
 import { environmentName, type OptionSpecs } from '../../../protocol/runtime/config/config.js';
 import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
 
-const FILE = 'docs/OPTIONS.md';
+const FILE = 'docs/reference/options.md';
 
 function render(specs: OptionSpecs, prefix: string): string {
   return table(
@@ -19,7 +19,7 @@ function render(specs: OptionSpecs, prefix: string): string {
   );
 }
 
-describe('the options in docs/OPTIONS.md', () => {
+describe('the options in docs/reference/options.md', () => {
   it.each([
     ['options of a node', NODE_OPTIONS, NODE_ENVIRONMENT_PREFIX],
     ['options of a coordinator', COORDINATOR_OPTIONS, COORDINATOR_ENVIRONMENT_PREFIX],

@@ -6,7 +6,7 @@ import { ROOT, textOf } from '../../fixtures/docs/markdown.js';
 const NAMED = /\[[\w-]+\]\(\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
 
 it('each promise names tests that are there, by their sentences', () => {
-  const rows = textOf('docs/PROMISES.md')
+  const rows = textOf('docs/design/guarantees.md')
     .split('\n')
     .filter((line) => /^\| (?!promise)/.test(line));
   expect(rows.length).toBeGreaterThan(15);

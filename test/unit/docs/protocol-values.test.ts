@@ -17,7 +17,7 @@ import { readCredential, readInvitation } from '../../conformance/second-client/
 import { filesBelow, section, textOf } from '../../fixtures/docs/markdown.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
-const PAGE = 'docs/PROTOCOL.md';
+const PAGE = 'docs/design/protocol/README.md';
 const ISSUED_AT = 1_800_000_000_000;
 const BLOBS = {
   empty: Buffer.alloc(0),
@@ -47,7 +47,7 @@ function answering(bytes: Buffer): BlobStream {
   return { readRaw, read: async () => readRaw((await readRaw(1)).readUInt8()), write: async () => {} };
 }
 
-describe('the test values of docs/PROTOCOL.md', () => {
+describe('the test values of docs/design/protocol/README.md', () => {
   it('have tokens that the product signs and the second client verifies', async () => {
     expect([coordinator.peerId, member.peerId]).toEqual([value('coordinator'), value('member')]);
     expect(issueInvitation(coordinator, parseInvitation(value('invitation')))).toBe(value('invitation'));

@@ -1,4 +1,4 @@
-/** Writes a schema in the short notation that docs/protocol/messages.md explains. */
+/** Writes a schema in the short notation that docs/design/protocol/messages.md explains. */
 import { z } from 'zod';
 import { multiaddrs, peerId, publicUrl, time, token } from '../../../protocol/calls/shapes.js';
 import { networkSchema } from '../../../protocol/trust/credential.js';

@@ -1,5 +1,5 @@
 /**
- * What docs/TOOLS.md says is supported and refused is what the code does: each name is tried on the code that reads it.
+ * What docs/reference/wrappers.md says is supported and refused is what the code does: each name is tried on the code that reads it.
  * A name that is refused as "not supported" is refused; anything else that the code says means that it knows the name.
  */
 import { describe, expect, it } from 'vitest';
@@ -21,7 +21,7 @@ import { parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
 
-const FILE = 'docs/TOOLS.md';
+const FILE = 'docs/reference/wrappers.md';
 
 const xml = (text: string) => parseXml(text, 'tool.xml');
 

@@ -1,4 +1,4 @@
-/** Checks the rules of docs/ARCHITECTURE.md: which code may import which, and use time, randomness and processes. */
+/** Checks the rules of docs/design/architecture.md: which code may import which, and use time, randomness and processes. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -119,7 +119,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['prom-client', ['protocol/ops/monitor/metrics.ts']],
   ['@duckdb/*', ['protocol/ops/usage/engine-']],
   ['tar-stream', ['node/formats/archives/tar.ts']],
-  // Users' documents go through the readers that enforce docs/LIMITS.md.
+  // Users' documents go through the readers that enforce docs/reference/limits.md.
   ['sax', ['node/data/workbooks/xlsx-parts.ts']],
   ['sanitize-html', ['node/api/serializers/page.ts']],
   ['seek-bzip', ['node/formats/archives/bzip2.ts']],
@@ -405,7 +405,7 @@ describe('dependency rules', () => {
 
   it.each(UNBOUNDED_CALLS)('code that handles requests uses %s', (use, call, places) => {
     const found = files.filter((file) => REQUEST_FOLDERS.test(file) && call.test(textOf(file)));
-    expect(found.sort(), `Use ${use} for input from users (docs/LIMITS.md)`).toEqual(places);
+    expect(found.sort(), `Use ${use} for input from users (docs/reference/limits.md)`).toEqual(places);
   });
 
   it('time, randomness and process.exit are used only in protocol/runtime and the listed files of bin', () => {

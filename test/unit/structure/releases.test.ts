@@ -32,7 +32,7 @@ describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s
   });
 });
 
-it.each(textOf('docs/EMBEDDING.md').match(/^\| `dist\/.*/gm) ?? [''])(
+it.each(textOf('docs/reference/embedding.md').match(/^\| `dist\/.*/gm) ?? [''])(
   'the documented exports exist: %s',
   async (row) => {
     const [, paths = [], names = []] = row

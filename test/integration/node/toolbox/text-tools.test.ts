@@ -1,4 +1,4 @@
-/** Expected values follow Galaxy's scripts, except in the cases that docs/TOOLS.md lists as different. */
+/** Expected values follow Galaxy's scripts, except in the cases that docs/reference/wrappers.md lists as different. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { loaded } from '../../../../node/toolbox/loaded.js';

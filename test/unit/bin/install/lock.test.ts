@@ -1,4 +1,4 @@
-/** What makes an installation get the tested versions, without a warning: see docs/decisions/039-installing.md. */
+/** What makes an installation get the tested versions, without a warning: see docs/design/decisions/039-installing.md. */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';

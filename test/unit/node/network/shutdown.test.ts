@@ -1,4 +1,4 @@
-/** What SIGTERM does, as docs/LEAVING.md and the description of `network.onTerminate` specify it. */
+/** What SIGTERM does, as docs/operate/draining.md and the description of `network.onTerminate` specify it. */
 import { describe, expect, it } from 'vitest';
 import { decideTermination, type TerminateState } from '../../../../node/network/shutdown.js';
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Names, outcome } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 import { CheetahOracle, itWithCheetah } from '../../../../support/cheetah-oracle.js';
 
-/** The rows of docs/CHEETAH.md, "Where it differs". */
+/** The rows of docs/reference/cheetah.md, "Where it differs". */
 const differences: { what: string; template: string; names?: Names; ours: object; cheetah: object }[] = [
   {
     what: 'a body without a statement',

@@ -1,4 +1,4 @@
-/** What a query may do, what the reports say, how answers are printed, and that docs/USAGE.md is true. */
+/** What a query may do, what the reports say, how answers are printed, and that docs/operate/usage.md is true. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -222,8 +222,8 @@ describe('a printed answer', () => {
   });
 });
 
-describe('docs/USAGE.md', () => {
-  const FILE = 'docs/USAGE.md';
+describe('docs/operate/usage.md', () => {
+  const FILE = 'docs/operate/usage.md';
 
   it('has the tables and the reports of the code', async () => {
     const tables = TABLE_NAMES.map((name) => {

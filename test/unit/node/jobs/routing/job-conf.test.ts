@@ -21,7 +21,7 @@ import {
 } from '../../../../fixtures/node/jobs/routing/support.js';
 
 describe('the examples of the manual', () => {
-  const manual = readFileSync(new URL('../../../../../docs/ROUTING.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../../../../docs/tools/routing.md', import.meta.url), 'utf8');
   const [conf = '', tpv = ''] = [...manual.matchAll(/```yaml\n([\s\S]*?)```/g)].map((found) => found[1]);
   const load = () => fromConf(conf, { 'config/tpv.yml': tpv });
 

@@ -69,7 +69,7 @@ describe('the DHT', () => {
     throw new Error('the holder was never found');
   });
 
-  it('another implementation finds a holder by the key that docs/PROTOCOL.md describes', async () => {
+  it('another implementation finds a holder by the key that docs/design/protocol/README.md describes', async () => {
     const holder = await hosts.start({ dht: true });
     const key = { peerId: 'other', privateKey: (await NodeKey.generate()).privateKey };
     const options = { listen: [], announce: [], gossip: false, dht: true };
@@ -77,7 +77,7 @@ describe('the DHT', () => {
     await other.start();
     try {
       await other.dial(holder.addresses().map((address) => multiaddr(address)));
-      const said = readFileSync(join(import.meta.dirname, '../../../../../docs/PROTOCOL.md'), 'utf8');
+      const said = readFileSync(join(import.meta.dirname, '../../../../../docs/design/protocol/README.md'), 'utf8');
       const [, name, digest] = /For `(account\/\w+)` the 32 bytes are\s+`(\w{64})`/.exec(said) ?? [];
       const cid = CID.decode(Buffer.from(`01551220${digest}`, 'hex'));
       for (let attempt = 0; attempt < 50; attempt++) {
