@@ -19,7 +19,7 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
   checkAdmissionOptions(options);
   const mail = lifecycle.add('e-mail', new Mail({ store, clock, log: logger, carrier: await carrierOf(options) }));
   const notices = lifecycle.add(
-    'notices of jobs',
+    'job notices',
     new JobNotices({ log, leases, store, ids, mail, url: siteUrl, clock, logger }),
   );
   const passwords = new PasswordLinks({

@@ -1,4 +1,4 @@
-/** What a running node does for the commands that reach it through its control socket. Part of the root (node.ts). */
+/** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
 import { backupStatus, backupText } from '../../protocol/ops/backup/record.js';
 import { backupCommands } from '../../protocol/ops/backup/service.js';
 import { optionCommands } from '../../protocol/runtime/config/live-options.js';
@@ -29,14 +29,15 @@ export interface ControlDeps {
   overview: Overview;
   canStop: ControlHandler;
   eraseUser?: ControlHandler;
+  /** Starts the network services after the running node has joined a network. */
   takePart: (record: NetworkRecord) => Promise<void>;
   /** The address that the node listens on. */
   url: () => string;
-  /** How long it is away when nobody says it. */
+  /** Returns the default duration of `galaxy-node away`, used when the operator gives none. */
   awayMs: () => number;
-  /** Ends the process once the answer has left. */
+  /** Exits the process after the command's response has been sent. */
   end: () => void;
-  /** The same, and a drain that is under way counts as interrupted. */
+  /** Exits the process after the response has been sent, and treats a drain in progress as interrupted. */
   stop: () => void;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The node without its adapters: data folder, store, account log, blobs, accounts. Commands for a stopped node
- * (`user create`, `join`) work on the core alone; a running node builds the rest around it (node.ts).
+ * This folder is the node's composition root: it builds the services and wires them together for node.ts.
+ * This file opens the core: data folder, store, account log, blobs and accounts. Commands for a stopped node (`user
+ * create`, `join`) use only the core; a running node builds its other services around it.
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -63,33 +64,33 @@ import { NODE_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
 export interface NodeRuntime {
-  /** Reads the files of data table lines. The default is the machine's file system. */
+  /** File system access to the reference data that data table rows name. Defaults to the real file system. */
   referenceDisk?: ReferenceDisk;
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Where the options came from, and are read again at a reload. */
+  /** The configuration sources that the options were loaded from. A reload reads them again. */
   sources?: ConfigSources;
   createHost?: CreateHost;
   stores?: Stores;
   openBlobs?: typeof openBlobStore;
-  /** False: the node has only the tools of `tools.folders`, and installed ones. */
+  /** Whether to load the bundled tools. If false, the node has only installed tools and those in `tools.folders`. */
   bundledTools?: boolean;
   /** Replaces the global `fetch` in the check of the network's address. */
   fetch?: typeof fetch;
-  /** False: the node neither offers nor fetches visualisations. */
+  /** Whether the node downloads and offers visualisations. */
   visualizations?: boolean;
-  /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
+  /** Whether the usage tables are updated from the account log from startup, instead of from the first query. */
   followsUsage?: boolean;
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
   eventLoop?: OpenEventLoop | undefined;
   /** Hashes and verifies passwords. */
   hasher?: Hasher | undefined;
-  /** Runs the jobs. */
+  /** Creates the executor that runs jobs. Defaults to a pool of handler processes. */
   createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => Executor & Part;
 }
 
-const MACHINE = {
+const DEFAULT_RUNTIME = {
   sources: NO_SOURCES,
   createHost: hostOnLibp2p,
   stores: levelStores,
@@ -101,7 +102,7 @@ const MACHINE = {
 } satisfies Partial<NodeRuntime>;
 
 export interface NodeCore {
-  /** The values in force: live ones change in place. */
+  /** The current option values. Live options are updated in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
   runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
@@ -121,7 +122,7 @@ export interface NodeCore {
   unmerged: Unmerged;
   origins: Origins;
   institutions: Institutions;
-  /** Where each account's log, bytes and jobs may go. */
+  /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
   placement: PlacementPolicy;
   evicted: EvictedLogs;
   neighbours: CurrentNeighbours;
@@ -132,15 +133,15 @@ export interface NodeCore {
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => SessionIssuers;
   membership: Membership;
-  /** Whether the user signed up at this node's institution, wherever her home is now. */
+  /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
-  /** Undefined for commands beside a stopped node. */
+  /** The health and metrics monitor. Undefined when a command opens the data folder of a stopped node. */
   monitor: Monitor | undefined;
   /** Starts services in order and stops them in reverse. The composition root adds its adapters here too. */
   lifecycle: Lifecycle;
 }
 
-/** Whether this node belongs to a network; changes once, when it joins. */
+/** Tracks whether this node belongs to a network, and holds the network record once it has joined. */
 export class Membership {
   /** The network's member list, once the network client exists. */
   members: MemberList | undefined;
@@ -176,14 +177,14 @@ export function systemRuntime(options: NodeOptions): NodeRuntime {
   };
 }
 
-/** Takes the folder, opens everything in it, and starts it. The caller ends it with `lifecycle.stop()`. */
+/** Locks the data folder, then opens and starts the core services. The caller closes them with `lifecycle.stop()`. */
 export async function openNodeCore(
   options: NodeOptions,
   folder: DataFolder,
   given: NodeRuntime = systemRuntime(options),
   monitor?: Monitor,
 ): Promise<NodeCore> {
-  const runtime = { ...MACHINE, ...given };
+  const runtime = { ...DEFAULT_RUNTIME, ...given };
   const { clock, logger } = runtime;
   const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
@@ -252,7 +253,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   const ids = lifecycle.add(
     'ids',
     new IdSource(
-      // Its horizon moves with the time, and a node at rest has no news for anybody.
+      // Id reservations advance with the clock even on an idle node, so they must not advance the lineage.
       { clock: new CautiousClock(clock), random, store: lineage.uncounted, log: logger },
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
@@ -273,9 +274,12 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
       isOwn: (account) => !isInstitutionLog(account) && (membership.record === undefined || unclaimed.has(account)),
     }),
   );
-  const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases, isErased: tombstones.has }));
+  const guests = lifecycle.add(
+    'temporary home leases',
+    new GuestLeases({ store, held: leases, isErased: tombstones.has }),
+  );
   for await (const account of localDirectory.accounts()) unclaimed.add(account);
-  // Anonymous users are in no directory, and stay with this node when it joins a network.
+  // Anonymous accounts are not in the directory, and stay on this node when it joins a network.
   for await (const account of visitorsIn(store)) unclaimed.add(account);
   const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
   membership.useMembers((peer) => neighbours.now.admits(peer));
@@ -358,7 +362,7 @@ function createAccounts(
       takesDetours: neighbours.now.takesDetours,
     };
   };
-  // Audit events are no news for peers, so they do not advance the folder's lineage.
+  // Audit events are never sent to peers, so they do not advance the data folder's lineage.
   const auditStore = { iterate: store.iterate, commit: lineage.uncounted.commit };
   const audit = lifecycle.add(
     'audit log',

@@ -40,7 +40,7 @@ interface MaintenanceDeps {
   isDeletionPaused: () => boolean;
 }
 
-/** The services that delete unneeded blobs and repair damaged ones. */
+/** Builds the services that delete unneeded blobs and repair damaged ones. */
 export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaused }: MaintenanceDeps) {
   const { options, live, lifecycle, store, log, blobs, neighbours, guests: leases } = core;
   const { clock, logger } = core.runtime;
@@ -53,7 +53,7 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
       jobs,
       clock: new CautiousClock(clock),
       isLocalOnly: (account) => core.placement.isLocalHere(account),
-      others: (...asked) => neighbours.now.mayDelete(...asked),
+      others: (...args) => neighbours.now.mayDelete(...args),
     },
     grace,
   );
@@ -80,7 +80,7 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
   return { deletion, scrub, judges, releasedAt: () => judges.releasedAt };
 }
 
-/** The dependencies common to all shareable items: histories, pages, workflows, libraries and visualizations. */
+/** Builds the dependencies common to all shareable items: histories, pages, workflows, libraries and visualisations. */
 export function createSharing(core: NodeCore) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
@@ -108,7 +108,7 @@ export function createSharing(core: NodeCore) {
   };
 }
 
-const LOG_FETCHES_AT_ONCE = 16;
+const CONCURRENT_LOG_FETCHES_MAX = 16;
 
 function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): LibraryHost {
   const refresh = async (id: string, maxAgeMs?: number) => {
@@ -124,7 +124,7 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
     isUpgraded: () => neighbours.now.isUpgraded(),
     linkedLogs: async (libraries, maxAgeMs) => neighbours.now.libraryLinks?.of(libraries, maxAgeMs) ?? [],
     async refresh(logs, maxAgeMs) {
-      const limit = new Limit(LOG_FETCHES_AT_ONCE);
+      const limit = new Limit(CONCURRENT_LOG_FETCHES_MAX);
       await Promise.all(logs.map((id) => limit.run(() => refresh(id, maxAgeMs))));
     },
   };
@@ -144,7 +144,7 @@ interface HistoryServicesDeps {
   bringBlob: BringBlob;
 }
 
-/** Histories, their contents, and the uploads that fill them. */
+/** Builds the services for histories, datasets, collections and uploads. */
 export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps) {
   const { options, live, lifecycle, folder, key, store, ids, log, blobs, neighbours, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
@@ -188,7 +188,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
       })),
     ),
   );
-  // An account that was handed over takes uploads again when it comes back.
+  // Accept uploads again for an account that was handed over and has returned to this node.
   core.leases.onChange((account) => {
     if (core.leases.current(account) !== undefined) uploads.stay(account);
   });

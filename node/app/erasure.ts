@@ -1,4 +1,7 @@
-/** Builds a node's side of erasures. A service that keeps data about a user outside her log is added to `forget`. */
+/**
+ * Builds the node's services for erasing accounts. Any service that stores user data outside the account log must be
+ * added to `eraseLocalState`.
+ */
 import { erasureErrors } from '../../protocol/calls/erasure.js';
 import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
 import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
@@ -14,7 +17,7 @@ import { removeFromShares } from '../network/erasure/shares.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './services.js';
 
-/** How long one attempt waits for work that is under way. */
+/** How long one erasure attempt waits for the account's uploads, jobs and bulk changes to stop. */
 const WORK_WAIT_MS = 30_000;
 
 export type NodeErasure = ReturnType<typeof createErasure>;
@@ -35,7 +38,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
   };
   const holder: ErasureHolder = {
     personalKeys: NAME_NAMESPACES,
-    forget: (account, signal) => forget(core, domain, files, account, signal),
+    forget: (account, signal) => eraseLocalState(core, domain, files, account, signal),
     unsharedFiles: async (account, ...rest) =>
       isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),
     isNeeded: (blob) => domain.judges.isNeeded(blob),
@@ -71,7 +74,13 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
   return { eraser, files, untouched, isPaused, command };
 }
 
-async function forget(core: NodeCore, domain: Domain, files: ErasedFiles, account: string, signal: AbortSignal) {
+async function eraseLocalState(
+  core: NodeCore,
+  domain: Domain,
+  files: ErasedFiles,
+  account: string,
+  signal: AbortSignal,
+) {
   const { store, log, accounts } = core;
   await core.leases.erase(account);
   await core.guests.forget(account);
@@ -81,7 +90,7 @@ async function forget(core: NodeCore, domain: Domain, files: ErasedFiles, accoun
   await within(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
     await orAborted(domain.uploads.erase(account), limit);
     await domain.jobs.erase(account, (outputs) => files.add(account, outputs), limit);
-    // A colleague's import may still be writing its references to the account's files.
+    // Another user's import may still be writing references to the erased account's files.
     await orAborted(domain.changes.whenAllWritten(), limit);
   });
   await domain.landings.erase(account);

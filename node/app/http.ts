@@ -1,6 +1,6 @@
 /**
- * Builds the web and API doors of a running node (node.ts): hands them the domain, and adds the routes that only the
- * node itself can answer.
+ * Builds a running node's HTTP server (web client and API) from the domain services, and adds the node-level routes.
+ * Called by node.ts.
  */
 
 import type { ControlHandler } from '../../protocol/runtime/control.js';
@@ -27,7 +27,7 @@ import type { Domain } from './services.js';
 export interface DoorsDeps {
   core: NodeCore;
   domain: Domain;
-  /** Its name changes when the node joins a network. */
+  /** The node's name and PeerId. The name changes when the node joins a network. */
   identity: { name: string; peerId: string };
   status: NodeStatus;
   overview: Overview;
@@ -35,14 +35,14 @@ export interface DoorsDeps {
   canStop: ControlHandler;
   secondHolder?: SecondHolder;
   siteUrl: () => string;
-  /** Requests wait for it. */
+  /** Resolves when the node has started. Incoming requests wait until then. */
   opening: Promise<void>;
   onRequest: OnRequest;
-  /** Checks an option's value, writes it durably into the configuration file, and applies it. `core.options` has the values. */
+  /** Validates an option's value, saves it durably in the configuration file and applies it to `core.options`. */
   setOption: NodeCore['live']['set'];
 }
 
-/** The web door is added to the core's lifecycle; the server that is returned is the caller's to start and stop. */
+/** Creates the HTTP server, which the caller must start and stop. The web adapter is added to the core's lifecycle. */
 export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
   const { core, domain, identity, siteUrl, userCopies } = deps;
   const { options, accounts, blobs, log, key: signer, lifecycle } = core;

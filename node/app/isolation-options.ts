@@ -12,7 +12,7 @@ import type { NodeCore } from './core.js';
 export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobIsolationOptions {
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed);
   const programFolders = jobPath().split(':').filter(isAbsolute);
-  // Most of the machine is read-only anyway. These are listed because they may lie in a hidden or a writable folder.
+  // Jobs can read most paths anyway. These paths are listed because they may be inside a hidden or writable folder.
   const read = [
     packageRoot(),
     process.execPath,
@@ -32,10 +32,10 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     options['storage.sharedFolder'],
     outsideSocketFolder(folder.path),
     runtime.sources.file,
-    // Routing rules may give passwords to some tools.
+    // Job routing files may contain passwords for some tools.
     options['jobs.conf'],
     options['jobs.tpv'],
-    secretFilesIn(options),
+    findSecretFiles(options),
     privateSystemPaths(process.env),
   ];
   return {
@@ -43,7 +43,7 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     dataFolder: folder.path,
     managedFolder,
     fileSources: options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
-    libraryFolders: programFolders.flatMap(librariesBeside),
+    libraryFolders: programFolders.flatMap(getSiblingLibraryFolders),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
       write: ['/tmp', '/var/tmp', '/dev/shm', tmpdir()],
@@ -53,15 +53,18 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
   };
 }
 
-function librariesBeside(programFolder: string): string[] {
+function getSiblingLibraryFolders(programFolder: string): string[] {
   if (basename(programFolder) !== 'bin') return [];
   return ['lib', 'lib64', 'libexec', 'share'].map((name) => join(programFolder, '..', name));
 }
 
-/** Every option or nested key whose name ends in "File" counts as a secret, so a new one is hidden without being listed. */
-function secretFilesIn(value: unknown): string[] {
+/**
+ * Returns the paths in all options and nested keys whose name ends in "File". They are treated as secrets, so a new
+ * option is hidden from jobs automatically.
+ */
+function findSecretFiles(value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [];
   return Object.entries(value).flatMap(([name, inner]) =>
-    typeof inner === 'string' && name.endsWith('File') ? [inner] : secretFilesIn(inner),
+    typeof inner === 'string' && name.endsWith('File') ? [inner] : findSecretFiles(inner),
   );
 }

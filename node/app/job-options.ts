@@ -1,4 +1,4 @@
-/** What a node's options mean for its jobs. Part of the composition root (services.ts). */
+/** Derives job limits and routing rules from a node's options. Part of the composition root (services.ts). */
 import { totalmem } from 'node:os';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { JobManagerOptions, JobRules } from '../jobs/manager.js';
@@ -8,7 +8,7 @@ import type { NodeOptions } from '../options.js';
 
 const PROBLEMS_LOGGED_MAX = 20;
 
-/** Every option that the two functions below read. */
+/** The options that job limits and routing rules depend on. */
 export const JOB_OPTIONS = [
   ...['jobs.slots', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
   ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'interactive.walltimeMinutes'],
@@ -33,7 +33,7 @@ export function jobLimitsOf(options: NodeOptions) {
   } satisfies Partial<JobManagerOptions>;
 }
 
-/** Reads the routing files. Throws for one that cannot be used at all. */
+/** Loads the job routing rules from their files. Throws if a file is entirely unusable. */
 export async function jobRulesOf(options: NodeOptions): Promise<JobRules> {
   const { coresPerJob: cores, walltimeMs } = jobLimitsOf(options);
   const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
@@ -47,7 +47,7 @@ export function logProblems(log: Logger, { routing }: JobRules): void {
   for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
     log.warn(
       { problem: problemText(problem) },
-      'a rule for jobs cannot be followed: see `galaxy-node config validate`',
+      'cannot apply a job routing rule: run `galaxy-node config validate` for details',
     );
   }
 }

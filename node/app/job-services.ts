@@ -93,11 +93,11 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
 interface JobServicesDeps {
   jobs: JobManager;
   bringBlob: BringBlob;
-  /** The notices are built later, because they start after the mail service. */
+  /** Returns the job notice service, which is built later because it must start after the mail service. */
   notices(): JobNotices;
 }
 
-/** The services that submit, watch or cancel jobs through the job manager. */
+/** Builds the services that submit, watch or cancel jobs through the job manager. */
 export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, bringBlob, notices }: JobServicesDeps) {
   const { options, lifecycle, key, log, blobs, accounts, guests: leases } = core;
   const { clock, logger } = core.runtime;
@@ -137,12 +137,12 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     isolate: new ThreadIsolate({ clock }),
   });
   const scheduler = lifecycle.add(
-    'workflows under way',
+    'workflow scheduler',
     new Scheduler({ log, leases, jobs, steps, needs, capabilities, definition: definitionOf, clock, logger }),
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
-  // A poll compares these times with those of the log, which may lead the clock.
+  // History polls compare activity times with log entry times, which may be ahead of the wall clock.
   const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() }, times: log.times }, key.peerId);
   return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };
 }

@@ -1,4 +1,4 @@
-/** `galaxy-node join`: at a running node, which then takes part at once, and beside a stopped one. */
+/** Implements `galaxy-node join` for a stopped node, and for a running node, which connects immediately. */
 import type { ControlHandler, Progress } from '../../protocol/runtime/control.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
@@ -7,10 +7,13 @@ import type { NodeCore } from './core.js';
 
 /** How long a join waits until this node is listed as serving. */
 const REGISTER_WAIT_MS = 20_000;
-/** Those of joinNetwork, and two more in a running node. */
-const STEPS = 5;
+/** Number of progress steps when a running node joins: those of `joinNetwork`, plus two. */
+const JOIN_STEPS = 5;
 
-/** Writes the network's record into the store; nobody takes part yet. Errors: those of `joinNetwork`. */
+/**
+ * Joins the network and stores its record, without starting the network services.
+ * @throws the errors of `joinNetwork`
+ */
 export async function join(
   { key, store, options, runtime, neighbours }: NodeCore,
   line: string,
@@ -39,19 +42,19 @@ export function joinCommand(deps: {
   const { core, takePart } = deps;
   const { neighbours } = core;
   return async (args, progress, signal) => {
-    const result = await join(core, String(args.line), (at) => progress({ ...at, steps: STEPS }), signal);
-    progress({ step: STEPS - 1, steps: STEPS, doing: 'beginning to take part' });
+    const result = await join(core, String(args.line), (at) => progress({ ...at, steps: JOIN_STEPS }), signal);
+    progress({ step: JOIN_STEPS - 1, steps: JOIN_STEPS, doing: 'starting network services' });
     const record = await readNetworkRecord(core.store);
     if (neighbours.isAlone && record !== undefined) await takePart(record);
-    progress({ step: STEPS, steps: STEPS, doing: 'registering; the coordinator fetches the public URL' });
+    progress({ step: JOIN_STEPS, steps: JOIN_STEPS, doing: 'registering; the coordinator is checking the public URL' });
     const { inWords, joinErrors } = await import('../peers/join.js');
-    const tried = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
+    const urlCheck = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
       neighbours.now.whenRegistered(limit).catch((cause: unknown) => {
         if (!limit.aborted || signal.aborted) throw cause;
         throw joinErrors('not-registered', { network: result.network }, { cause });
       }),
     );
-    const reachable = tried ? { ...result.reachable, web: inWords(tried) } : result.reachable;
+    const reachable = urlCheck ? { ...result.reachable, web: inWords(urlCheck) } : result.reachable;
     return { ...result, reachable, running: true };
   };
 }

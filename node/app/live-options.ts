@@ -1,6 +1,6 @@
 /**
- * Tells the parts of the domain that hold more than a figure about changed options: they read files, or have to wake up.
- * Part of the composition root (services.ts).
+ * Applies option changes to the services that must react to them, for example by re-reading files. Part of the
+ * composition root (services.ts).
  */
 
 import { checkAdmissionOptions } from '../accounts/admission/policy.js';
@@ -17,7 +17,7 @@ import { JOB_OPTIONS, jobRulesOf, logProblems } from './job-options.js';
 
 const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
 
-interface LiveParts {
+interface ReconfigurableServices {
   jobs: Pick<JobManager, 'reconfigure'>;
   mail: Pick<Mail, 'use'>;
   openId: Pick<OpenId, 'use'>;
@@ -25,7 +25,7 @@ interface LiveParts {
   tours: Pick<Tours, 'load'>;
 }
 
-export function keepDomainLive({ live, folder, runtime, audit }: NodeCore, parts: LiveParts): void {
+export function keepDomainLive({ live, folder, runtime, audit }: NodeCore, parts: ReconfigurableServices): void {
   live.prepare(JOB_OPTIONS, async (next) => {
     const rules = await jobRulesOf(next);
     return () => {
@@ -51,7 +51,7 @@ export function keepDomainLive({ live, folder, runtime, audit }: NodeCore, parts
   for (const option of Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]) {
     live.onChange([option], () => void audit.record({ type: 'admin', action: 'option.changed', details: { option } }));
   }
-  // A wrapper or a tour that cannot be used refuses nothing: it is named in the log, as at a start.
+  // An invalid wrapper or tour does not reject the option change. It is only logged, as at startup.
   live.prepare(['tools.folders'], async () => () => parts.toolbox.reload());
   live.prepare(['tours.folder'], async () => () => parts.tours.load());
 }

@@ -1,4 +1,4 @@
-/** What follows an account when it comes to this node or leaves it: copies, revoked keys, jobs and workflows. */
+/** Takes over or releases an account's replication, revoked keys, jobs and workflows when its home node changes. */
 
 import type { AccountView } from '../../protocol/account/records.js';
 import type { Command } from '../../protocol/calls/register.js';
@@ -32,31 +32,32 @@ export interface AdoptionDeps {
 }
 
 export class Adoption implements HomeFollower {
-  /** Accounts that are on their way here from a home that was lost. */
+  /** Accounts that are being adopted from a lost home node. */
   private readonly inherited = new Set<string>();
 
   constructor(private readonly deps: AdoptionDeps) {}
 
-  /** Hears each command of the coordinator before it is carried out. */
+  /** Records where an adopted account comes from. Called before each coordinator command is executed. */
   note(command: Command): void {
     if (command.what === 'adopt') this.deps.waitingIds?.arrives(command.account, command.from);
     if (command.what === 'adopt' && this.deps.holders.isLost(command.from)) this.inherited.add(command.account);
     else this.inherited.delete(command.account);
   }
 
+  /** Adds an adopted account's blobs to the ledger, making this node responsible for their replication. */
   async answerFor(account: string, blobs: Parameters<Replication['adopt']>[0]): Promise<void> {
     const { replication, blobReplicator } = this.deps;
     const isHomeLost = this.inherited.delete(account);
-    // Its former home has placed copies: who has them is asked before anything is sent again.
+    // The former home has already placed copies, so query the holders before sending any blob again.
     for await (const fresh of replication.adopt(blobs, isHomeLost)) blobReplicator.survey(fresh);
   }
 
   async adopted(account: string, view: AccountView): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
     this.deps.reporter?.().adopted(account);
-    await this.takeBack(account);
+    await this.applyRevocations(account);
     await this.deps.waiting.look(account);
-    await jobs.across.adopt(account, this.runningElsewhere(view));
+    await jobs.across.adopt(account, this.findRemoteRuns(view));
     await scheduler.adopt(account);
     this.deps.elsewhere.look();
   }
@@ -69,24 +70,25 @@ export class Adoption implements HomeFollower {
     return jobs.across.release(account);
   }
 
-  /** Keys and sign-ins that were taken back at a former home whose last entries nobody has. */
-  private async takeBack(account: string): Promise<void> {
+  /** Applies the directory's revocations of API keys and sessions, in case the former home's last entries were lost. */
+  private async applyRevocations(account: string): Promise<void> {
     const { accounts, runtime } = this.deps.core;
     try {
       const { directory } = this.deps.network;
       await accounts.takeBack(account, (hashes) => directory.revocations(account, hashes));
     } catch (error) {
-      // Without the coordinator the account is served all the same; the gateway refuses such keys by itself.
+      // Serve the account even if the coordinator is unreachable; its gateway rejects revoked keys itself.
       if (!isDomainError(error)) throw error;
-      runtime.logger.warn({ account, reason: error.message }, 'revoked keys could not be asked for');
+      runtime.logger.warn({ account, reason: error.message }, 'failed to fetch revoked keys from the coordinator');
     }
   }
 
   /**
-   * Jobs that another node has started, or taken as a stand-in, and that may still run there. It is asked soon, or
-   * waited for (jobs/handover/remote-runs.ts). What a stand-in that is out of reach has not started, starts here.
+   * Returns the jobs that another node started, or accepted as a temporary home, and may still be running.
+   * jobs/handover/remote-runs.ts polls or waits for that node. Jobs that an unreachable temporary home never started
+   * are omitted, so they start on this node.
    */
-  private runningElsewhere(view: AccountView): RunsElsewhere {
+  private findRemoteRuns(view: AccountView): RunsElsewhere {
     const { peers } = this.deps.network;
     const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
     for (const { id, attempts, standIn } of view.openJobs()) {

@@ -1,4 +1,4 @@
-/** Builds the parts that exchange tools and reference data (network/bundles/). Part of the composition root, beside member.ts. */
+/** Builds the services that exchange tools and reference data (network/bundles/). Part of the composition root. */
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { type BundleSummary, signBundle } from '../../protocol/trust/bundle.js';
 import { Bundles } from '../network/bundles/bundles.js';
@@ -30,14 +30,14 @@ export function createBundles(
   const subscriptions = new Subscriptions({ store, held, installer, discovery, peers, isServing, clock, log });
   const sign = (summary: BundleSummary) => {
     const self = members.get(key.peerId);
-    if (self === undefined) throw new Error('this node has no credential');
+    if (self === undefined) throw new Error('cannot sign the bundle: this node has no network credential');
     return { institution: self.credential.name, publisher: key.peerId, signed: signBundle(key, self.token, summary) };
   };
   const institutions = () => members.list().map(({ name }) => name);
   const parts: [string, Part][] = [
     ['bundle installer', installer],
     ['subscriptions', subscriptions],
-    ['calls on bundles', { start: () => peers.serve(discovery, subscriptions) }],
+    ['bundle calls', { start: () => peers.serve(discovery, subscriptions) }],
   ];
   return {
     commands: new Bundles({ held, local, installer, discovery, subscriptions, peers, sign, institutions }),

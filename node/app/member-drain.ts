@@ -1,4 +1,4 @@
-/** Connects a drain to the parts of a member whose work it hands over. */
+/** Builds a member node's drain from the services whose work the drain hands over. */
 import { createLeaving, type Leaving } from '../network/drain/leaving.js';
 import { filesThatStay } from '../network/drain/staying.js';
 import type { Homes } from '../network/homes/homes.js';
@@ -12,7 +12,7 @@ import type { Fit } from './member-fit.js';
 import type { JoinedDeps } from './member-peers.js';
 import type { MemberPlacement } from './member-placement.js';
 
-interface DrainedParts {
+interface DrainedServices {
   network: Network;
   homes: Homes;
   detour: JoinedDetours;
@@ -25,7 +25,7 @@ interface DrainedParts {
   setPaused(paused: boolean): void;
 }
 
-export function createMemberDrain(deps: JoinedDeps, parts: DrainedParts, handover: HandoverClient): Leaving {
+export function createMemberDrain(deps: JoinedDeps, parts: DrainedServices, handover: HandoverClient): Leaving {
   const { core, ledger, record } = deps;
   const { jobs, uploads } = deps.domain;
   const { options, live, log, blobs, leases } = core;
@@ -54,7 +54,7 @@ export function createMemberDrain(deps: JoinedDeps, parts: DrainedParts, handove
       holders: parts.holders,
       copies: {
         setCopies: (...wanted) => parts.blobReplicator.setCopies(...wanted),
-        // Hand-overs wait for the log, so a drain lifts its pause too.
+        // Account handovers wait for log replication, so a drain resumes it together with blob replication.
         setPaused: (paused) => parts.setPaused(paused),
         isPaused: () => parts.isPaused(),
         recount: () => parts.blobReplicator.recount(),

@@ -1,4 +1,4 @@
-/** Builds what serves users whose home is elsewhere (network/failover/). Part of the composition root, beside member.ts. */
+/** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
 import { ProxyRules } from '../../protocol/placement/proxies.js';
 import { type DetourLine, Detours } from '../network/failover/detours.js';
@@ -16,7 +16,7 @@ export interface JoinedDetoursDeps {
   record: NetworkRecord;
   network: Network;
   homes: Homes;
-  /** The PeerId of the member with this number. */
+  /** Returns the PeerId of the member with the given node number. */
   member: (node: number) => string | undefined;
   logPartners: () => string[];
   isLeaving: () => boolean;
@@ -37,12 +37,12 @@ export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
   const { host, peers, lanes, registration, directory } = deps.network;
-  const calls = new DetourCalls({ host, member, whereabouts: (whom) => guide.whereabouts(whom), clock, log: logger });
+  const calls = new DetourCalls({ host, member, whereabouts: (query) => guide.whereabouts(query), clock, log: logger });
   const guide: Detours = new Detours({
     ...{ self: key.peerId, signer: key, coordinator, credential, registration, holders: peers, courier: lanes },
     ...{ log, leases, guests, homes, uploads, isLeaving, clock, logger },
-    ask: (...question) => calls.ask(...question),
-    hints: (...question) => calls.hints(...question),
+    ask: (...args) => calls.ask(...args),
+    hints: (...args) => calls.hints(...args),
     accountNamed: (login) => core.accounts.heldByLogin(login),
     locate: (account) => directory.locate(account),
     livenessOf: (peer) => peers.liveness(peer),

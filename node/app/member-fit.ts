@@ -1,4 +1,7 @@
-/** Builds what matches accounts with nodes that have their tools (network/fit/). Part of the composition root. */
+/**
+ * Builds the services that match accounts with nodes that have their tools (network/fit/). Part of the composition
+ * root.
+ */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { findUnserved, type Unserved } from '../network/drain/unserved.js';
 import { DigestUpdates } from '../network/fit/digest-updates.js';
@@ -11,13 +14,13 @@ import type { JoinedDeps } from './member-peers.js';
 
 export type Fit = ReturnType<typeof createFit>;
 
-interface FitDeps extends Pick<UrgentMovesDeps, 'homecoming' | 'isAsking'> {
+interface ToolMatchingDeps extends Pick<UrgentMovesDeps, 'homecoming' | 'isAsking'> {
   network: Network;
   homes: Pick<Homes, 'status'>;
   isLeaving(): boolean;
 }
 
-export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
+export function createFit({ core, domain, record }: JoinedDeps, deps: ToolMatchingDeps) {
   const { homes, homecoming, isAsking, isLeaving } = deps;
   const { host, registration, peers } = deps.network;
   const { log, leases } = core;

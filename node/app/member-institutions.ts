@@ -1,4 +1,4 @@
-/** Builds the parts that follow and keep institutions' logs at a member. Called by member-services.ts. */
+/** Builds the services that fetch and replicate institutions' logs on a member node. Called by member-services.ts. */
 
 import { administerCall, type UserAction } from '../../protocol/calls/administration.js';
 import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
@@ -22,8 +22,8 @@ export function createInstitutionParts(
   const { institutions, log } = core;
   const { clock, logger } = core.runtime;
   const self = core.key.peerId;
-  const roster = new Roster(members);
-  const nodesOf = (id: string) => roster.nodesOf(id);
+  const institutionNodes = new Roster(members);
+  const nodesOf = (id: string) => institutionNodes.nodesOf(id);
   const hasLeft = (peer: string) => members.get(peer) === undefined || peers.status(peer)?.state === 'drained';
   const follower = new InstitutionFollower({
     self,
@@ -66,7 +66,10 @@ export function createInstitutionParts(
   return { follower, custody, fetchRightsOf };
 }
 
-/** Builds both sides of administering a user at her home. `searchHome` works without the coordinator. */
+/**
+ * Builds the client and the handler for admin actions that run on a user's home node. `searchHome` finds the home while
+ * the coordinator is down.
+ */
 export function createAdministration(
   { core, domain, record }: JoinedDeps,
   { host, members, peers, directory, registration }: Network,

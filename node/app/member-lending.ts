@@ -1,4 +1,7 @@
-/** Builds what sends jobs to other nodes and takes theirs (jobs/lending/). Part of the composition root, beside member.ts. */
+/**
+ * Builds the services that offload jobs to other nodes and run jobs for them (jobs/lending/). Part of the composition
+ * root.
+ */
 import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { Elsewhere } from '../jobs/handover/remote-runs.js';
@@ -20,7 +23,10 @@ export interface JoinedLendingDeps {
   bytesPerSecond: () => number | undefined;
 }
 
-/** The parts with their names. Each half of lending begins when it is first wanted, and refuses while it is switched off. */
+/**
+ * Returns the lending services with their lifecycle names. The lender and the offloader each start when first enabled,
+ * and reject work while disabled.
+ */
 export function createLending(deps: JoinedLendingDeps): [string, Part][] {
   const { options, live, runtime } = deps.core;
   const { loans } = deps.domain.jobs.jobSide.keeper;
@@ -29,21 +35,21 @@ export function createLending(deps: JoinedLendingDeps): [string, Part][] {
   const parts = new Lifecycle({ log: runtime.logger });
   let lender: Lender | undefined;
   let offloader: Offloader | undefined;
-  const startWanted = () => {
+  const startEnabled = () => {
     if (lender === undefined && (options['jobs.offload'] || options['jobs.lend'] || loans.size > 0)) {
-      const made = parts.add('lent slots', createLender(deps, calls));
-      // The host stops answering when the network stops.
-      parts.add('calls on lending', { start: () => calls.serve(made) });
-      lender = made;
+      const created = parts.add('lent slots', createLender(deps, calls));
+      // This service needs no `stop`: the host stops handling calls when the network stops.
+      parts.add('lending calls', { start: () => calls.serve(created) });
+      lender = created;
     }
     if (offloader === undefined && options['jobs.offload']) {
-      offloader = parts.add('offloading of jobs', createOffloader(deps, calls));
+      offloader = parts.add('job offloading', createOffloader(deps, calls));
     }
     return parts.start();
   };
   const start = () => {
-    live.onChange(['jobs.offload', 'jobs.lend'], startWanted);
-    return startWanted();
+    live.onChange(['jobs.offload', 'jobs.lend'], startEnabled);
+    return startEnabled();
   };
   return [['lending', { start, stop: () => parts.stop() }]];
 }
@@ -61,7 +67,7 @@ function createLender({ core, domain, network, record }: JoinedLendingDeps, call
     },
     live.follow(() => ({
       slots: options['jobs.lend'] ? slots() : 0,
-      mayHoldFrom: withOwn(options['replication.mayHoldFrom'], record.name),
+      mayHoldFrom: withOwnInstitution(options['replication.mayHoldFrom'], record.name),
     })),
   );
 }
@@ -83,13 +89,16 @@ function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloade
       onLent: () => deps.elsewhere.look(),
     },
     live.follow(() => ({
-      maySendTo: withOwn(options['replication.maySendTo'], deps.record.name),
+      maySendTo: withOwnInstitution(options['replication.maySendTo'], deps.record.name),
       isOff: !options['jobs.offload'],
     })),
   );
 }
 
-/** The options list other institutions. Siblings are always allowed, and are the only lenders for a local-only account. */
-function withOwn(institutions: readonly string[] | null, own: string): string[] | null {
+/**
+ * Adds this node's institution to an allow list. Its nodes are always allowed, and are the only lenders for a
+ * local-only account.
+ */
+function withOwnInstitution(institutions: readonly string[] | null, own: string): string[] | null {
   return institutions && [...institutions, own];
 }

@@ -1,4 +1,4 @@
-/** Connects the part that passes on the entries of lost nodes to a member's view of the network. */
+/** Builds the service that forwards the log entries of lost nodes. Part of the composition root. */
 import { OrphanedEntries, type OrphanedEntriesDeps } from '../network/homes/orphaned-entries.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
 import type { Network } from '../peers/network.js';
@@ -11,7 +11,7 @@ export function createOrphanedEntries(
 ): OrphanedEntries {
   const { members, peers, lanes } = parts.network;
   const { holders } = parts;
-  // The watch ignores a node that died while it drained.
+  // `HolderWatch` does not report a node that died during its drain as lost.
   const isLost = (peer: string) =>
     holders.isLost(peer) || (peers.liveness(peer) === 'dead' && peers.status(peer)?.state === 'draining');
   return new OrphanedEntries({

@@ -1,4 +1,4 @@
-/** Builds the peer adapter (peers/) of a node that has joined. Part of the composition root, beside member.ts. */
+/** Builds a member node's libp2p adapter (peers/). Part of the composition root. */
 
 import type { Pace } from '../../protocol/blobs/pace.js';
 import type { Command, ErasureNews } from '../../protocol/calls/register.js';
@@ -32,10 +32,10 @@ export interface JoinedDeps {
   onClone: (refusal: DomainError) => void;
 }
 
-/** From this size on a blob has a provider record of its own in the DHT. */
+/** Minimum size of a blob that gets its own provider record in the DHT. */
 export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
 
-/** What the door asks of the parts that are built on it, and tells them. */
+/** The state that the libp2p adapter reads from the member services, and the events that it reports to them. */
 export interface NetworkListener {
   readonly written: WrittenUntil['written'];
   readonly takesDetours: boolean;
@@ -49,19 +49,22 @@ export interface NetworkListener {
   onCommand(command: Command): Promise<void>;
 }
 
-/** `listener` gives nothing until the parts are built, which need the door first. */
+/**
+ * Creates the libp2p adapter. `listener` returns undefined until the member services, which need the adapter, are
+ * built.
+ */
 export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener | undefined): Promise<Network> {
   const { core, record } = deps;
   const { options, runtime, key, store, log, blobs, leases, info } = core;
   const { freeBytes } = blobs.usage();
   const mayHoldFrom = () => {
     const heldFrom = options['replication.mayHoldFrom'];
-    // Siblings follow each other's logs, and hold the copies of local-only accounts.
+    // Nodes of the same institution replicate each other's logs and hold the copies of local-only accounts.
     return heldFrom && [...heldFrom, record.name];
   };
   const self = () => {
     const built = listener();
-    if (built === undefined) throw new Error('the network was used before it was built');
+    if (built === undefined) throw new Error('the libp2p adapter was used before the member services were built');
     return built;
   };
   return Network.create(

@@ -1,4 +1,4 @@
-/** Builds the services that apply placement rules at a member. Part of the composition root, beside member.ts. */
+/** Builds the services that apply placement rules on a member node. Part of the composition root. */
 import { type BlobOwner, placementCalls } from '../../protocol/calls/placement.js';
 import { BlobRules } from '../../protocol/placement/blob-rules.js';
 import { Eviction } from '../../protocol/placement/eviction.js';
@@ -17,10 +17,10 @@ import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { Network } from '../peers/network.js';
 import type { JoinedDeps } from './member-peers.js';
 
-const ASK_OWNERS_MS = 10_000;
+const OWNERS_QUERY_TIMEOUT_MS = 10_000;
 
-/** The services that are built later. They must not be called during construction. */
-interface Later {
+/** Accessors for services that are built after the placement services. Must not be called during construction. */
+interface LateBoundServices {
   blobReplicator(): BlobReplicator;
   repositoryStore(): string | undefined;
   logPartners(): number;
@@ -28,7 +28,11 @@ interface Later {
 
 export type MemberPlacement = ReturnType<typeof createPlacement>;
 
-export function createPlacement(deps: JoinedDeps & Pick<SeparateLogsDeps, 'leases'>, network: Network, later: Later) {
+export function createPlacement(
+  deps: JoinedDeps & Pick<SeparateLogsDeps, 'leases'>,
+  network: Network,
+  later: LateBoundServices,
+) {
   const { core, ledger, record } = deps;
   const { options, live, store, log, placement: policy } = core;
   const { clock, logger } = core.runtime;
@@ -39,7 +43,7 @@ export function createPlacement(deps: JoinedDeps & Pick<SeparateLogsDeps, 'lease
   const blobRules = new BlobRules({
     policy,
     store,
-    askOwners: (blobs) => askOwners(network, blobs),
+    askOwners: (blobs) => queryBlobOwners(network, blobs),
     producersOf: (blob) => deps.domain.jobs.across.producersOf(blob),
   });
   const eviction = createEviction(deps, blobRules);
@@ -74,12 +78,12 @@ export function createPlacement(deps: JoinedDeps & Pick<SeparateLogsDeps, 'lease
   return { policy, blobRules, exchange, separate, outsideCopies, beforeNetwork, afterNetwork };
 }
 
-async function askOwners({ host, members }: Network, blobs: string[]): Promise<BlobOwner[][]> {
+async function queryBlobOwners({ host, members }: Network, blobs: string[]): Promise<BlobOwner[][]> {
   const ask = (signal: AbortSignal) => call(host, members.coordinator, placementCalls.owners, { blobs }, signal);
   try {
-    return (await within(host.clock, ASK_OWNERS_MS, undefined, ask)).owners;
+    return (await within(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
   } catch (error) {
-    // An older coordinator will never answer, and a drain must not wait for it.
+    // An older coordinator does not support this call, so return no owners rather than block a drain.
     if (isDomainError(error, 'host/not-supported')) return [];
     throw error;
   }
@@ -91,7 +95,9 @@ function createEviction({ core, domain }: JoinedDeps, blobRules: BlobRules): Evi
   const node = {
     whyBusy: (account: string) => {
       if (guests.current(account) !== undefined) return 'this node still serves the account';
-      return jobs.running().some((job) => job.account === account) ? 'a job of the account still runs here' : undefined;
+      return jobs.running().some((job) => job.account === account)
+        ? 'a job of the account is still running on this node'
+        : undefined;
     },
     isNeeded: (blob: string) => judges.isNeeded(blob),
     release: (some: readonly string[]) => judges.release(some),

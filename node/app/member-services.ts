@@ -1,6 +1,6 @@
 /**
- * The parts that a node has more of in a network, each built once and wired to the others, and the order in which they start.
- * Part of the composition root, beside member.ts, which answers with them.
+ * Builds the services that only a member node has, and defines their start order. member.ts implements the network
+ * client on top of them.
  */
 
 import type { Command, ErasureNews } from '../../protocol/calls/register.js';
@@ -44,12 +44,17 @@ import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './mem
 import { createPlacement, type MemberPlacement } from './member-placement.js';
 import { createSharedReads, type SharedReads } from './member-sharing.js';
 
-/** A push of blobs may be a terabyte; what counts is that bytes flow, which the lane itself watches. */
-const BLOB_PUSH_MS = 24 * 3600 * 1000;
+/**
+ * Timeout of one blob push. It is long because a push may be a terabyte; the transfer channel detects stalls itself.
+ */
+const BLOB_PUSH_TIMEOUT_MS = 24 * 3600 * 1000;
 const LOG_PARTNERS_MIN = 2;
-/** With two, the users of a node that dies are shared out, and one of them may be down as well. */
-const LOG_SIBLINGS = 2;
-const COPYING_OPTIONS = [
+/**
+ * Number of log partners in this node's own institution. With two, a dead node's users can be spread out, and one
+ * partner may be down as well.
+ */
+const SAME_INSTITUTION_PARTNERS = 2;
+const REPLICATION_OPTIONS = [
   'replication.copies',
   'replication.maySendTo',
   'replication.hours',
@@ -78,7 +83,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly placement: MemberPlacement;
   readonly erasures: ErasureClient | undefined;
   private readonly writtenUntil: WrittenUntil;
-  /** As the coordinator named it last. */
+  /** The repository's PeerId and store id, from the last registration with the coordinator. */
   private repository: { peer: string; storeId: string } | undefined;
   private readonly institutions: ReturnType<typeof createInstitutionParts>;
   private readonly sharedReads: SharedReads;
@@ -88,7 +93,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly atWork: AtWork;
   readonly waiting: Waiting;
   readonly waitingIds: WaitingIds;
-  private readonly elsewhere: Elsewhere;
+  private readonly remoteJobs: Elsewhere;
   private readonly lifecycle: Lifecycle;
 
   constructor(
@@ -128,7 +133,7 @@ export class JoinedParts implements NetworkListener, Part {
         maySendTo: options['replication.maySendTo'],
         peerId: core.key.peerId,
         partners: logPartners(options['replication.copies']),
-        siblings: options['storage.sharedFolder'] === null ? 0 : LOG_SIBLINGS,
+        siblings: options['storage.sharedFolder'] === null ? 0 : SAME_INSTITUTION_PARTNERS,
         paused: options['replication.paused'],
       })),
     );
@@ -142,11 +147,11 @@ export class JoinedParts implements NetworkListener, Part {
         maxBytesPerSecond: options['replication.maxBytesPerSecond'],
         repairBytesPerSecond: options['replication.repairBytesPerSecond'],
         busyBytesPerSecond: options['replication.busyBytesPerSecond'],
-        pushDeadlineMs: BLOB_PUSH_MS,
+        pushDeadlineMs: BLOB_PUSH_TIMEOUT_MS,
         paused: options['replication.paused'],
       })),
     );
-    live.onChange(COPYING_OPTIONS, () => {
+    live.onChange(REPLICATION_OPTIONS, () => {
       this.blobReplicator.optionsChanged();
       this.logReplicator.assign();
       separate.reviewAll();
@@ -202,7 +207,7 @@ export class JoinedParts implements NetworkListener, Part {
       waiting: this.waiting,
       waitingIds: this.waitingIds,
       reporter: () => this.fit.reporter,
-      elsewhere: { look: () => this.elsewhere.look() },
+      elsewhere: { look: () => this.remoteJobs.look() },
     });
     this.prefetch = createPrefetch(core, this);
     this.homes = new Homes({
@@ -216,7 +221,7 @@ export class JoinedParts implements NetworkListener, Part {
       holders: network.peers,
       followers: [this.prefetch, this.adoption],
       fetchRightsOf: this.institutions.fetchRightsOf,
-      // Nothing goes to log partners in a pause; a new home is given the tail directly.
+      // While replication is paused, skip the flush: the new home receives the unreplicated entries directly.
       flushLog: async (signal) => (this.isPaused() ? undefined : this.logReplicator.flushed(signal)),
       clock,
       logger,
@@ -271,7 +276,7 @@ export class JoinedParts implements NetworkListener, Part {
       homeOf: (account) => this.homeOf(account),
       isHome: (account) => core.accounts.isHome(account),
     });
-    this.elsewhere = new Elsewhere({
+    this.remoteJobs = new Elsewhere({
       jobs: jobs.across,
       ask: (peer, asked, signal) => this.jobCalls.ask(peer, asked, signal),
       peers,
@@ -314,20 +319,20 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('sharing calls', this.sharedReads.calls);
       this.lifecycle.add('checks of copies', this.sharedReads.copies);
       this.lifecycle.add('absence', this.absence);
-      this.lifecycle.add('calls on detours', this.detour.calls);
+      this.lifecycle.add('fallback routing calls', this.detour.calls);
       if (this.erasures) this.lifecycle.add('erasures', this.erasures);
       for (const part of this.placement.beforeNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
-      this.lifecycle.add('jobs elsewhere', this.elsewhere);
+      this.lifecycle.add('remote jobs', this.remoteJobs);
       const lending = createLending({
-        ...{ ...this.deps, network, elsewhere: this.elsewhere },
+        ...{ ...this.deps, network, elsewhere: this.remoteJobs },
         homeOf: (account) => this.homeOf(account),
         bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
       });
       for (const [name, part] of lending) this.lifecycle.add(name, part);
       for (const [name, part] of this.bundles.parts) this.lifecycle.add(name, part);
-      this.lifecycle.add('watch over holders', this.holders);
+      this.lifecycle.add('holder monitor', this.holders);
       for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
       const orphaned = createOrphanedEntries(this.deps, this, (account) => this.homeOf(account));
@@ -337,7 +342,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add("follower of institutions' logs", this.institutions.follower);
       this.lifecycle.add('prefetch', this.prefetch);
       this.lifecycle.add('inventories', this.inventories);
-      this.lifecycle.add('report of the log', this.writtenUntil);
+      this.lifecycle.add('log watermark', this.writtenUntil);
       this.lifecycle.add(
         'restored holders',
         new RestoredHolders({ holders: network.peers, ledger: this.deps.ledger, log }),
@@ -367,6 +372,7 @@ export class JoinedParts implements NetworkListener, Part {
     return this.lifecycle.stop();
   }
 
+  /** Flushes data that exists only on this node to peers. With `onlyChanges`, waits only for log entries. */
   bring({
     onlyChanges = false,
     ...options
@@ -388,6 +394,7 @@ export class JoinedParts implements NetworkListener, Part {
     return this.blobReplicator.isPaused();
   }
 
+  /** Pauses or resumes the replication of both blobs and logs. */
   setPaused(paused: boolean): void {
     this.blobReplicator.setPaused(paused);
     this.logReplicator.setPaused(paused);
@@ -424,9 +431,9 @@ export class JoinedParts implements NetworkListener, Part {
     return this.assignments.carryOut(command);
   }
 
-  /** Registered, again or for the first time. */
+  /** Synchronises with the coordinator after every successful registration, including the first. */
   async onWelcome({ term, repository, repositoryStore, erasures }: Welcome): Promise<void> {
-    // Restored, it has less than it confirmed.
+    // A repository that was restored from a backup may have lost data that it confirmed.
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
     this.placement.exchange.resend(repository);
@@ -437,15 +444,21 @@ export class JoinedParts implements NetworkListener, Part {
     this.deps.domain.jobs.across.backInNetwork();
   }
 
-  /** By the directory's word; while it is away, by what this node was told or the members say. */
+  /**
+   * Returns the account's home node from the directory. While the coordinator is down, uses the last known move or
+   * queries the members.
+   */
   private async homeOf(account: string): Promise<string | undefined> {
-    const told = this.deps.core.leases.movedTo(account)?.home;
-    if (!this.network.registration.registered) return told ?? this.detour.guide.homeOf(account);
-    return (await this.network.directory.byId(account))?.home ?? told;
+    const lastKnownHome = this.deps.core.leases.movedTo(account)?.home;
+    if (!this.network.registration.registered) return lastKnownHome ?? this.detour.guide.homeOf(account);
+    return (await this.network.directory.byId(account))?.home ?? lastKnownHome;
   }
 }
 
-/** As many as copies are wanted: the repository may be away, and nothing is safe before its log is. */
+/**
+ * Returns the number of log partners: at least `copies`, because the repository may be down and data is safe only once
+ * its log is.
+ */
 export function logPartners(copies: number): number {
   return Math.max(LOG_PARTNERS_MIN, copies);
 }

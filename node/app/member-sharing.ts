@@ -1,4 +1,7 @@
-/** Builds what reads accounts of other nodes (network/sharing/). Part of the composition root. */
+/**
+ * Builds the services that read shared items from accounts on other nodes (network/sharing/). Part of the composition
+ * root.
+ */
 import type { Whom } from '../../protocol/calls/detour.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { search } from '../network/failover/search.js';
@@ -22,16 +25,17 @@ export function createSharedReads(
   const base = { self: core.key.peerId, coordinator, registration, directory, holders, courier, clock, logger };
   const calls = new SharingCalls({ host, coordinator, accountLog: core.log, clock, log: logger });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
-  const whereabouts = detours.ask.bind(detours);
-  const askMembers = (whom: Whom, signal = new AbortController().signal) =>
-    search({ ...base, ask: whereabouts, hints: detours.hints.bind(detours) }, whom, signal);
+  const queryLocation = detours.ask.bind(detours);
+  const searchMembers = (query: Whom, signal = new AbortController().signal) =>
+    search({ ...base, ask: queryLocation, hints: detours.hints.bind(detours) }, query, signal);
   const copies = new CopyCheck({
     ...base,
     log: core.log,
-    search: askMembers,
-    whereabouts,
+    search: searchMembers,
+    whereabouts: queryLocation,
     followersOf: (home, account) => {
-      // A follower receives nothing of an account that it may not hold, and other institutions know nothing of a local-only one.
+      // Followers receive no entries of accounts that they may not hold, and other institutions never see a local-only
+      // account.
       const announced = followersOf(home) ?? (placement.isLocalOnly(account) ? [] : undefined);
       return announced?.filter((peer) => placement.mayPlace(account, peer));
     },
@@ -43,7 +47,7 @@ export function createSharedReads(
     placement,
     directory: new OwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
     check: (id) => (isInstitutionLog(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
-    named: async (login) => (await askMembers({ login })).words[0]?.lease.account,
+    named: async (login) => (await searchMembers({ login })).words[0]?.lease.account,
   });
   return { calls, copies, otherHomes };
 }

@@ -1,6 +1,6 @@
 /**
- * A node's neighbours (neighbours.ts) once it belongs to a network: each question is answered with the parts of
- * member-services.ts. Part of the composition root (node.ts); built at start, or when a running node joins.
+ * The network client of a member node. Implements `Neighbours` with the services of member-services.ts. Built by
+ * node.ts at startup, or when a running node joins.
  */
 
 import type { Need } from '../../protocol/account/needs.js';
@@ -39,10 +39,10 @@ import type { JoinedDetours } from './member-failover.js';
 import { createNetwork, type JoinedDeps } from './member-peers.js';
 import { JoinedParts } from './member-services.js';
 
-/** Somebody waits for the prompt, or a supervisor for the process. */
-const BRING_AWAY_MS = 10_000;
-/** And then their users: nobody serves them while the last changes leave. */
-const LAST_CHANGES_MS = 3000;
+/** Time limit for flushing data to peers at shutdown. Short, because an operator or a supervisor is waiting. */
+const FLUSH_TIMEOUT_MS = 10_000;
+/** Time limit for the final flush of log entries, during which no node serves this node's users. */
+const FINAL_FLUSH_TIMEOUT_MS = 3000;
 
 export class Joined implements NetworkNeighbours, Part {
   readonly network: Network;
@@ -69,53 +69,53 @@ export class Joined implements NetworkNeighbours, Part {
 
   private constructor(
     private readonly deps: JoinedDeps,
-    private readonly parts: JoinedParts,
+    private readonly services: JoinedParts,
   ) {
-    this.network = parts.network;
-    this.homes = parts.homes;
-    this.homecoming = parts.homecoming;
-    this.detour = parts.detour;
-    this.logReplicator = parts.logReplicator;
-    this.blobReplicator = parts.blobReplicator;
-    this.holders = parts.holders;
-    this.leaving = parts.leaving;
-    this.absence = parts.absence;
-    this.jobCalls = parts.jobCalls;
-    this.accountCalls = parts.accountCalls;
-    this.userHomes = parts.administration.userHomes;
-    this.libraryLinks = new LibraryLinks({ directory: parts.network.directory, clock: deps.core.runtime.clock });
-    this.otherHomes = parts.otherHomes;
+    this.network = services.network;
+    this.homes = services.homes;
+    this.homecoming = services.homecoming;
+    this.detour = services.detour;
+    this.logReplicator = services.logReplicator;
+    this.blobReplicator = services.blobReplicator;
+    this.holders = services.holders;
+    this.leaving = services.leaving;
+    this.absence = services.absence;
+    this.jobCalls = services.jobCalls;
+    this.accountCalls = services.accountCalls;
+    this.userHomes = services.administration.userHomes;
+    this.libraryLinks = new LibraryLinks({ directory: services.network.directory, clock: deps.core.runtime.clock });
+    this.otherHomes = services.otherHomes;
   }
 
   start(): Promise<void> {
-    return this.parts.start();
+    return this.services.start();
   }
 
   /**
-   * What only this node has, before it stops. First while it still serves, because files take their time; then, when
-   * nothing writes any more, the changes that came in the meantime.
+   * Flushes data that exists only on this node to peers before a stop. Called with `all` while the node still serves,
+   * because files take time, and with `last changes` once all writers have stopped.
    */
   async bringAway(what: 'all' | 'last changes'): Promise<void> {
     const isAll = what === 'all';
-    // Going away for a while it had its time, or is broken off.
+    // `galaxy-node away` has either flushed the data already or is being aborted.
     if (isAll && this.absence.isGoing) return this.absence.stop();
-    await this.parts.bring({ waitMs: isAll ? BRING_AWAY_MS : LAST_CHANGES_MS, onlyChanges: !isAll });
+    await this.services.bring({ waitMs: isAll ? FLUSH_TIMEOUT_MS : FINAL_FLUSH_TIMEOUT_MS, onlyChanges: !isAll });
   }
 
   stop(): Promise<void> {
-    return this.parts.stop();
+    return this.services.stop();
   }
 
   get erasures(): ErasureAuthority | undefined {
-    return this.parts.erasures;
+    return this.services.erasures;
   }
 
   get waitingIds(): WaitingIds {
-    return this.parts.waitingIds;
+    return this.services.waitingIds;
   }
 
   get bundles(): Bundles {
-    return this.parts.bundles.commands;
+    return this.services.bundles.commands;
   }
 
   get served(): HomeGate {
@@ -123,11 +123,11 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   get outsideCopies(): OutsideCopies {
-    return this.parts.placement.outsideCopies;
+    return this.services.placement.outsideCopies;
   }
 
   get takesDetours(): boolean {
-    return this.parts.takesDetours;
+    return this.services.takesDetours;
   }
 
   get directory(): Directory {
@@ -135,11 +135,11 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   isPaused(): boolean {
-    return this.parts.isPaused();
+    return this.services.isPaused();
   }
 
   asks(account: string, isWork: boolean): () => void {
-    const end = this.parts.atWork.begin(account);
+    const end = this.services.atWork.begin(account);
     return () => {
       end();
       this.homecoming.asked(account, isWork);
@@ -147,7 +147,7 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
-    return this.parts.fit.calls.nodesWith(needs, signal);
+    return this.services.fit.calls.nodesWith(needs, signal);
   }
 
   async namesOfNodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
@@ -155,7 +155,7 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   seekTools(account: string, needs: readonly Need[]): Promise<void> {
-    return this.parts.fit.moves.seek(account, needs);
+    return this.services.fit.moves.seek(account, needs);
   }
 
   async prefer(account: string, node?: string): Promise<Preference> {
@@ -169,7 +169,7 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   setPaused(paused: boolean): void {
-    this.parts.setPaused(paused);
+    this.services.setPaused(paused);
   }
 
   admits(peer: string): boolean {
@@ -202,11 +202,11 @@ export class Joined implements NetworkNeighbours, Part {
 
   async whenRegistered(signal: AbortSignal): Promise<Reachability | undefined> {
     await this.network.registration.whenRegistered(signal);
-    // At the join itself this node did not answer for the network yet; now the coordinator has tried for good.
+    // The public URL check during the join ran before this node served the network, so wait for the final check.
     return this.network.whenReachable(signal);
   }
 
-  /** What the network's door knows, for the node's page. */
+  /** Returns a snapshot of the libp2p adapter's state, for the node's status page. */
   facts(): NetworkFacts {
     const { network } = this;
     return {
@@ -229,11 +229,11 @@ export class Joined implements NetworkNeighbours, Part {
       repair: {
         ...this.blobReplicator.repairCount(),
         missing: this.holders.missing(),
-        comparedAgoMs: this.parts.inventories.endedAgoMs(),
+        comparedAgoMs: this.services.inventories.endedAgoMs(),
       },
       livenessOf: (peer) => network.peers.liveness(peer),
       waitingFor: (account) =>
-        this.parts.waiting
+        this.services.waiting
           .of(account)
           .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeWaiting(waiting) })),
     };

@@ -1,4 +1,4 @@
-/** Tells the monitor where the node's readiness and metrics come from. The root (node.ts) calls it before the parts start. */
+/** Registers the node's readiness and metrics sources with the monitor. Called by node.ts before the services start. */
 import { declareBackups } from '../../protocol/ops/monitor/backups.js';
 import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';

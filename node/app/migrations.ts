@@ -34,23 +34,31 @@ function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>):
   };
 }
 
-/** The older program knows neither runs that outlive it nor lent slots: it would start a job that still runs. */
+/**
+ * Blocks a downgrade while jobs are unfinished. The older version knows neither jobs that outlive the node process nor
+ * lending, so it would restart jobs that are still running.
+ */
 async function unfinishedJobs(store: Store): Promise<string[]> {
   let jobs = 0;
   for await (const _ of store.iterate(JOB_NAMESPACES.queue)) jobs += 1;
   if (jobs === 0) return [];
-  return [`it has ${counted(jobs, 'unfinished job')} (start the node, let its jobs end or cancel them, and stop it)`];
+  return [
+    `it has ${counted(jobs, 'unfinished job')} (start the node, let its jobs finish or cancel them, and stop it)`,
+  ];
 }
 
-/** The older program would leave it half done. */
+/** Blocks a downgrade while a bulk change is unfinished, because the older version would not complete it. */
 async function unfinishedChanges(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(NODE_NAMESPACE.changes, { limit: 1 })) {
-    return ['a change of many items was cut short (start the node, give it a minute to finish that, and stop it)'];
+    return ['a bulk change was interrupted (start the node, give it a minute to finish the change, and stop it)'];
   }
   return [];
 }
 
-/** Version 0.2.0 would run such a job with whatever it has under the key, or with an empty path. */
+/**
+ * Blocks a downgrade while queued jobs use reference data. Version 0.2.0 would run them with any local data under the
+ * same key, or with an empty path.
+ */
 async function jobsWithReferences(store: Store): Promise<string[]> {
   let jobs = 0;
   for await (const [, bytes] of store.iterate(JOB_NAMESPACES.queue)) {
@@ -61,14 +69,14 @@ async function jobsWithReferences(store: Store): Promise<string[]> {
   }
   if (jobs === 0) return [];
   return [
-    `it has ${counted(jobs, 'unfinished job')} whose reference data the older version would not check (start the node, let them end or cancel them, and stop it)`,
+    `it has ${counted(jobs, 'unfinished job')} whose reference data the older version would not check (start the node, let the jobs finish or cancel them, and stop it)`,
   ];
 }
 
 async function forkedInvocations(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(LOG_NAMESPACE.listed, below(`${FORKED}/invocation`))) {
     return [
-      'a workflow run went on at another home with steps that depend on data, and 0.2.0 would not find their jobs',
+      'a workflow run with data-dependent steps was resumed on another home node, and 0.2.0 would not find the jobs of those steps',
     ];
   }
   return [];
@@ -93,11 +101,11 @@ const checkInstitutionLogs: Step = {
 };
 
 const exportRights: Step = {
-  doing: 'writing out roles, groups and quotas',
+  doing: 'exporting roles, groups and quotas',
   async run({ store, folder }) {
     const { peerId } = DataFolder.open(folder.path, 'node').info;
     const name = (await readNetworkRecord(store))?.name;
-    // A node that has not started since it joined still has its rights in the standalone log.
+    // A node that has not started since it joined still has its roles, groups and quotas in the standalone log.
     await exportRows(store, [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)], peerId);
   },
 };
@@ -106,11 +114,11 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 2,
     versionBefore: '0.1.0',
-    forward: [indexAccounts, ledgerStep('indexing who holds which copies', (table) => table.start())],
+    forward: [indexAccounts, ledgerStep('indexing the replication ledger', (table) => table.start())],
     back: [
       writeOutSmallBlobs,
       dropAccountIndexes,
-      ledgerStep('writing out who holds which copies', (table) => table.giveBack()),
+      ledgerStep('converting the replication ledger to the older format', (table) => table.giveBack()),
     ],
     filesAway: async (folder) =>
       (await sharedPlaces(folder.path)).map(

@@ -36,8 +36,8 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
         logger,
         paused: () => neighbours.now.isPaused(),
         placement: core.placement,
-        foreignAtRisk: (...asked) => neighbours.now.logReplicator.foreignAtRisk(...asked),
-        isForeignSafe: (...asked) => neighbours.now.logReplicator.isForeignSafe(...asked),
+        foreignAtRisk: (...args) => neighbours.now.logReplicator.foreignAtRisk(...args),
+        isForeignSafe: (...args) => neighbours.now.logReplicator.isForeignSafe(...args),
         uploadsLeft,
       },
       live.follow(() => ({ copies: options['replication.copies'] })),
@@ -77,7 +77,7 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'last
   );
 }
 
-/** Everything below the adapters. */
+/** The services of a node that its HTTP, libp2p and control adapters are built on. */
 export interface NodeServices {
   core: NodeCore;
   domain: Domain;
@@ -109,9 +109,9 @@ export async function startMember(
   ids.setNodeNumber(record.nodeNumber);
   identity.name = record.name;
   await core.institutions.join();
-  // Loaded by members only: a node that stands alone starts sooner and smaller without libp2p.
+  // Imported lazily, so that a standalone node starts faster and uses less memory without libp2p.
   const { Joined } = await import('./member.js');
-  const joined = await Joined.create({
+  const member = await Joined.create({
     core,
     domain,
     record,
@@ -128,13 +128,13 @@ export async function startMember(
       else await acceptTunnel(api.httpServer, stream, { clock });
     },
   });
-  neighbours.use(joined);
-  services.secondHolder.use(joined.logReplicator);
-  membership.members = joined.network.members;
-  joined.network.registration.onChange(() => drain.wake());
+  neighbours.use(member);
+  services.secondHolder.use(member.logReplicator);
+  membership.members = member.network.members;
+  member.network.registration.onChange(() => drain.wake());
   // A resumed drain must close its gate before peers can connect.
   await drain.start();
-  await joined.start();
+  await member.start();
 }
 
 function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, drain }: NodeServices) {

@@ -36,7 +36,7 @@ import { usageOf } from './usage.js';
 export interface DomainDeps {
   core: NodeCore;
   ledger: Ledger;
-  /** Where browsers reach this Galaxy. */
+  /** Returns the URL at which browsers reach this Galaxy. */
   siteUrl: () => string;
   /** Whether the deletion of blobs is paused. */
   isDeletionPaused: () => boolean;
@@ -44,7 +44,7 @@ export interface DomainDeps {
 
 export type Domain = Awaited<ReturnType<typeof createDomain>>;
 
-/** Everything that runs is added to the core's lifecycle, in the order in which it starts. */
+/** Builds the node's domain services, and adds them to the core's lifecycle in start order. */
 export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: DomainDeps) {
   const { ids, log, blobs, accounts, lifecycle, neighbours } = core;
   const { clock, logger } = core.runtime;
@@ -116,7 +116,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   };
 }
 
-/** The services behind the web site: entry tickets, visualization plugins and tours. */
+/** Builds the web site's services: sign-in tickets, visualisation plugins and tours. */
 async function createSiteServices(core: NodeCore) {
   const { options, live, lifecycle, key, store, membership } = core;
   const { clock, logger } = core.runtime;

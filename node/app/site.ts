@@ -6,7 +6,7 @@ import type { OnRequest } from '../api/http/requests-under-way.js';
 import type { Current, NetworkAccounts, NetworkRouting } from '../network/neighbours.js';
 import type { NodeOptions } from '../options.js';
 
-interface SiteDeps {
+interface HttpServerStateDeps {
   neighbours: Current<NetworkAccounts & NetworkRouting>;
   clock: Clock;
 }
@@ -14,20 +14,20 @@ interface SiteDeps {
 export class Site {
   /** `opening.ended` resolves when the node starts to serve requests. */
   readonly opening = waited();
-  /** Empty until the server listens. */
+  /** The URL that the HTTP server listens on. Empty until the server has started. */
   listenUrl = '';
   /** When the last request of a browser page ended, on the monotonic clock. */
   lastPolledAt: number | undefined;
 
   constructor(
-    private readonly deps: SiteDeps,
+    private readonly deps: HttpServerStateDeps,
     private readonly options: Pick<NodeOptions, 'publicUrl' | 'listen'>,
   ) {}
 
-  /** The address of this node. */
+  /** Returns this node's own URL. */
   readonly nodeUrl = (): string => this.options.publicUrl ?? this.listenUrl;
 
-  /** The address for links that users receive: the network's, if there is one. */
+  /** Returns the base URL for links sent to users: the network's address on a member, otherwise this node's. */
   readonly siteUrl = (): string =>
     this.deps.neighbours.now.networkUrl ??
     this.options.publicUrl ??

@@ -48,9 +48,9 @@ export function createReports(
     secondHolder,
     status,
   });
-  const here = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
+  const localData = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
   const canStop = canStopCommand({
-    ...here,
+    ...localData,
     absence: () => neighbours.now.absence,
     leaving: () => neighbours.now.leaving,
     drainState: () => drain.state,
@@ -58,7 +58,7 @@ export function createReports(
   const overview = new Overview({
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
-    onlyHere: () => leftText(leftHere(here)),
+    onlyHere: () => leftText(leftHere(localData)),
     facts: () => ({
       unready: monitor.readiness().reasons.map(({ code }) => code),
       roomBytes: blobs.room(),
@@ -95,8 +95,8 @@ export interface NodeDescription {
   addresses: string[];
   network: string | undefined;
   toolProblems: number;
-  /** Present when jobs are not isolated. */
+  /** A warning for the operator, present when jobs run without isolation. */
   isolationWarning?: string | undefined;
-  /** With `metrics.listen`. */
+  /** The URL of the metrics endpoint, if `metrics.listen` is set. */
   metricsUrl?: string | undefined;
 }

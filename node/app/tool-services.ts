@@ -73,7 +73,8 @@ export async function createToolServices(core: NodeCore) {
     return outcomes;
   };
   const createEnvironments = async (toolIds: readonly string[], signal: AbortSignal) => {
-    // Packages run scripts when they are installed, and `tools.sheds` is the operator's consent that the API installs code.
+    // Conda packages run install scripts, so require `tools.sheds`: the operator's consent to install code through the
+    // API.
     const tools = toolIds
       .flatMap((id) => toolbox.tool(id) ?? [])
       .filter((tool) => tool.repository || options['tools.sheds'].length > 0);

@@ -1,4 +1,6 @@
-/** The usage tables of a node: what was submitted and made here, under the network's key once it has joined. */
+/**
+ * Builds a node's usage tables, which cover the jobs and data created on it. A member uses the network's key for them.
+ */
 import { KEY_PURPOSE } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
 import type { NodeCore } from './core.js';
@@ -20,7 +22,7 @@ export function usageOf({
   return new Usage(
     {
       ...{ folder, clock: runtime.clock, random: runtime.random, logger: runtime.logger, self: key.peerId },
-      // How far the log was read is no news for the network.
+      // The log read position is never sent to peers, so saving it must not advance the lineage.
       store: { ...lineage.uncounted, iterate: store.iterate },
       log: () => log,
       key: () => keyRing.keyFor(KEY_PURPOSE),

@@ -1,6 +1,6 @@
 /**
- * Checks whether the network's address answers, before a browser that has signed in is sent through it. After a standby has
- * taken over, that name may point at the lost machine until somebody changes it.
+ * Checks that the network's address responds before a signed-in browser is redirected through it. After a standby
+ * takeover, the DNS name may point to the lost machine until an operator updates it.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -8,9 +8,9 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { NetworkFacts } from './network-facts.js';
 
-const CHECK_MS = 2000;
-/** A failure is remembered, so that sign-ins do not each wait for a silent machine. */
-const FAILURE_KEPT_MS = 30_000;
+const CHECK_TIMEOUT_MS = 2000;
+/** How long a failed check is cached, so that each sign-in does not wait for the timeout again. */
+const FAILURE_CACHE_MS = 30_000;
 
 export interface AddressCheckDeps {
   facts(): Pick<NetworkFacts, 'url' | 'coordinatorSites'> | undefined;
@@ -19,7 +19,10 @@ export interface AddressCheckDeps {
   logger: Logger;
 }
 
-/** The returned function tells whether the address is down. A network that never had a standby is not checked. */
+/**
+ * Returns a function that reports whether the network's address is down. A network that never had a standby is not
+ * checked.
+ */
 export function createAddressCheck({ facts, fetch, clock, logger }: AddressCheckDeps): () => Promise<boolean> {
   let failure: { url: string; untilMs: number } | undefined;
   return async () => {
@@ -28,16 +31,16 @@ export function createAddressCheck({ facts, fetch, clock, logger }: AddressCheck
     const { url } = network;
     if (failure?.url === url && clock.monotonic() < failure.untilMs) return true;
     try {
-      const { status } = await within(clock, CHECK_MS, undefined, (signal) =>
+      const { status } = await within(clock, CHECK_TIMEOUT_MS, undefined, (signal) =>
         fetch(`${url}/readyz`, { method: 'HEAD', redirect: 'manual', signal }),
       );
-      if (status >= 500) throw new Error(`it answered with status ${status}`);
+      if (status >= 500) throw new Error(`the server responded with HTTP status ${status}`);
       return false;
     } catch (error) {
-      failure = { url, untilMs: clock.monotonic() + FAILURE_KEPT_MS };
+      failure = { url, untilMs: clock.monotonic() + FAILURE_CACHE_MS };
       logger.warn(
         { url, reason: describeError(error) },
-        "the network's address does not answer; check where its name points",
+        "the network's address is not responding; check its DNS record",
       );
       return true;
     }

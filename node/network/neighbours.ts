@@ -1,7 +1,8 @@
 /**
- * Everything that a node asks of other nodes, as one small interface per subject. `alone` implements them for a standalone
- * node, and app/member.ts for a member. A node can join while it runs, so a consumer takes a `Current` of the interface
- * that it needs and reads `now` at each call.
+ * This folder implements a node's membership of a network: home nodes, replication, failover and drains.
+ * This file defines the network client, through which a node makes all requests to other nodes, as one small interface
+ * per subject. It also has the standalone implementation; the member's is in app/member.ts. A node can join while it
+ * runs, so consumers take a `Current` of the interface they need and read `now` at each call.
  */
 
 import type { Need } from '../../protocol/account/needs.js';
@@ -41,52 +42,53 @@ import type { LogReplicator } from './replication/log-replicator.js';
 const nodeErrors = defineErrors('node', {
   alone: {
     kind: 'unavailable',
-    say: 'The data {blob} is not on this node, and it belongs to no network.',
+    say: 'The file {blob} is missing from this node, and the node is not in a network from which to fetch it.',
     mend: 'Restore the data folder from a backup.',
   },
 });
 
-/** Nodes are named by their PeerId. */
+/** An account's preferred home node and the available choices, identified by PeerId. */
 export interface Preference {
-  /** Null where there is no network. */
+  /** The PeerId of the preferred home node. Null on a standalone node. */
   preferred: string | null;
-  /** Those that can be chosen. */
+  /** The nodes that the user can choose as the preferred home. */
   nodes: { id: string; name: string }[];
 }
 
-/** What metrics show of a member, besides its `NetworkFacts`. */
+/** The statistics that a member node exports as metrics, in addition to `NetworkFacts`. */
 export interface NetworkFigures {
   host: HostFigures | undefined;
   sent: SentCount;
-  /** In ms since 1970. */
+  /** When this node's network credential expires, in ms since the Unix epoch. */
   credentialExpiresAt: number | undefined;
 }
 
-/** Fetching, replicating and deleting data that other nodes hold too. */
+/** Operations that fetch, replicate and delete data that other nodes also hold. */
 export interface NetworkData {
   /**
-   * Fetches a blob into this node's store. `from` is a peer that is known to have it. With `size`, small blobs are fetched in
-   * batches. Errors: `node/alone`, `blobs/unavailable`.
+   * Fetches a blob into this node's store. `from` is a peer that is known to have it. With `size`, small blobs are
+   * fetched in batches.
+   * @throws `node/alone`, `blobs/unavailable`
    */
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string, size?: number): Promise<void>;
-  /** Whether another holder says now that it has the blob. */
+  /** Queries the other holders and returns whether any of them has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;
-  /** The exchange of tools and reference data. Absent while the node stands alone. */
+  /** Exchanges tools and reference data with other members. Absent on a standalone node. */
   readonly bundles?: Bundles | undefined;
-  /** Absent while the node stands alone. */
+  /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */
   readonly erasures?: ErasureAuthority | undefined;
   readonly outsideCopies?: Pick<OutsideCopies, 'begin' | 'list'>;
-  /** The replication state of entries that other nodes wrote for accounts at home here. */
+  /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */
   isPaused(): boolean;
   setPaused(paused: boolean): void;
 }
 
-/** Accounts and their home nodes. */
+/** Network operations on accounts and their home nodes. */
 export interface NetworkAccounts {
-  /** Calls to an account's home on behalf of a user who is at this node. */
+  /** Remote calls to an account's home node, on behalf of a user who is connected to this node. */
   readonly accountCalls: PasswordsElsewhere &
     EntranceElsewhere &
     VisitorsElsewhere &
@@ -94,14 +96,17 @@ export interface NetworkAccounts {
     LibrariesElsewhere;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: AtOtherHomes;
-  /** These two are absent while the node stands alone. */
+  /** Administers the institution's users on their home nodes. Absent on a standalone node, like `libraryLinks`. */
   readonly userHomes?: UserHomes;
   readonly libraryLinks?: Pick<LibraryLinks, 'of'>;
-  /** Absent while the node stands alone. */
+  /** Explains that an unknown id may belong to data that only an unreachable node has. Absent on a standalone node. */
   readonly waitingIds?: Pick<WaitingIds, 'explain'>;
   /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
   asks(account: string, isWork: boolean): () => void;
-  /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */
+  /**
+   * Returns the account's preferred home node, after setting it to `node` if given.
+   * @throws `directory/…`
+   */
   prefer(account: string, node?: string): Promise<Preference>;
 }
 
@@ -110,24 +115,25 @@ export interface NetworkJobs {
   readonly jobCalls: HomeLine;
 }
 
-/** The tools and reference data of other nodes. */
+/** Queries about the tools and reference data that other nodes have. */
 export interface NetworkTools {
-  /** The other serving nodes that advertise all of `needs`. Placement rules are not applied. */
+  /** Returns the PeerIds of the other serving nodes that advertise all of `needs`. Placement rules are not applied. */
   nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]>;
-  /** The distinct names of those nodes, for users. */
+  /** Returns the distinct display names of the other serving nodes that advertise all of `needs`. */
   namesOfNodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]>;
   /**
-   * A user asks for tools that this node lacks. If her preferred node has one of them, she returns to it now or as soon as
-   * it is healthy. Error: `homes/moved`, so that the request is repeated there.
+   * Handles a request for tools that this node lacks. If the user's preferred node has one of them, moves the account
+   * there, now or as soon as that node is healthy.
+   * @throws `homes/moved`, so that the request is repeated on that node
    */
   seekTools(account: string, needs: readonly Need[]): Promise<void>;
 }
 
 /** How users' requests reach this node, and which peers may forward them. */
 export interface NetworkRouting {
-  /** How requests get to other nodes; undefined where there are none. */
+  /** Proxies users' requests to other nodes. Undefined on a standalone node. */
   readonly detour: DetourLine | undefined;
-  /** Whether the coordinator is or recently was away, so that the sessions of stand-ins count. */
+  /** Whether the coordinator is or recently was down, in which case sessions issued by temporary homes are accepted. */
   readonly takesDetours: boolean;
   /** Whether the member list has the peer. */
   admits(peer: string): boolean;
@@ -136,36 +142,36 @@ export interface NetworkRouting {
 }
 
 export interface NetworkStatus {
-  /** Where peers reach this node. */
+  /** Returns the addresses at which peers can reach this node. */
   addresses(): string[];
   /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
   isUpgraded(): boolean;
   facts(): NetworkFacts | undefined;
   figures(): NetworkFigures | undefined;
-  /** Blobs that were asked for, and how many of them the DHT found. */
+  /** Number of blobs requested from peers, and how many of them were located through the DHT. */
   readonly fetched: { asked: number; dht: number };
 }
 
 export interface NetworkStartup {
-  /** Resolves when the coordinator was asked for the first time, or found to be away. */
+  /** Resolves when the first attempt to register with the coordinator has succeeded or failed. */
   readonly tried: Promise<void>;
-  /** Resolves when it is known of each account whether it is at home here. */
+  /** Resolves when this node has verified which accounts it is still the home of. */
   whenChecked(): Promise<void>;
-  /** Resolves when others count on this node, with the coordinator's trial of its public URL. */
+  /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
   whenRegistered(signal: AbortSignal): Promise<Reachability | undefined>;
 }
 
 export interface NetworkShutdown {
-  /** How this node hands everything over; undefined where nobody could take it. */
+  /** The steps and planning of a drain. Undefined on a standalone node. */
   readonly leaving: Leaving | undefined;
-  /** How it goes away for a while; undefined where nobody would miss it. */
+  /** Performs the temporary shutdown of `galaxy-node away`. Undefined on a standalone node. */
   readonly absence: Absence | undefined;
   /** Flushes to peers the data that only this node has. */
   bringAway(what: 'all' | 'last changes'): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** The whole set, for the two implementations and the composition root. */
+/** The complete network client. Only its two implementations and the composition root use the whole interface. */
 export interface Neighbours
   extends NetworkData,
     NetworkAccounts,
@@ -176,15 +182,15 @@ export interface Neighbours
     NetworkStartup,
     NetworkShutdown {}
 
-/** The implementation in use, which changes when the node joins a network. */
+/** A reference to the network client in use, which is replaced when the node joins a network. */
 export interface Current<T> {
   readonly now: T;
 }
 
-/** What a network has that is kept, or listened to, by those who ask. */
+/** A member's network client, with the objects that consumers retain or subscribe to. */
 export interface NetworkNeighbours extends Neighbours {
   readonly holders: Holders;
-  /** Which accounts are served here: those at home, and guests. */
+  /** Decides which accounts this node serves, as their home or as their temporary home. */
   readonly served: HomeGate;
   readonly directory: Directory;
 }
@@ -211,7 +217,7 @@ export const alone: Neighbours = {
   takesDetours: false,
   bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
   isHeldElsewhere: async () => false,
-  // Nobody objects.
+  // A standalone node has no peers that could still need the blobs.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
   asks: () => () => {},
@@ -246,7 +252,8 @@ export class CurrentNeighbours {
 
   constructor(deps: { leases: LeaseSource; directory: Directory }) {
     this.homes = new CurrentHomes(deps);
-    // Epoch 0 in a network: made here before joining, and not taken by the network's directory.
+    // On a member, epoch 0 marks an account that was created before joining and that the network's directory has not
+    // accepted.
     this.directory = new CurrentDirectory(deps.directory, (account) => deps.leases.current(account)?.epoch === 0);
   }
 
@@ -258,7 +265,7 @@ export class CurrentNeighbours {
     return this.current === alone;
   }
 
-  /** The node has joined: the one place where everything changes over. */
+  /** Switches all consumers to the member's network client after the node has joined. */
   use(network: NetworkNeighbours): void {
     this.current = network;
     this.holders.use(network.holders);

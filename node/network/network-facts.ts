@@ -1,4 +1,4 @@
-/** What a member node knows about its network, as input for status pages and metrics. */
+/** Types that describe a member node's view of its network, for status pages and metrics. */
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
@@ -13,42 +13,42 @@ export interface NetworkFacts {
   url: string;
   /** Whether this node has a working registration with the coordinator. */
   registered: boolean;
-  /** When the coordinator was last heard, ms since 1970; 0: never since the start. */
+  /** Time of the last message from the coordinator, in ms since the Unix epoch; 0 if none since startup. */
   heardAt: number;
-  /** The institutions of the coordinator's machines, except that of the first one. */
+  /** The institutions that host the coordinator's machines, excluding the original machine. */
   coordinatorSites?: string[] | undefined;
-  /** Why the coordinator refuses this node, while it does. */
+  /** The reason why the coordinator currently rejects this node's registration, if it does. */
   problem: string | undefined;
   /** The coordinator's version; undefined until this process has registered. */
   coordinatorVersion?: string | undefined;
-  /** Whether browsers reach this node's own address, by the coordinator's trial. */
+  /** The result of the coordinator's check that browsers can reach this node's public URL. */
   reachable: { ok: boolean; reason: string } | undefined;
-  /** For `galaxy-node doctor`. */
+  /** Connection details for `galaxy-node doctor`. */
   diagnosis?: Diagnosis;
   holders: readonly Holder[];
-  /** Accounts that were served in place of their home, and are not handed back yet. */
+  /** Number of failed-over accounts that this node served as a temporary home and has not handed back yet. */
   guests?: number;
   statuses: readonly PeerStatus[];
   repair?: RepairStatus;
-  /** As reported by the coordinator, or by the members while the coordinator is down. */
+  /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
-  /** Changes of an account at home here that only another node has, as far as it is known. */
+  /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
   waitingFor?: (account: string) => readonly WaitingElsewhere[];
 }
 
 export interface Diagnosis {
   /** Why the last registration failed; null while the node is registered. */
   failure: string | null;
-  /** How far this machine's clock is ahead of the coordinator's; null before that was heard. */
+  /** How far this machine's clock is ahead of the coordinator's; null until it has been measured. */
   clockAheadMs: number | null;
-  /** Null: the member list has no credential of this node. */
+  /** The validity period of this node's credential. Null if the member list has no credential for this node. */
   credential: { issuedAt: number; expiresAt: number } | null;
-  /** Missing when it is switched off. */
+  /** Counters of the fast transfer channel. Absent if the channel is disabled. */
   fastLane?: LaneCounts | undefined;
 }
 
 export interface RepairStatus extends RepairCount {
-  /** Holders whose copies do not count, because they do not answer. */
+  /** Holders whose copies are not counted because the holder is not responding. */
   missing: MissingHolder[];
   /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */
   comparedAgoMs?: number | null;
@@ -58,6 +58,6 @@ export interface WaitingElsewhere {
   /** The name of the node that holds the changes. */
   name: string;
   changes: number;
-  /** For people: "2 datasets and 1 history". */
+  /** A readable summary of the changes, such as "2 datasets and 1 history". */
   what: string;
 }

@@ -1,4 +1,4 @@
-/** What joining gave this node, kept in its store: everything it needs to find its network again without anybody's help. */
+/** The record that a node stores when it joins a network. It has everything that the node needs to reconnect. */
 
 import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
@@ -9,8 +9,8 @@ import { locationSchema } from '../../protocol/trust/credential.js';
 const recordErrors = defineErrors('network', {
   'damaged-record': {
     kind: 'corrupt',
-    say: 'What this node knows of its network cannot be read from its store: {reason}.',
-    mend: 'Nothing was changed. Restore the data folder from a backup, or start with an empty one and join anew.',
+    say: "Cannot read the network membership record from this node's store: {reason}.",
+    mend: 'Nothing was changed. Restore the data folder from a backup, or start with an empty one and join again.',
   },
 });
 
@@ -19,15 +19,15 @@ const KEY = 'record';
 
 export const networkRecord = z.object({
   network: z.string(),
-  /** PeerId. */
+  /** The coordinator's PeerId. */
   coordinator: z.string(),
-  /** Where members reach the coordinator. */
+  /** The addresses at which members reach the coordinator. */
   addresses: z.array(z.string()).max(32),
-  /** Where the coordinator meets strangers. Absent: joined by an older version. */
+  /** The coordinator's addresses for peers that are not members. Absent if an older version joined the network. */
   lobby: z.array(z.string()).max(32).optional(),
   /** The network's address for users. */
   networkUrl: z.string(),
-  /** Seals API keys, hex. */
+  /** The network's shared key for encrypting API keys, in hex. */
   networkKey: z.string().regex(/^[0-9a-f]{64}$/),
   credential: z.string(),
   nodeNumber: z.number().int().nonnegative(),
@@ -37,7 +37,10 @@ export const networkRecord = z.object({
 });
 export type NetworkRecord = z.output<typeof networkRecord>;
 
-/** Undefined: this node belongs to no network. Errors: `network/damaged-record`. */
+/**
+ * Reads the stored network record, or returns undefined on a standalone node.
+ * @throws `network/damaged-record`
+ */
 export async function readNetworkRecord(store: Pick<Store, 'get'>): Promise<NetworkRecord | undefined> {
   const bytes = await store.get(NS, KEY);
   if (bytes === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * How a node ends: on SIGINT, on SIGTERM, on the `stop` command, or after a drain. An unfinished drain always ends as a
- * failure, because an operator may take success to mean that the data folder can be deleted.
+ * Shuts a node down on SIGINT, on SIGTERM, on the `stop` command, or after a drain. An unfinished drain always exits
+ * with a failure, because an operator may take success to mean that the data folder can be deleted.
  */
 
 import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
@@ -11,8 +11,8 @@ import type { Drain, DrainState } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
 import type { Current, NetworkShutdown } from './neighbours.js';
 
-/** These commands end the process, so the end waits for their responses. */
-const ENDING_COMMANDS: ReadonlySet<string> = new Set(['drain', 'away']);
+/** The commands that exit the process. The exit waits until their responses have been sent. */
+const EXITING_COMMANDS: ReadonlySet<string> = new Set(['drain', 'away']);
 const RESPONSE_MS_MAX = 60_000;
 
 type TerminateMode = 'away' | 'drain';
@@ -21,9 +21,9 @@ export interface TerminateState {
   isMember: boolean;
   isGoingAway: boolean;
   drain: DrainState;
-  /** The option `network.onTerminate`. */
+  /** The action on SIGTERM that the option `network.onTerminate` configures, if set. */
   configured: TerminateMode | null;
-  /** The data folder's default. Folders of 0.1.0 have none. */
+  /** The data folder's default action on SIGTERM. Folders created by 0.1.0 have none. */
   folderDefault: TerminateMode | undefined;
 }
 
@@ -69,13 +69,13 @@ export class Shutdown {
     this.done.catch(() => {});
     void deps.drain.done.then(({ safe, unsafe }) => {
       const amount = { objects: unsafe?.objects ?? 0, bytes: unsafe?.bytes ?? 0 };
-      void this.responded().then(() => (safe ? this.resolve() : this.reject(drainErrors('abandoned', amount))));
+      void this.waitForResponses().then(() => (safe ? this.resolve() : this.reject(drainErrors('abandoned', amount))));
     });
   }
 
   /** Wraps a command's handler. If the command ends the process, the process waits for its response. */
   track(name: string, handler: ControlHandler): ControlHandler {
-    if (!ENDING_COMMANDS.has(name)) return handler;
+    if (!EXITING_COMMANDS.has(name)) return handler;
     return (...args) => {
       const response = handler(...args);
       this.responses.add(response);
@@ -113,7 +113,7 @@ export class Shutdown {
 
   /** Asks the process to exit successfully, at the end of the `away` command. */
   exitAfterResponse(): void {
-    void this.responded().then(this.resolve);
+    void this.waitForResponses().then(this.resolve);
   }
 
   /** Asks the process to exit with an error. */
@@ -135,7 +135,7 @@ export class Shutdown {
     await neighbours.now.stop();
   }
 
-  private responded(): Promise<void> {
+  private waitForResponses(): Promise<void> {
     return waitAtMost(this.deps.clock, RESPONSE_MS_MAX, Promise.allSettled([...this.responses]));
   }
 
@@ -155,7 +155,8 @@ export class Shutdown {
     ended.catch(() => {});
     try {
       await drain.ensure();
-      // If the drain is refused (too few institutions left), the data stays here and the caller gets the reason.
+      // If the drain is rejected (too few institutions left), the data stays on this node and the caller gets the
+      // reason.
       const refused = ended.then((end) => (end.is === 'refused' ? Promise.reject(end.error) : this.done));
       await Promise.race([this.done, refused]);
     } finally {

@@ -1,4 +1,7 @@
-/** Between nodes, over `/galaxy/account/1`: what an account's home does for its owner while she is at another node. */
+/**
+ * Client and server of `/galaxy/account/1`: operations that an account's home performs for a user connected to another
+ * node.
+ */
 
 import type { LandingContent } from '../../protocol/account/kinds/landing.js';
 import { accountCalls, type RestrictionChange } from '../../protocol/calls/account.js';
@@ -29,9 +32,9 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
       secondHolder?: Pick<SecondHolder, 'wrap'> | undefined;
       administer?: (peer: string, account: string, action: UserAction) => Promise<UserActionResult<UserAction>>;
       courier: Pick<LogCourier, 'pull'>;
-      /** The PeerId of the member with this number. */
+      /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
-      /** Where the account is at home; undefined while it is not known. */
+      /** Returns the PeerId of the account's home node, or undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
       isHome: (account: string) => boolean;
       clock: Clock;
@@ -43,27 +46,27 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
     const { passwords, entrance, visitors, landings, courier } = this.deps;
     const calls = [
       answer(accountCalls.sendLink, async ({ account }) => {
-        this.mustBeHome(account);
+        this.assertHome(account);
         await passwords.mailTo(account);
         return {};
       }),
       answer(accountCalls.choosePassword, async ({ account, link, password }) => {
-        // Never asked on: two nodes that are mistaken about a home must not ask each other in circles.
-        this.mustBeHome(account);
-        return letIn(await passwords.choose(link, password));
+        // Never forward the call: two nodes that each consider the other the home would loop.
+        this.assertHome(account);
+        return toSignInResponse(await passwords.choose(link, password));
       }),
-      answer(accountCalls.enter, async ({ account, ...word }) => {
-        this.mustBeHome(account);
-        return letIn(await entrance.enter(account, word));
+      answer(accountCalls.enter, async ({ account, ...credentials }) => {
+        this.assertHome(account);
+        return toSignInResponse(await entrance.enter(account, credentials));
       }),
       answer(accountCalls.takeVisitor, async ({ account, visitor }, { peer, signal }) => {
-        this.mustBeHome(account);
+        this.assertHome(account);
         await courier.pull(peer, visitor, signal);
         await visitors.takeIn(visitor, account);
         return {};
       }),
-      answer(accountCalls.landing, async (question) => {
-        const content = await landings.answer(question);
+      answer(accountCalls.landing, async (request) => {
+        const content = await landings.answer(request);
         return content === undefined ? {} : { content };
       }),
       answer(administerCall, async ({ account, action }, { peer }) => {
@@ -71,13 +74,14 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
         return this.deps.administer(peer, account, action);
       }),
       answer(accountCalls.restrictCopies, async ({ account, changes }) => {
-        this.mustBeHome(account);
+        this.assertHome(account);
         if (this.deps.copies === undefined) throw accountErrors('elsewhere');
         await this.deps.copies.inLibrariesOf(account, changes);
         return {};
       }),
     ];
-    // The calling node answers its user next, and cannot wait for entries that this node wrote.
+    // Wait for a second holder before responding, because the calling node cannot wait for entries that this node
+    // wrote.
     const confirmed = calls.map(({ def, handle }) => ({ def, handle: this.deps.secondHolder?.wrap(handle) ?? handle }));
     await serveCalls(this.deps, 'account', confirmed);
   }
@@ -96,9 +100,9 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
     return { home, handOff };
   }
 
-  async enter(account: string, word: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn> {
+  async enter(account: string, credentials: { issuer: string; idToken: string; nonce: string }): Promise<SignedIn> {
     const home = await this.home(account);
-    const { handOff } = await call(this.deps.host, home, accountCalls.enter, { account, ...word });
+    const { handOff } = await call(this.deps.host, home, accountCalls.enter, { account, ...credentials });
     return { account, here: false, home, ...(handOff === undefined ? {} : { handOff }) };
   }
 
@@ -106,17 +110,17 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
     await call(this.deps.host, await this.home(account), accountCalls.takeVisitor, { account, visitor });
   }
 
-  async landing(node: number, question: LandingQuestion): Promise<LandingContent | undefined> {
+  async landing(node: number, request: LandingQuestion): Promise<LandingContent | undefined> {
     const peer = this.deps.member(node);
     if (peer === undefined) return undefined;
-    return (await call(this.deps.host, peer, accountCalls.landing, question)).content;
+    return (await call(this.deps.host, peer, accountCalls.landing, request)).content;
   }
 
   async restrictCopies(account: string, changes: RestrictionChange[]): Promise<void> {
     await call(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
   }
 
-  private mustBeHome(account: string): void {
+  private assertHome(account: string): void {
     if (!this.deps.isHome(account)) throw accountErrors('elsewhere');
   }
 
@@ -127,6 +131,6 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
   }
 }
 
-function letIn({ home, handOff }: SignedIn) {
+function toSignInResponse({ home, handOff }: SignedIn) {
   return { home, ...(handOff === undefined ? {} : { handOff }) };
 }

@@ -1,4 +1,4 @@
-/** `/galaxy/bundles/1` at a node. The bundles' files go over the blob protocol. */
+/** A node's client and server of `/galaxy/bundles/1`. Bundle files are transferred by the blob protocol. */
 import { bundleListCall, bundleOfferCall, type OfferMode, type OfferResponse } from '../../protocol/calls/bundles.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -33,7 +33,7 @@ export class BundleCalls implements BundlePeers {
     const { peers } = this.deps;
     return peers.statuses().flatMap(({ peerId: peer, routable, addresses, version }) => {
       const member = peers.get(peer);
-      // An older coordinator reports no versions, and then every member is asked.
+      // An older coordinator reports no member versions, in which case every member is queried.
       const isOlder = version !== undefined && !isUpgradedVersion(version);
       if (member === undefined || isOlder || !(routable || member.connected)) return [];
       return [

@@ -1,4 +1,4 @@
-/** A node's side of `/galaxy/catalog/1`. */
+/** A node's client and server of `/galaxy/catalog/1`, which reports and finds tools and reference data. */
 import type { z } from 'zod';
 import { Catalog, type Fingerprint, fingerprintOf } from '../../protocol/account/catalog.js';
 import { type Need, nodeTag } from '../../protocol/account/needs.js';
@@ -31,7 +31,7 @@ export interface CatalogCallsDeps {
   log: Logger;
 }
 
-const ANSWER_MS = 3000;
+const RESPONSE_TIMEOUT_MS = 3000;
 
 export class CatalogCalls implements UnservedQuestions, Part {
   constructor(private readonly deps: CatalogCallsDeps) {}
@@ -48,13 +48,15 @@ export class CatalogCalls implements UnservedQuestions, Part {
     ]);
   }
 
-  /** Whether the coordinator is heard, and knows this protocol. */
+  /** Whether the coordinator is connected and supports the catalogue protocol. */
   isAvailable(): boolean {
     const { registered, coordinatorVersion } = this.deps.registration;
     return registered && isUpgradedVersion(coordinatorVersion);
   }
 
-  /** Asks the coordinator, or this node's contacts when the coordinator does not answer. */
+  /**
+   * Finds the nodes that have all of `needs`. Queries the coordinator or, if it does not respond, this node's contacts.
+   */
   async nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
     const left = needs.map(fingerprintOf);
     let nodes = await this.nodesWithAll(left.splice(0, NEEDS_PER_CALL_MAX), signal);
@@ -65,7 +67,7 @@ export class CatalogCalls implements UnservedQuestions, Part {
     return nodes;
   }
 
-  /** See `DigestUpdatesDeps.ask`. */
+  /** Queries the node with this tag for a newer digest of each need. Returns an empty list if it does not respond. */
   async newerDigests(node: string, needs: Need[], signal: AbortSignal): Promise<(string | null)[]> {
     const { host, peers, log } = this.deps;
     const peer = peers.list().find((one) => canReach(one) && nodeTag(one.peer) === node)?.peer;
@@ -73,57 +75,59 @@ export class CatalogCalls implements UnservedQuestions, Part {
       return peer ? (await call(host, peer, catalogCalls.newerDigests, { needs }, signal)).digests : [];
     } catch (err) {
       signal.throwIfAborted();
-      log.debug({ peer, err }, 'a peer did not give the digests of work that it accepted');
+      log.debug({ peer, err }, 'failed to query a peer for newer digests of the jobs that it accepted');
       return [];
     }
   }
 
   async advertise({ bytes }: Catalog, signal: AbortSignal): Promise<void> {
-    await this.ask(catalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
+    await this.callCoordinator(catalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
   }
 
   async report(reports: DemandReport[], signal: AbortSignal): Promise<void> {
-    await this.ask(catalogCalls.report, { reports }, signal);
+    await this.callCoordinator(catalogCalls.report, { reports }, signal);
   }
 
   async requested(account: string, wanted: readonly Need[], signal: AbortSignal): Promise<boolean> {
     const needs = wanted.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf);
-    return (await this.ask(catalogCalls.requested, { account, needs }, signal)).moves;
+    return (await this.callCoordinator(catalogCalls.requested, { account, needs }, signal)).moves;
   }
 
   moves(accounts: string[], signal: AbortSignal) {
-    return this.ask(catalogCalls.moves, { accounts }, signal);
+    return this.callCoordinator(catalogCalls.moves, { accounts }, signal);
   }
 
   unique(needs: Fingerprint[], signal?: AbortSignal) {
-    return this.ask(catalogCalls.unique, { needs }, signal);
+    return this.callCoordinator(catalogCalls.unique, { needs }, signal);
   }
 
   async unserved(accounts: string[], signal?: AbortSignal) {
-    return (await this.ask(catalogCalls.unserved, { accounts }, signal)).accounts;
+    return (await this.callCoordinator(catalogCalls.unserved, { accounts }, signal)).accounts;
   }
 
   private async nodesWithAll(needs: Fingerprint[], signal: AbortSignal): Promise<string[]> {
     const { host, coordinator, peers, clock, log } = this.deps;
-    const askOne = async (peer: string) => {
+    const queryOne = async (peer: string) => {
       try {
         return (
-          await within(clock, ANSWER_MS, signal, (limit) => call(host, peer, catalogCalls.nodesWith, { needs }, limit))
+          await within(clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
+            call(host, peer, catalogCalls.nodesWith, { needs }, limit),
+          )
         ).nodes;
       } catch (error) {
         signal.throwIfAborted();
-        log.debug({ peer, err: error }, 'a peer did not say which tools it knows of');
+        log.debug({ peer, err: error }, 'failed to query a peer for nodes with the required tools');
         return undefined;
       }
     };
-    const known = this.isAvailable() ? await askOne(coordinator) : undefined;
+    const known = this.isAvailable() ? await queryOne(coordinator) : undefined;
     if (known !== undefined) return known;
     const contacts = contactsAmong(peers.list());
-    const answers = await Promise.all(contacts.map(askOne));
-    return contacts.filter((peer, index) => answers[index]?.includes(peer));
+    const responses = await Promise.all(contacts.map(queryOne));
+    return contacts.filter((peer, index) => responses[index]?.includes(peer));
   }
 
-  private ask<Req extends z.ZodType, Res extends z.ZodType>(
+  private callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(
     def: CallDef<Req, Res>,
     request: z.input<Req>,
     signal?: AbortSignal,

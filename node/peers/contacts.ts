@@ -1,6 +1,7 @@
 /**
- * The connections of this node to other members: kept to its contacts (protocol/membership/contacts.ts), made to anybody else
- * when something is to be said there, and ended when that was long ago. In a network of up to fifty all are contacts.
+ * Manages this node's connections to other members. Connections to its contacts (protocol/membership/contacts.ts) are
+ * permanent; others are opened on demand and closed when idle. In a network of up to fifty nodes, all members are
+ * contacts.
  */
 import { type Candidate, chooseContacts } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -15,20 +16,23 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 
 const DIAL_MS = 8000;
-const DIALS_AT_ONCE = 8;
-/** The first try after a connection was lost. */
+const CONCURRENT_DIALS_MAX = 8;
+/** Delay before the first redial after a connection is lost. */
 export const REDIAL_MS = 250;
-/** Somebody who is no contact and could not be reached is left alone for longer each time. */
-const REST = { firstMs: 1000, mostMs: 600_000 };
-/** After so many failed dials in a row another member stands in for a contact. */
+/** Backoff for dialling an unreachable member that is not a contact. */
+const DIAL_BACKOFF = { firstMs: 1000, mostMs: 600_000 };
+/** Number of consecutive failed dials after which a contact is replaced by another member. */
 const FAILURES_MAX = 3;
 const IDLE_MS = 300_000;
-/** A connection that the other side made again is left alone for so long. Its contacts change, so not for ever. */
+/**
+ * How long a connection that the peer reopened is exempt from idle closing. Limited, because the peer's contacts
+ * change.
+ */
 const WANTED_MS = 6 * 3_600_000;
-const LOOK_MS = 60_000;
-const USES_LOOKED_AT = 100;
+const IDLE_CHECK_MS = 60_000;
+const STREAM_PRUNE_THRESHOLD = 100;
 
-/** A stream that is open, or was. */
+/** A stream that keeps its connection from counting as idle until it closes. */
 type Use = Pick<ByteStream, 'closed'>;
 
 export interface Dialled extends Candidate {
@@ -44,35 +48,35 @@ export interface ContactsDeps {
   domain: () => string;
   /** Members that may be dialled. */
   members: () => readonly Dialled[];
-  /** A connection was made or lost, or somebody may be tried again. */
+  /** Called when a connection opens or closes, or a peer's dial backoff expires. */
   onChange: () => void;
 }
 
-interface Line {
+interface ConnectionState {
   failures: number;
   nextDialAt: number;
-  /** The connection ended, and since then no try has succeeded or failed. */
+  /** Whether the connection was lost and no redial has finished since. */
   isLost: boolean;
   usedAt: number;
-  /** Streams and calls under way. */
+  /** The streams and calls in progress on the connection. */
   uses: Set<Use>;
   wantedUntil: number;
   endedAt: number;
 }
 
-/** Its connection ended, and could not be made again. */
+/** A contact whose connection was lost and could not be re-established. */
 export interface LostContact {
   peer: string;
-  /** A machine answered there, and the process is gone. */
+  /** Whether the connection was refused, which means that the machine is up but the process is not. */
   isRefused: boolean;
 }
 
 export class Contacts implements Part {
-  private readonly lines = new Map<string, Line>();
-  /** Dials under way. Callers share one, so that it counts as one failure however many wait for it. */
+  private readonly connections = new Map<string, ConnectionState>();
+  /** The dials in progress. Callers share a dial, so that it counts as a single failure. */
   private readonly dials = new Map<string, Promise<void>>();
-  /** Members that are no contacts and are left alone after a failed dial, with the timer that ends it. */
-  private readonly resting = new Map<string, Cancel>();
+  /** The backoff timers of non-contact members whose last dial failed. */
+  private readonly backoffTimers = new Map<string, Cancel>();
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly releases: Cancel[] = [];
@@ -91,12 +95,12 @@ export class Contacts implements Part {
     this.choose();
     this.releases.push(
       host.onPeer(({ peer, connected }) => {
-        if (connected) this.isConnected(peer);
-        else this.hasEnded(peer);
+        if (connected) this.onConnected(peer);
+        else this.onDisconnected(peer);
         this.deps.onChange();
         this.wakeup.wake();
       }),
-      clock.every(LOOK_MS, () => this.endIdle()),
+      clock.every(IDLE_CHECK_MS, () => this.closeIdle()),
     );
     this.background.run('keep connected', (signal) => this.keepConnected(signal));
   }
@@ -104,19 +108,22 @@ export class Contacts implements Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     await this.background.stop();
-    for (const cancel of this.resting.values()) cancel();
-    this.resting.clear();
+    for (const cancel of this.backoffTimers.values()) cancel();
+    this.backoffTimers.clear();
   }
 
-  /** Members, or what is known of them, changed. Who is back or has other addresses is tried at once, as are the `moved`. */
+  /**
+   * Chooses the contacts again after a member change. Clears the backoff of `moved` peers and of those that returned or
+   * changed address.
+   */
   choose(moved: readonly string[] = []): void {
     const { host, domain } = this.deps;
     const before = this.members;
     this.members = new Map(this.deps.members().map((member) => [member.peer, member]));
-    for (const [peer, line] of this.lines) {
+    for (const [peer, line] of this.connections) {
       const member = this.members.get(peer);
-      if (member === undefined) this.lines.delete(peer);
-      else if (moved.includes(peer) || isWorthAnotherTry(before.get(peer), member)) line.nextDialAt = 0;
+      if (member === undefined) this.connections.delete(peer);
+      else if (moved.includes(peer) || shouldRedialNow(before.get(peer), member)) line.nextDialAt = 0;
     }
     const candidates = [...this.members.values()].map((member) =>
       this.isOutOfReach(member.peer) ? { ...member, isWell: false } : member,
@@ -139,60 +146,62 @@ export class Contacts implements Part {
     return false;
   }
 
-  /** Several dials in a row have failed. */
+  /** Whether the peer is disconnected and several consecutive dials have failed. */
   isOutOfReach(peer: string): boolean {
-    return (this.lines.get(peer)?.failures ?? 0) >= FAILURES_MAX && !this.deps.host.isConnected(peer);
+    return (this.connections.get(peer)?.failures ?? 0) >= FAILURES_MAX && !this.deps.host.isConnected(peer);
   }
 
-  /** Not one that is connected only while something is sent. */
+  /** Whether the connection to the peer is permanent rather than opened on demand. */
   isLasting(peer: string): boolean {
     return this.chosen.has(peer) || !this.members.has(peer);
   }
 
-  /** Whether something can be sent there now. Who is no contact is dialled then, and counted on until that has failed. */
+  /**
+   * Whether data can be sent to the peer now. A member that is not a contact is assumed reachable until a dial fails.
+   */
   canReach(peer: string): boolean {
     if (this.deps.host.isConnected(peer)) return true;
     const member = this.members.get(peer);
     if (member === undefined || this.chosen.has(peer) || !member.isWell || member.addresses.length === 0) return false;
-    return (this.lines.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
+    return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
-  /** Before a stream is opened. Contacts are dialled by themselves: one that is not connected cannot be reached. */
+  /** Dials a peer on demand before a stream is opened. Skips contacts, which are redialled in the background. */
   async reach(peer: string, signal: AbortSignal): Promise<void> {
     const { host } = this.deps;
     const member = this.members.get(peer);
     if (host.isConnected(peer) || member === undefined || !this.canReach(peer)) return;
-    // The dial outlasts an impatient caller: else a machine that never answers would be counted on for ever.
+    // The dial continues if the caller aborts, or an unresponsive machine would never be marked as failed.
     await orAborted(this.dials.get(peer) ?? this.dial(member), signal);
   }
 
-  /** A connection over which something goes is not idle. */
+  /** Registers an open stream, so that its connection does not count as idle. */
   use(peer: string, use: Use): void {
-    const line = this.lines.get(peer);
+    const line = this.connections.get(peer);
     if (line === undefined) return;
     line.usedAt = this.deps.clock.monotonic();
     line.uses.add(use);
-    if (line.uses.size > USES_LOOKED_AT) forgetEnded(line.uses);
+    if (line.uses.size > STREAM_PRUNE_THRESHOLD) pruneClosed(line.uses);
   }
 
   unuse(peer: string, use: Use): void {
-    this.lines.get(peer)?.uses.delete(use);
+    this.connections.get(peer)?.uses.delete(use);
   }
 
   onLost(listener: (lost: LostContact) => void): Cancel {
     return this.losses.add(listener);
   }
 
-  /** Called at once, and at each change. */
+  /** Subscribes to the list of contacts. The listener is called immediately and after each change. */
   onChosen(listener: (contacts: readonly string[]) => void): Cancel {
     listener([...this.chosen]);
     return this.choices.add(listener);
   }
 
-  private line(peer: string): Line {
-    const known = this.lines.get(peer);
+  private connection(peer: string): ConnectionState {
+    const known = this.connections.get(peer);
     if (known !== undefined) return known;
-    const line: Line = {
+    const line: ConnectionState = {
       failures: 0,
       nextDialAt: 0,
       isLost: false,
@@ -201,24 +210,24 @@ export class Contacts implements Part {
       wantedUntil: 0,
       endedAt: Number.NEGATIVE_INFINITY,
     };
-    if (this.members.has(peer)) this.lines.set(peer, line);
+    if (this.members.has(peer)) this.connections.set(peer, line);
     return line;
   }
 
-  private isConnected(peer: string): void {
-    const line = this.line(peer);
+  private onConnected(peer: string): void {
+    const line = this.connection(peer);
     const now = this.deps.clock.monotonic();
     line.failures = 0;
     line.isLost = false;
     line.usedAt = now;
     line.nextDialAt = 0;
-    if (now - line.endedAt < LOOK_MS && !this.dials.has(peer)) line.wantedUntil = now + WANTED_MS;
+    if (now - line.endedAt < IDLE_CHECK_MS && !this.dials.has(peer)) line.wantedUntil = now + WANTED_MS;
   }
 
-  private hasEnded(peer: string): void {
-    const line = this.line(peer);
+  private onDisconnected(peer: string): void {
+    const line = this.connection(peer);
     line.uses.clear();
-    // Other connections end because they are idle, and a log partner must not count as out of reach for that.
+    // Non-contact connections close when idle, which must not make a log partner count as unreachable.
     if (!this.chosen.has(peer)) return;
     line.isLost = true;
     line.nextDialAt = this.deps.clock.monotonic() + REDIAL_MS;
@@ -228,30 +237,30 @@ export class Contacts implements Part {
     while (!signal.aborted) {
       const now = this.deps.clock.monotonic();
       let next = Number.POSITIVE_INFINITY;
-      const due: { member: Dialled; line: Line }[] = [];
+      const due: { member: Dialled; line: ConnectionState }[] = [];
       for (const peer of this.chosen) {
         const member = this.members.get(peer);
         if (member === undefined || member.addresses.length === 0) continue;
         if (this.dials.has(peer) || this.deps.host.isConnected(peer)) continue;
-        const line = this.line(peer);
+        const line = this.connection(peer);
         if (line.nextDialAt > now) next = Math.min(next, line.nextDialAt - now);
         else due.push({ member, line });
       }
-      // A machine that is off holds its place for the whole deadline. So who has waited longest goes first, and the one
-      // redial by which a death is noticed does not wait at all.
+      // A dial to a dead machine occupies its slot until the timeout. So dial the longest-waiting peers first, and
+      // exempt the first redial, which detects a failure, from the limit.
       for (const { member, line } of due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt)) {
-        if (line.isLost || this.dials.size < DIALS_AT_ONCE) void this.dial(member);
+        if (line.isLost || this.dials.size < CONCURRENT_DIALS_MAX) void this.dial(member);
       }
       await this.wakeup.wait(signal, Number.isFinite(next) ? Math.max(10, next) : undefined);
     }
   }
 
-  /** A failure is noted here, so nobody has to wait for the result. */
+  /** Dials a member and records any failure, so that callers need not await the result. */
   private dial({ peer, addresses }: Dialled): Promise<void> {
     const { clock, host } = this.deps;
     const { signal } = this.background;
-    const line = this.line(peer);
-    // It begins once it is listed: the connection must be known as this node's own when the host tells of it.
+    const line = this.connection(peer);
+    // Start after the dial is in `dials`, so that the host's connection event is recognised as outbound.
     const dial = Promise.resolve().then(async () => {
       try {
         await within(clock, DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
@@ -270,70 +279,73 @@ export class Contacts implements Part {
     return dial;
   }
 
-  private failed(peer: string, line: Line, error: unknown): void {
+  private failed(peer: string, line: ConnectionState, error: unknown): void {
     const { clock, random, log } = this.deps;
-    // Firewalls and machines that are off are everyday matters: shown as "not connected", tried again.
-    log.debug({ peer, reason: describeError(error) }, 'a peer could not be reached');
+    // Firewalls and offline machines are common, so log at debug level. The peer shows as "not connected" and is
+    // retried.
+    log.debug({ peer, reason: describeError(error) }, 'failed to dial a peer');
     line.failures += 1;
     const isContact = this.chosen.has(peer);
-    const restMs = pauseAfter(line.failures, REST);
-    line.nextDialAt = clock.monotonic() + (isContact ? backoffMs(line.failures + 1, random.float()) : restMs);
+    const delayMs = pauseAfter(line.failures, DIAL_BACKOFF);
+    line.nextDialAt = clock.monotonic() + (isContact ? backoffMs(line.failures + 1, random.float()) : delayMs);
     if (line.isLost && isContact) {
       line.isLost = false;
-      this.losses.tell({ peer, isRefused: isRefusal(error) });
+      this.losses.tell({ peer, isRefused: isConnectionRefused(error) });
     }
-    // Somebody else may have to stand in for it.
+    // Replace the unreachable contact with another member.
     if (line.failures === FAILURES_MAX && isContact && this.members.size > this.chosen.size) this.choose();
-    if (!isContact) this.rest(peer, line, restMs);
+    if (!isContact) this.startBackoff(peer, line, delayMs);
     if (!isContact || line.failures === FAILURES_MAX) this.deps.onChange();
   }
 
-  /** Whoever has something for that member is told when it may be tried again. */
-  private rest(peer: string, line: Line, ms: number): void {
-    this.resting.get(peer)?.();
+  /** Starts a member's dial backoff, and notifies the listeners when it expires. */
+  private startBackoff(peer: string, line: ConnectionState, ms: number): void {
+    this.backoffTimers.get(peer)?.();
     const cancel = this.deps.clock.after(ms, () => {
-      this.resting.delete(peer);
+      this.backoffTimers.delete(peer);
       line.nextDialAt = 0;
       this.deps.onChange();
     });
-    this.resting.set(peer, cancel);
+    this.backoffTimers.set(peer, cancel);
   }
 
-  /** Connections that were made for something that is over. One that the other side makes again is of use to it. */
-  private endIdle(): void {
+  /** Closes idle on-demand connections, except those that the peer has reopened and evidently needs. */
+  private closeIdle(): void {
     const { host, clock, log } = this.deps;
     const now = clock.monotonic();
-    for (const [peer, line] of this.lines) {
-      forgetEnded(line.uses);
+    for (const [peer, line] of this.connections) {
+      pruneClosed(line.uses);
       if (this.chosen.has(peer) || now < line.wantedUntil || line.uses.size > 0 || !host.isConnected(peer)) continue;
       if (now - line.usedAt < IDLE_MS) continue;
       line.endedAt = now;
-      host.disconnect?.(peer).catch((error: unknown) => log.debug({ peer, err: error }, 'disconnecting failed'));
+      host
+        .disconnect?.(peer)
+        .catch((error: unknown) => log.debug({ peer, err: error }, 'failed to disconnect from a peer'));
     }
   }
 }
 
-function isWorthAnotherTry(before: Dialled | undefined, now: Dialled): boolean {
+function shouldRedialNow(before: Dialled | undefined, now: Dialled): boolean {
   return before === undefined || (now.isWell && !before.isWell) || before.addresses.join() !== now.addresses.join();
 }
 
-function forgetEnded(uses: Set<Use>): void {
+function pruneClosed(uses: Set<Use>): void {
   for (const use of uses) if (use.closed) uses.delete(use);
 }
 
-/** Someone at that address answered, so a machine is there, and the process is not. */
-function isRefusal(error: unknown): boolean {
+/** Whether an error or any of its causes is ECONNREFUSED: the machine is up but the process is not. */
+function isConnectionRefused(error: unknown): boolean {
   const seen = new Set<unknown>();
-  const look = (one: unknown): boolean => {
+  const matches = (one: unknown): boolean => {
     if (!(one instanceof Error) || seen.has(one)) return false;
     seen.add(one);
     if ((one as NodeJS.ErrnoException).code === 'ECONNREFUSED') return true;
-    return look(one.cause) || (one instanceof AggregateError && one.errors.some(look));
+    return matches(one.cause) || (one instanceof AggregateError && one.errors.some(matches));
   };
-  return look(error);
+  return matches(error);
 }
 
-/** The host that everything above uses: who is not connected is dialled before a stream is opened. */
+/** Wraps a host so that opening a stream first dials the peer if it is not connected. */
 export function dialOnDemand(host: Host, contacts: () => Pick<Contacts, 'reach' | 'use' | 'unuse'>): Host {
   return {
     peerId: host.peerId,

@@ -1,6 +1,6 @@
 /**
- * What a member knows of the coordinator's machines. It stores the newest roster, passes it on, and refuses a coordinator of an
- * earlier term. See docs/protocol/standby.md.
+ * Tracks the coordinator's active and standby machines. Stores the newest signed coordinator list, shares it with
+ * members, and rejects a coordinator of an earlier term. See docs/protocol/standby.md.
  */
 
 import { depositCalls, firstStandbyPage, rosterCall, standbyErrors } from '../../protocol/calls/standby.js';
@@ -33,7 +33,7 @@ export interface CoordinatorsDeps {
   host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
   members: Pick<MemberList, 'network' | 'coordinator' | 'get'>;
   store: Store;
-  /** Called when a newer roster has been stored, or the coordinator has called. */
+  /** Called when a newer coordinator list has been stored, or the coordinator has contacted this node. */
   onFound(): void;
   clock: Clock;
   log: Logger;
@@ -41,8 +41,11 @@ export interface CoordinatorsDeps {
 
 export class Coordinators implements Part {
   roster: Roster | undefined;
-  /** Rosters and deposits take turns, so no deposit of an old term is stored after a new term has collected them. */
-  private readonly turn = new Limit(1);
+  /**
+   * Serialises coordinator list updates and deposits, so that no deposit of an old term is stored after a new term has
+   * collected them.
+   */
+  private readonly mutex = new Limit(1);
   private readonly deposits: HeldDeposits;
   private readonly background: Background;
   private failures = 0;
@@ -58,7 +61,7 @@ export class Coordinators implements Part {
     const stored = await store.get(NODE_NAMESPACE.roster, KEY);
     this.roster = stored && checkRoster(Buffer.from(stored).toString('utf8'), members);
     await this.deposits.start();
-    await serveCalls(this.deps, 'standby', this.answers());
+    await serveCalls(this.deps, 'standby', this.createHandlers());
     this.release = host.onPeer(({ peer, connected }) => {
       if (connected && this.hasSeats && members.get(peer) !== undefined) this.exchange(peer);
     });
@@ -78,42 +81,51 @@ export class Coordinators implements Part {
     return isOrWasSeat(this.roster, peer);
   }
 
-  /** Where to look for the coordinator. The machines take turns, so one that answers wrongly cannot hide the other. */
+  /**
+   * Returns the addresses at which to dial the coordinator. Alternates between its machines after failures, so that one
+   * cannot mask the other.
+   */
   addresses(kind: 'addresses' | 'lobby', lastUsed: readonly string[] = []): string[] {
     const active = activeSeatOf(this.roster)?.[kind] ?? [];
     const standby = standbySeatOf(this.roster)?.[kind] ?? [];
-    // A standby has no lobby, so all lobby addresses can be tried together.
+    // A standby does not listen on its lobby (the address for non-members), so all lobby addresses can be dialled
+    // together.
     if (kind === 'lobby') return [...new Set([...active, ...standby, ...lastUsed])];
     const other = standby.length > 0 ? standby : lastUsed;
     return [...(this.failures % 2 === 0 && active.length > 0 ? active : other)];
   }
 
-  /** Called after each failed registration. Another member may know where the coordinator is now. */
+  /** Asks another member for a newer coordinator list. Called after each failed registration. */
   search(): void {
     const peers = this.connectedMembers();
     const peer = peers[this.failures++ % peers.length];
     if (peer !== undefined) this.exchange(peer);
   }
 
-  /** Checks a welcome or a beat, and stores its roster. Error: `standby/superseded`. */
+  /**
+   * Validates the term in a coordinator's welcome or heartbeat, and stores its coordinator list.
+   * @throws `standby/superseded`
+   */
   accept({ roster, term }: { roster?: string | undefined; term?: number | undefined }): Promise<void> {
-    return this.turn.run(async () => {
-      this.requireTerm(roster === undefined ? (term ?? 1) : await this.take(roster, this.deps.members.coordinator));
+    return this.mutex.run(async () => {
+      this.requireTerm(
+        roster === undefined ? (term ?? 1) : await this.storeIfNewer(roster, this.deps.members.coordinator),
+      );
       this.failures = 0;
     });
   }
 
-  private answers(): AnsweredCall[] {
+  private createHandlers(): AnsweredCall[] {
     const { deposits } = this;
     const fenced = <T>(roster: string, peer: string, work: () => Promise<T>) =>
-      this.turn.run(async () => {
-        this.requireTerm(await this.take(roster, peer));
+      this.mutex.run(async () => {
+        this.requireTerm(await this.storeIfNewer(roster, peer));
         if (peer !== this.deps.members.coordinator && !this.isSeat(peer)) throw standbyErrors('not-enrolled');
         return work();
       });
     return [
       answer(rosterCall, async ({ roster }, { peer }) => {
-        if (roster !== undefined) await this.turn.run(() => this.take(roster, peer));
+        if (roster !== undefined) await this.mutex.run(() => this.storeIfNewer(roster, peer));
         if (peer === this.deps.members.coordinator) this.deps.onFound();
         return { roster: this.roster?.token };
       }),
@@ -136,8 +148,8 @@ export class Coordinators implements Part {
     if (this.hasSeats && term < highest) throw standbyErrors('superseded', { term: highest });
   }
 
-  /** Stores the roster if it is newer, and returns its term. */
-  private async take(token: string, from: string): Promise<number> {
+  /** Stores a signed coordinator list if it is newer than the current one, and returns its term. */
+  private async storeIfNewer(token: string, from: string): Promise<number> {
     const { store, members, host, log } = this.deps;
     const before = this.roster;
     const roster = token === before?.token ? before : checkRoster(token, members);
@@ -149,7 +161,7 @@ export class Coordinators implements Part {
     const isTakeover =
       before !== undefined && roster.term > before.term && (this.hasSeats || before.active !== SOLE_SEAT);
     if (isTakeover && from !== members.coordinator) await host.disconnect(members.coordinator);
-    // Members that are registered with the former machine have no reason to ask.
+    // Push the new list, because members still registered with the former coordinator would not request it.
     if (isTakeover) for (const peer of this.connectedMembers()) if (peer !== from) this.exchange(peer);
     if (from !== members.coordinator) this.deps.onFound();
     return roster.term;
@@ -161,12 +173,12 @@ export class Coordinators implements Part {
 
   private exchange(peer: string): void {
     const { host, log } = this.deps;
-    this.background.run('compare rosters', async (signal) => {
+    this.background.run('exchange coordinator lists', async (signal) => {
       try {
         const { roster } = await call(host, peer, rosterCall, { roster: this.roster?.token }, signal);
-        if (roster !== undefined) await this.turn.run(() => this.take(roster, peer));
+        if (roster !== undefined) await this.mutex.run(() => this.storeIfNewer(roster, peer));
       } catch (error) {
-        log.debug({ peer, reason: describeError(error) }, 'rosters could not be compared');
+        log.debug({ peer, reason: describeError(error) }, 'failed to exchange coordinator lists with a peer');
       }
     });
   }

@@ -1,4 +1,7 @@
-/** The encrypted directory changes that a member keeps for the coordinator while its standby is away. */
+/**
+ * Stores deposits: the encrypted directory changes that a member holds for the coordinator while its standby is
+ * offline.
+ */
 
 import type { Deposit } from '../../protocol/calls/standby.js';
 import { standbyErrors } from '../../protocol/calls/standby.js';
@@ -10,7 +13,7 @@ import { NODE_NAMESPACE } from '../namespaces.js';
 const NS = NODE_NAMESPACE.deposits;
 const CHARS_MAX = 128 * 2 ** 20;
 
-/** The caller runs one method at a time. */
+/** The encrypted directory changes stored for an offline standby. Not safe for concurrent calls. */
 export class HeldDeposits {
   private chars = 0;
 
@@ -21,7 +24,10 @@ export class HeldDeposits {
     for await (const { sealed } of this.after(0)) this.chars += sealed.length;
   }
 
-  /** Error: `standby/deposits-full`. */
+  /**
+   * Stores one encrypted directory change.
+   * @throws `standby/deposits-full`
+   */
   async put({ number, sealed }: Deposit): Promise<void> {
     if (this.chars + sealed.length > CHARS_MAX) throw standbyErrors('deposits-full');
     await this.store.commit([{ ns: NS, key: numberKey(number), value: sealed }]);
@@ -40,11 +46,14 @@ export class HeldDeposits {
   }
 }
 
-/** Version 0.2.0 would not return deposits after a takeover. */
+/**
+ * Blocks a downgrade while this node stores changes for the standby, because 0.2.0 would not return them after a
+ * takeover.
+ */
 export async function depositObstacles(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(NS, { limit: 1 })) {
     return [
-      "it keeps changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",
+      "it stores changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",
     ];
   }
   return [];

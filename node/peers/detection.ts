@@ -1,7 +1,7 @@
 /**
- * Who of the others is there, as the members find out among themselves (protocol/membership/detector.ts): probes over the open
- * connections, gossip of changes, and what two members compare. While the coordinator is heard its word counts; while it is
- * away, this is what `PeerBook` says.
+ * Runs failure detection among the members (protocol/membership/detector.ts): probes over open connections, gossip of
+ * changes, and pairwise state exchange. `PeerBook` uses the result while the coordinator is down; otherwise the
+ * coordinator's view applies.
  */
 import {
   type Announcement,
@@ -28,20 +28,20 @@ import type { MemberList } from '../../protocol/trust/members.js';
 import { type AnsweredCall, answer, call } from '../../protocol/wire/rpc.js';
 import type { Contacts } from './contacts.js';
 
-/** Served by every host: a member of any version answers it. */
+/** The libp2p ping protocol, used for probes because members of every version support it. */
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
-/** A late answer is one, too: the detector decides what is late. */
+/** Timeout of a ping. Generous, because a late response still counts and the detector applies its own deadline. */
 const PING_WAIT_MS = 10 * PROBE_MS;
-const LOOK_MS = 1000;
-/** Free space alone is told no more often. */
+const STATUS_POLL_MS = 1000;
+/** Minimum interval between announcements in which only the free space has changed. */
 const SPACE_EVERY_MS = 60_000;
-const FAREWELL_MS = 500;
-const TOLD_OF_STOP = 3;
-/** Who is told by a call hands it on to everybody once more, so gossip gets the time to be there first. */
+const LEAVE_TIMEOUT_MS = 500;
+const PEERS_NOTIFIED_OF_STOP = 3;
+/** Head start for gossip before a shutdown is announced by direct calls, whose receivers would gossip it again. */
 const GOSSIP_FIRST_MS = 100;
-/** Of one comparison; the rest comes with the next. */
-const ANSWERS_MAX = 40;
+/** Maximum number of response pages in one state exchange with a peer. The rest follows in the next exchange. */
+const EXCHANGE_PAGES_MAX = 40;
 
 export type Saying = Omit<Announcement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
@@ -53,7 +53,7 @@ export interface DetectionDeps {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** What this node says of itself. */
+  /** Returns the status that this node announces to the members. */
   saying: () => Saying;
 }
 
@@ -66,7 +66,7 @@ export class Detection implements Part {
   private sequence = 0;
   private refutation = 0;
   private isLeaving = false;
-  private said: { saying: Saying; token: string; at: number } | undefined;
+  private announced: { saying: Saying; token: string; at: number } | undefined;
 
   constructor(
     private readonly deps: DetectionDeps,
@@ -81,71 +81,75 @@ export class Detection implements Part {
     const { host, members, contacts, clock } = this.deps;
     host.subscribe(
       changesTopic(this.options.network),
-      (from, bytes) => this.judge(from, bytes),
-      (from, bytes) => this.take(from, bytes),
+      (from, bytes) => this.validateGossip(from, bytes),
+      (from, bytes) => this.onGossip(from, bytes),
     );
     const isConnected = (peer: string) => {
-      if (members.get(peer) !== undefined) this.carryOut(this.detector.connected(peer));
+      if (members.get(peer) !== undefined) this.applyEffects(this.detector.connected(peer));
     };
     for (const peer of host.connectedPeers()) isConnected(peer);
     this.cancels.push(
       host.onPeer(({ peer, connected }) => (connected ? isConnected(peer) : this.detector.disconnected(peer))),
       contacts.onChosen((chosen) => this.detector.watch(chosen)),
       contacts.onLost(({ peer, isRefused }) =>
-        this.carryOut(this.detector.lost(peer, isRefused ? 'refused' : 'silent')),
+        this.applyEffects(this.detector.lost(peer, isRefused ? 'refused' : 'silent')),
       ),
       members.onChange(({ peers }) => {
         for (const peer of peers) if (members.get(peer) === undefined) this.forget(peer);
       }),
-      clock.every(DETECTOR_TICK_MS, () => this.carryOut(this.detector.tick(clock.monotonic()))),
-      clock.every(LOOK_MS, () => this.sayChanges()),
+      clock.every(DETECTOR_TICK_MS, () => this.applyEffects(this.detector.tick(clock.monotonic()))),
+      clock.every(STATUS_POLL_MS, () => this.announceIfChanged()),
     );
   }
 
-  /** Says that this node goes, so that nobody has to find out. */
+  /** Stops failure detection and announces the shutdown, so that peers need not detect it. */
   async stop(): Promise<void> {
     const isRunning = this.cancels.length > 0;
     for (const cancel of this.cancels.splice(0)) cancel();
-    if (isRunning) await within(this.deps.clock, FAREWELL_MS, undefined, (limit) => this.takeLeave(limit));
+    if (isRunning) await within(this.deps.clock, LEAVE_TIMEOUT_MS, undefined, (limit) => this.announceLeave(limit));
     await this.background.stop();
   }
 
-  /** Gossip may still wait to be sent when the connections end: some are told by a call, and hand it on. */
-  private async takeLeave(limit: AbortSignal): Promise<void> {
+  /**
+   * Announces the shutdown by gossip and by direct calls to a few peers, because queued gossip may be lost when
+   * connections close.
+   */
+  private async announceLeave(limit: AbortSignal): Promise<void> {
     const { host, clock } = this.deps;
     this.isLeaving = true;
     this.publishLater(this.announcement());
-    // A line that is cut looks open, and an older version would not understand.
-    const told = host.connectedPeers().filter((peer) => {
+    // Skip peers that are not known to be alive, since a broken connection can look open, and peers of an older
+    // version.
+    const recipients = host.connectedPeers().filter((peer) => {
       if (this.deps.members.get(peer) === undefined) return false;
       const known = this.detector.get(peer);
       return known === undefined || (known.liveness === 'alive' && known.word.silenceMs === undefined);
     });
-    if (told.length > TOLD_OF_STOP) await sleep(clock, GOSSIP_FIRST_MS);
-    await Promise.all(told.slice(0, TOLD_OF_STOP).map((peer) => this.compare(peer, limit)));
+    if (recipients.length > PEERS_NOTIFIED_OF_STOP) await sleep(clock, GOSSIP_FIRST_MS);
+    await Promise.all(recipients.slice(0, PEERS_NOTIFIED_OF_STOP).map((peer) => this.compare(peer, limit)));
   }
 
-  /** What the members say of a peer; undefined: nothing was heard of it. */
+  /** Returns the members' view of a peer's liveness, or undefined if nothing is known about the peer. */
   get(peer: string): { liveness: Liveness; reason: string; announcement: Announcement | undefined } | undefined {
     const known = this.detector.get(peer);
     return known && { liveness: known.liveness, reason: known.reason, announcement: this.standings.get(peer) };
   }
 
-  /** A sign of life of a version that announces nothing. */
-  heard(word: Pick<Word, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
-    if (this.standings.get(word.peer)?.boot === word.boot) return;
-    this.carryOut(this.detector.announced({ ...word, refutation: 0 }));
+  /** Records a heartbeat from a peer of an older version, which sends no announcements. */
+  heard(heartbeat: Pick<Word, 'peer' | 'boot' | 'sequence'> & { silenceMs: number }): void {
+    if (this.standings.get(heartbeat.peer)?.boot === heartbeat.boot) return;
+    this.applyEffects(this.detector.announced({ ...heartbeat, refutation: 0 }));
   }
 
   onChange(listener: (peer: string) => void): Cancel {
     return this.listeners.add(listener);
   }
 
-  /** To be served with the calls of `/galaxy/members/1`. */
+  /** Returns the handler for state exchanges, to be served under `/galaxy/members/1`. */
   call(): AnsweredCall {
     return answer(standingsCall, async ({ announcement, accusations, groups }, { peer }) => {
       this.learn(announcement, true);
-      for (const one of accusations) this.carryOut(this.detector.accused(peer, one));
+      for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
       const { announcements, hasMore } = this.standings.beyond(groups);
       return { announcements: [this.own(), ...announcements], accusations: this.detector.accusations(), hasMore };
     });
@@ -156,7 +160,7 @@ export class Detection implements Part {
     this.standings.forget(peer);
   }
 
-  private judge(from: string, bytes: Uint8Array): GossipVerdict {
+  private validateGossip(from: string, bytes: Uint8Array): GossipVerdict {
     const { members, clock, host } = this.deps;
     const now = clock.now();
     if (!members.admits(from, now)) return 'ignore';
@@ -176,27 +180,30 @@ export class Detection implements Part {
     }
   }
 
-  private take(from: string, bytes: Uint8Array): void {
+  private onGossip(from: string, bytes: Uint8Array): void {
     if (from === this.deps.host.peerId) return;
     const change = decodeChange(bytes);
-    if ('accusation' in change) this.carryOut(this.detector.accused(from, change.accusation));
+    if ('accusation' in change) this.applyEffects(this.detector.accused(from, change.accusation));
     else this.learn(change.announcement, false);
   }
 
-  /** `isToTell`: it came by a call, and others may not have it. */
-  private learn(token: string, isToTell: boolean): void {
+  /**
+   * Applies a peer's signed announcement. `shouldGossip` is set for one received by a direct call, which others may
+   * lack.
+   */
+  private learn(token: string, shouldGossip: boolean): void {
     if (this.standings.has(token)) return;
     const announcement = openAnnouncement(token, this.options.network);
     const { members, host } = this.deps;
     if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return;
     if (!this.detector.isNews(announcement)) return;
     this.standings.keep(announcement, token);
-    this.carryOut(this.detector.announced(announcement));
-    this.tell(announcement.peer);
-    if (isToTell) this.publishLater(encodeChange({ announcement: token }));
+    this.applyEffects(this.detector.announced(announcement));
+    this.notify(announcement.peer);
+    if (shouldGossip) this.publishLater(encodeChange({ announcement: token }));
   }
 
-  private carryOut(effects: readonly Effect[]): void {
+  private applyEffects(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.do === 'probe') this.background.run('probe', () => this.probe(effect.peer));
       else if (effect.do === 'compare') this.background.run('compare', (signal) => this.compare(effect.peer, signal));
@@ -206,8 +213,9 @@ export class Detection implements Part {
       else {
         const { peer, from, to, reason } = effect;
         const name = this.deps.members.get(peer)?.credential.name;
-        if (from !== undefined) this.deps.log.info({ peer, name, from, to, reason }, 'members say that a peer changed');
-        this.tell(peer);
+        if (from !== undefined)
+          this.deps.log.info({ peer, name, from, to, reason }, 'failure detector reports a change in peer liveness');
+        this.notify(peer);
       }
     }
   }
@@ -221,7 +229,7 @@ export class Detection implements Part {
         limit.addEventListener('abort', onLate, { once: true });
         try {
           await stream.write(this.deps.random.bytes(PING_BYTES));
-          // What comes back is the peer's business; that something does is an answer.
+          // Any response proves liveness, so its content is not checked.
           for await (const _ of stream.source()) break;
         } finally {
           limit.removeEventListener('abort', onLate);
@@ -229,16 +237,16 @@ export class Detection implements Part {
         }
         limit.throwIfAborted();
       });
-      this.carryOut(this.detector.answered(peer));
+      this.applyEffects(this.detector.answered(peer));
     } catch {
-      // No answer: the detector notices by itself.
+      // The detector's own timeout handles a missing response.
     }
   }
 
   private async compare(peer: string, signal: AbortSignal): Promise<void> {
     const { host, clock, log } = this.deps;
     try {
-      for (let answers = 0; answers < ANSWERS_MAX; answers++) {
+      for (let pages = 0; pages < EXCHANGE_PAGES_MAX; pages++) {
         const request = {
           announcement: this.own(),
           accusations: this.detector.accusations().filter((one) => one.peer === peer),
@@ -246,42 +254,43 @@ export class Detection implements Part {
         };
         const { announcements, accusations, hasMore } = await call(host, peer, standingsCall, request, signal, clock);
         for (const token of announcements) this.learn(token, false);
-        for (const one of accusations) this.carryOut(this.detector.accused(peer, one));
-        // Where this node knows more than the other, the same question would get the same answer.
+        for (const one of accusations) this.applyEffects(this.detector.accused(peer, one));
+        // Stop if nothing was learnt, because the same request would get the same response.
         if (!hasMore || this.standings.groups().join() === request.groups.join()) return;
       }
     } catch (error) {
-      // An older version does not know the call: its heartbeats say that it is there.
+      // Older versions do not support this call; their heartbeats show that they are alive.
       if (!isDomainError(error, 'wire/unknown-method')) {
-        log.debug({ peer, reason: describeError(error) }, 'what members say could not be compared');
+        log.debug({ peer, reason: describeError(error) }, 'failed to exchange membership state with a peer');
       }
     }
   }
 
-  /** Several accuse at once: one refutation is enough for all. */
+  /** Refutes a claim that this node has failed. One refutation covers all concurrent accusations. */
   private refute(above: number): void {
     if (above < this.refutation) return;
     this.refutation = above + 1;
     this.publishLater(this.announcement());
   }
 
-  private sayChanges(): void {
-    const { said } = this;
+  private announceIfChanged(): void {
+    const { announced } = this;
     const now = this.deps.saying();
-    if (said !== undefined) {
-      const { freeBytes: toldBytes, ...before } = said.saying;
+    if (announced !== undefined) {
+      const { freeBytes: announcedBytes, ...before } = announced.saying;
       const { freeBytes, ...after } = now;
       const isSame = JSON.stringify(before) === JSON.stringify(after);
-      const isOther = isOtherSpace(toldBytes, freeBytes) && this.deps.clock.monotonic() - said.at >= SPACE_EVERY_MS;
+      const isOther =
+        isOtherSpace(announcedBytes, freeBytes) && this.deps.clock.monotonic() - announced.at >= SPACE_EVERY_MS;
       if (isSame && !isOther) return;
     }
     this.publishLater(this.announcement());
   }
 
-  /** The last announcement: what this node would say now is said each second if it is another. */
+  /** Returns this node's latest signed announcement, which is refreshed within a second of any change. */
   private own(): string {
-    if (this.said === undefined) this.announcement();
-    return (this.said as { token: string }).token;
+    if (this.announced === undefined) this.announcement();
+    return (this.announced as { token: string }).token;
   }
 
   private announcement(): Uint8Array {
@@ -290,9 +299,9 @@ export class Detection implements Part {
     const { sequence, refutation, isLeaving: leaves } = this;
     const content = { network: this.options.network, ...saying, refutation, sequence, ...(leaves ? { leaves } : {}) };
     const token = issueAnnouncement(this.deps.signer, content);
-    // Others count this node in their digests: without it no two members would ever agree.
+    // Store this node's own announcement too, or its membership digest would never match those of its peers.
     this.standings.keep({ peer: this.deps.host.peerId, ...content }, token);
-    this.said = { saying, token, at: this.deps.clock.monotonic() };
+    this.announced = { saying, token, at: this.deps.clock.monotonic() };
     return encodeChange({ announcement: token });
   }
 
@@ -301,8 +310,8 @@ export class Detection implements Part {
       try {
         await this.publish(bytes);
       } catch (error) {
-        // Who missed it learns it when members compare.
-        this.deps.log.debug({ reason: describeError(error) }, 'a change was not gossiped');
+        // Peers that miss the change learn it at the next state exchange.
+        this.deps.log.debug({ reason: describeError(error) }, 'failed to gossip a membership change');
       }
     });
   }
@@ -311,7 +320,7 @@ export class Detection implements Part {
     return this.deps.host.publish(changesTopic(this.options.network), bytes);
   }
 
-  private tell(peer: string): void {
+  private notify(peer: string): void {
     this.listeners.tell(peer);
   }
 }

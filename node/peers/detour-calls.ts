@@ -1,4 +1,7 @@
-/** Between nodes while the coordinator is away: the question where an account is, and the tunnel for its requests. */
+/**
+ * The calls between nodes for fallback routing: the query for an account's location, and the tunnel that proxies its
+ * requests.
+ */
 
 import { type Whereabouts, type Whom, whereaboutsCall } from '../../protocol/calls/detour.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -11,7 +14,7 @@ import { nodeNumberOf } from '../../protocol/wire/ids.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
 import { accountKey } from './providing.js';
 
-const REQUESTS_AT_ONCE = 256;
+const CONCURRENT_REQUESTS_MAX = 256;
 const REQUESTS_WAITING_MAX = 1024;
 const HINTS_MAX = 4;
 
@@ -21,43 +24,43 @@ export class DetourCalls implements Part {
   constructor(
     private readonly deps: {
       host: Pick<Host, 'peerId' | 'handle' | 'openStream' | 'findProviders'>;
-      whereabouts: (whom: Whom) => Promise<Whereabouts>;
-      /** The PeerId of the member with this number. */
+      whereabouts: (target: Whom) => Promise<Whereabouts>;
+      /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
       clock: Clock;
       log: Logger;
     },
   ) {
     this.tunnel = {
-      agent: new TunnelAgent(deps, { streamsPerPeerMax: REQUESTS_AT_ONCE }),
-      places: new Places({ placesMax: REQUESTS_AT_ONCE, waitingMax: REQUESTS_WAITING_MAX }),
+      agent: new TunnelAgent(deps, { streamsPerPeerMax: CONCURRENT_REQUESTS_MAX }),
+      places: new Places({ placesMax: CONCURRENT_REQUESTS_MAX, waitingMax: REQUESTS_WAITING_MAX }),
       clock: deps.clock,
     };
   }
 
   async start(): Promise<void> {
-    await serveCalls(this.deps, 'detour', [answer(whereaboutsCall, (whom) => this.deps.whereabouts(whom))]);
+    await serveCalls(this.deps, 'detour', [answer(whereaboutsCall, (target) => this.deps.whereabouts(target))]);
   }
 
   async stop(): Promise<void> {
     this.tunnel.agent.destroy();
   }
 
-  ask(peer: string, whom: Whom, signal: AbortSignal): Promise<Whereabouts> {
+  ask(peer: string, target: Whom, signal: AbortSignal): Promise<Whereabouts> {
     const { host, whereabouts } = this.deps;
-    return peer === host.peerId ? whereabouts(whom) : call(host, peer, whereaboutsCall, whom, signal);
+    return peer === host.peerId ? whereabouts(target) : call(host, peer, whereaboutsCall, target, signal);
   }
 
-  /** The node that made the account, and those that have told the DHT that they are its home. */
+  /** Returns likely homes of an account: the node that created it, and the nodes with a DHT provider record for it. */
   async hints(account: string, signal: AbortSignal): Promise<string[]> {
-    const maker = this.deps.member(nodeNumberOf(account));
-    const found = maker === undefined ? [] : [maker];
+    const creator = this.deps.member(nodeNumberOf(account));
+    const found = creator === undefined ? [] : [creator];
     try {
       for await (const { peer } of this.deps.host.findProviders(accountKey(account), signal)) {
         if (found.push(peer) >= HINTS_MAX) break;
       }
     } catch (error) {
-      this.deps.log.debug({ account, err: error }, 'the DHT named no more homes');
+      this.deps.log.debug({ account, err: error }, "DHT lookup of an account's home failed or timed out");
     }
     return found;
   }

@@ -1,4 +1,4 @@
-/** Keeps this node's tombstones equal to the coordinator's, and confirms to it how far each erasure has come here. */
+/** Synchronises this node's tombstones with the coordinator, and reports the local progress of each erasure. */
 import type { z } from 'zod';
 import {
   erasureCalls,
@@ -29,12 +29,15 @@ export interface ErasureClientDeps {
   signer: Signer;
   tombstones: Tombstones;
   files: Pick<ErasedFiles, 'pages'>;
-  /** The repository's store, if it has everything that this node wrote until then. */
+  /** Returns the repository's store id, if the repository has everything that this node wrote up to `time`. */
   storeWithLogUntil: (time: number) => Promise<string | undefined>;
-  /** A draining node sends its files to other nodes, so these must not finish before it has left. */
+  /**
+   * Whether erasure confirmations are paused. A draining node sends files to others, so their erasures must not finish
+   * before it has left.
+   */
   isPaused: () => boolean;
   untouched: () => UntouchedCopies;
-  /** Another holder has advanced. */
+  /** Called when an erasure has progressed at some holder. */
   onProgress: () => void;
   clock: Clock;
   log: Logger;
@@ -43,9 +46,15 @@ export interface ErasureClientDeps {
 export class ErasureClient implements ErasureAuthority, Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  /** Undefined before the first welcome, and with an older coordinator. */
+  /**
+   * The coordinator's latest erasure summary. Undefined before the first registration, or if the coordinator is too
+   * old.
+   */
   private news: ErasureNews | undefined;
-  /** What was confirmed since the last welcome. A restored coordinator has forgotten earlier confirmations. */
+  /**
+   * The erasure stages confirmed since the last registration. A restored coordinator may have lost earlier
+   * confirmations.
+   */
   private confirmed = new Map<string, Pick<Erasure, 'round' | 'stage'>>();
   private changedAt = 0;
   private rounds = 0;
@@ -69,7 +78,7 @@ export class ErasureClient implements ErasureAuthority, Part {
           await this.exchangeTombstones();
           isDone = await this.confirm();
         } catch (error) {
-          log.info({ reason: describeError(error) }, 'erasures could not be compared with the coordinator yet');
+          log.info({ reason: describeError(error) }, 'failed to synchronise erasures with the coordinator; will retry');
         }
         await this.wakeup.wait(signal, isDone ? undefined : pauseAfter(this.rounds++, ERASURE_RETRY));
       }
@@ -81,7 +90,10 @@ export class ErasureClient implements ErasureAuthority, Part {
     await this.background.stop();
   }
 
-  /** Must finish before the node compares its accounts with the directory, so that neither side revives one. */
+  /**
+   * Exchanges tombstones after a registration. Must finish before accounts are reconciled with the directory, so that
+   * no erased account is revived.
+   */
   async onWelcome(news: ErasureNews | undefined): Promise<void> {
     this.news = news;
     this.confirmed = new Map();
@@ -97,25 +109,25 @@ export class ErasureClient implements ErasureAuthority, Part {
   }
 
   check(account: string): Promise<{ libraries: number; entries: number }> {
-    return this.ask(erasureCalls.check, { account });
+    return this.callCoordinator(erasureCalls.check, { account });
   }
 
   async order(account: string): Promise<void> {
     const { signer, tombstones, coordinator } = this.deps;
-    const { tombstone } = await this.ask(erasureCalls.order, { order: signErasureOrder(signer, account) });
+    const { tombstone } = await this.callCoordinator(erasureCalls.order, { order: signErasureOrder(signer, account) });
     await tombstones.add([checkTombstone(tombstone, coordinator)]);
   }
 
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
     // Before this node has confirmed, the coordinator's list may lack files that only this node knew of.
     if (!this.confirmed.has(account)) return null;
-    return (await this.ask(erasureCalls.files, { account, after })).blobs;
+    return (await this.callCoordinator(erasureCalls.files, { account, after })).blobs;
   }
 
   async holders(account: string): Promise<HolderStatus[]> {
     const all: HolderStatus[] = [];
     for (;;) {
-      const { holders } = await this.ask(erasureCalls.holders, { account, offset: all.length });
+      const { holders } = await this.callCoordinator(erasureCalls.holders, { account, offset: all.length });
       if (holders.length === 0) return all;
       all.push(...holders);
     }
@@ -129,20 +141,21 @@ export class ErasureClient implements ErasureAuthority, Part {
   private async exchangeTombstones(): Promise<void> {
     const { tombstones, coordinator } = this.deps;
     if (this.news === undefined || this.news.digest === tombstones.digest) return;
-    const onlyHere = new Map(tombstones.countersigned().map((one) => [one.token, one]));
+    const localOnly = new Map(tombstones.countersigned().map((one) => [one.token, one]));
     let after: string | undefined;
     do {
-      const { tombstones: tokens } = await this.ask(erasureCalls.list, { after });
-      const page = tokens.map((token) => onlyHere.get(token) ?? checkTombstone(token, coordinator));
+      const { tombstones: tokens } = await this.callCoordinator(erasureCalls.list, { after });
+      const page = tokens.map((token) => localOnly.get(token) ?? checkTombstone(token, coordinator));
       await tombstones.add(page);
-      for (const token of tokens) onlyHere.delete(token);
+      for (const token of tokens) localOnly.delete(token);
       after = page.at(-1)?.account;
     } while (after !== undefined);
-    const lost = [...onlyHere.keys()];
-    while (lost.length > 0) await this.ask(erasureCalls.restore, { tombstones: lost.splice(0, TOMBSTONES_PAGE_MAX) });
+    const lost = [...localOnly.keys()];
+    while (lost.length > 0)
+      await this.callCoordinator(erasureCalls.restore, { tombstones: lost.splice(0, TOMBSTONES_PAGE_MAX) });
   }
 
-  /** False if it has to be tried again. */
+  /** Reports the pending erasure progress to the coordinator. Returns false if it must be retried. */
   private async confirm(): Promise<boolean> {
     const { tombstones, files, storeWithLogUntil, isPaused, untouched, onProgress } = this.deps;
     const { confirmed } = this;
@@ -158,18 +171,21 @@ export class ErasureClient implements ErasureAuthority, Part {
       const accounts = due.splice(0, TOMBSTONES_PAGE_MAX);
       for (const one of accounts) {
         for await (const blobs of files.pages(one.account)) {
-          await this.ask(erasureCalls.addFiles, { account: one.account, blobs });
+          await this.callCoordinator(erasureCalls.addFiles, { account: one.account, blobs });
           one.hadFiles = true;
         }
       }
-      await this.ask(erasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
+      await this.callCoordinator(erasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
       for (const one of accounts) confirmed.set(one.account, one);
     }
     onProgress();
     return true;
   }
 
-  private async ask<Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>, request: z.input<Req>) {
+  private async callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(
+    def: CallDef<Req, Res>,
+    request: z.input<Req>,
+  ) {
     const { host, coordinator } = this.deps;
     if (!host.isConnected(coordinator)) throw erasureErrors('no-coordinator', { reason: 'it cannot be reached' });
     if (this.news === undefined) {

@@ -1,7 +1,7 @@
 /**
- * A node's part in a game day (docs/DASHBOARD.md). It fails only when its own administrator has allowed that, and only for the
- * coordinator. A cut ends every connection to members and admits nobody until a timer here ends it, so no message is needed to
- * undo it.
+ * Injects faults into this node during a game day (docs/DASHBOARD.md), only if its administrator allows that and only
+ * at the coordinator's request. A simulated partition closes all connections and rejects new ones until a local timer
+ * expires, so no message is needed to end it.
  */
 
 import { FAULT_DELAY_MS, type Fault, faultCall } from '../../protocol/calls/fault.js';
@@ -11,15 +11,15 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Gate, Host } from '../../protocol/runtime/p2p/host.js';
 import { type AnsweredCall, answer } from '../../protocol/wire/rpc.js';
 
-type Lines = Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
+type ConnectionControl = Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
 
 export class Faults implements Part {
   private isCut = false;
-  /** The timer of the fault that is coming, or of the end of the cut. */
+  /** Cancels the timer that starts the pending fault or ends the simulated partition. */
   private cancel: Cancel | undefined;
 
   constructor(
-    /** `die` ends the process without any cleaning up. It is missing on a node that takes no part. */
+    /** `die` kills the process without cleanup. It is undefined on a node that does not allow game days. */
     private readonly deps: { die: (() => void) | undefined; clock: Clock; log: Logger },
     private readonly options: { coordinator: string },
   ) {}
@@ -32,31 +32,33 @@ export class Faults implements Part {
     return { admits: (peer) => !this.isCut && gate.admits(peer) };
   }
 
-  call(host: Lines): AnsweredCall {
-    return answer(faultCall, async ({ fault }, { peer }) => ({ isAgreed: this.agree(peer, fault, host) }));
+  call(host: ConnectionControl): AnsweredCall {
+    return answer(faultCall, async ({ fault }, { peer }) => ({ isAgreed: this.scheduleFault(peer, fault, host) }));
   }
 
-  private agree(peer: string, fault: Fault, host: Lines): boolean {
+  private scheduleFault(peer: string, fault: Fault, host: ConnectionControl): boolean {
     const { die, clock, log } = this.deps;
     if (die === undefined || peer !== this.options.coordinator || this.cancel !== undefined) return false;
-    log.warn({ fault }, 'game day: this node fails on purpose, as the coordinator asks');
+    log.warn({ fault }, "game day: injecting a fault at the coordinator's request");
     this.cancel = clock.after(FAULT_DELAY_MS, () => (fault.kind === 'kill' ? die() : this.cut(host, fault.seconds)));
     return true;
   }
 
-  private cut(host: Lines, seconds: number): void {
+  private cut(host: ConnectionControl, seconds: number): void {
     const { clock, log } = this.deps;
-    const hangUp = (peer: string) =>
-      void host.disconnect(peer).catch((error: unknown) => log.warn({ peer, err: error }, 'disconnecting failed'));
+    const disconnect = (peer: string) =>
+      void host
+        .disconnect(peer)
+        .catch((error: unknown) => log.warn({ peer, err: error }, 'failed to disconnect from a peer'));
     this.isCut = true;
-    // A connection that has just passed the gate stands a moment later.
-    const release = host.onPeer(({ peer, connected }) => connected && hangUp(peer));
-    for (const peer of host.connectedPeers()) hangUp(peer);
+    // Also close connections that passed the gate just before the partition and open afterwards.
+    const release = host.onPeer(({ peer, connected }) => connected && disconnect(peer));
+    for (const peer of host.connectedPeers()) disconnect(peer);
     const cancelEnd = clock.after(seconds * 1000, () => {
       release();
       this.isCut = false;
       this.cancel = undefined;
-      log.warn({ seconds }, 'game day: the cut is over');
+      log.warn({ seconds }, 'game day: simulated network partition has ended');
     });
     this.cancel = () => {
       release();

@@ -1,6 +1,6 @@
 /**
- * Heartbeats by gossip, as versions before announcements (detection.ts) send and expect them: everybody's, every few seconds.
- * With `onlyForOlder` this node sends its own only while somebody reads them.
+ * Sends and receives the periodic gossip heartbeats that older versions use instead of announcements (detection.ts).
+ * With `onlyForOlder`, this node sends its own only while an older peer is serving.
  */
 import {
   type Digest,
@@ -22,9 +22,9 @@ export interface HeartbeatsDeps {
   members: Pick<MemberList, 'admits' | 'list' | 'onChange' | 'get'>;
   clock: Clock;
   log: Logger;
-  /** What this node says of itself at the moment. */
+  /** Returns this node's current status for a heartbeat. */
   digest: () => Omit<Digest, 'peerId' | 'sequence' | 'sentAt'>;
-  /** One came of a version that announces nothing. */
+  /** Called for each heartbeat from a peer of an older version, which sends no announcements. */
   onOlder?: (digest: Digest) => void;
 }
 
@@ -74,7 +74,7 @@ export class Heartbeats implements Part {
     await this.background.stop();
   }
 
-  /** At once, for instance when this node begins to leave. */
+  /** Publishes a heartbeat immediately, for example when this node starts to leave. */
   publish(): void {
     const { host, clock } = this.deps;
     this.publishedAt = clock.monotonic();
@@ -84,8 +84,8 @@ export class Heartbeats implements Part {
       try {
         await host.publish(heartbeatTopic(this.options.network), encodeDigest(digest));
       } catch (error) {
-        // The next one says the same and more.
-        this.deps.log.debug({ err: error }, 'a heartbeat was not published');
+        // No retry is needed, because the next heartbeat supersedes this one.
+        this.deps.log.debug({ err: error }, 'failed to publish a heartbeat');
       }
     });
   }

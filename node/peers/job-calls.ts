@@ -1,6 +1,6 @@
 /**
- * Words between nodes about jobs whose account has changed its home, over `/galaxy/handover/1`: outcomes, jobs that were
- * given up, and the home's question about what it has not heard of.
+ * The calls between nodes, over `/galaxy/handover/1`, about jobs whose account has moved: delivering outcomes,
+ * reporting abandoned jobs, and querying job status.
  */
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import { gaveUpCall, jobWordsCall } from '../../protocol/calls/job-words.js';
@@ -19,7 +19,7 @@ export class JobCalls implements HomeLine {
     private readonly deps: {
       host: Pick<Host, 'handle' | 'openStream'>;
       across: Pick<AcrossHomes, 'acceptOutcome' | 'acceptGaveUp' | 'wordsOn'>;
-      /** Where the account is at home; rejects or gives undefined while it is not known. */
+      /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
       clock: Clock;
       log: Logger;
@@ -57,14 +57,14 @@ export class JobCalls implements HomeLine {
   }
 
   async ask(peer: string, jobs: readonly ElsewhereJob[], signal: AbortSignal): Promise<Map<string, JobWord>> {
-    const asked = jobs.map(({ account, job }) => ({ account, job }));
-    const { words } = await call(this.deps.host, peer, jobWordsCall, { jobs: asked }, signal);
+    const queried = jobs.map(({ account, job }) => ({ account, job }));
+    const { words } = await call(this.deps.host, peer, jobWordsCall, { jobs: queried }, signal);
     return new Map(jobs.flatMap(({ job }, index) => (words[index] ? [[job, words[index]] as const] : [])));
   }
 
   private async home(account: string): Promise<string> {
     const home = await this.deps.homeOf(account);
-    if (home === undefined) throw new Error(`the home of ${account} is not known`);
+    if (home === undefined) throw new Error(`the home node of account ${account} is unknown`);
     return home;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Joining: the invitation's secret is presented in the coordinator's lobby, over a connection to exactly the PeerId that
- * the invitation names; what comes back is this node's credential and all it needs to register. May be repeated: the
- * answer may have been lost on the way.
+ * Joins a network. The node presents the invitation's secret at the coordinator's lobby, over a connection to exactly
+ * the PeerId that the invitation names, and receives its credential and registration details. Safe to repeat if the
+ * response is lost.
  */
 
 import { joinCall, type Reachability, standingCall } from '../../protocol/calls/join.js';
@@ -27,23 +27,23 @@ import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../ne
 export const joinErrors = defineErrors('join', {
   'other-network': {
     kind: 'conflict',
-    say: 'This node belongs to the network "{network}" already, as {name}; the invitation is of another one.',
-    mend: 'Drain it and start with an empty data folder to join another one.',
+    say: 'This node already belongs to the network "{network}" as {name}, but the invitation is for a different network.',
+    mend: 'To join another network, drain this node and start again with an empty data folder.',
   },
   unreachable: {
     kind: 'unavailable',
     say: 'The coordinator of "{network}" cannot be reached: {reason}',
-    mend: 'Check that it runs and that a firewall lets this machine out, then run the same command again.',
+    mend: 'Check that the coordinator is running and that no firewall blocks outgoing connections, then run the command again.',
   },
   'not-registered': {
     kind: 'unavailable',
-    say: 'This node is a member of "{network}", but its coordinator has not answered since.',
-    mend: 'Do not join again: the node keeps trying, and `galaxy-node status` says when it is registered.',
+    say: 'This node has joined "{network}", but the coordinator has not responded to its registration yet.',
+    mend: 'Do not join again. The node keeps retrying, and `galaxy-node status` shows when it is registered.',
   },
   'wrong-answer': {
     kind: 'untrusted',
-    say: "The coordinator's answer does not fit this node: {reason}.",
-    mend: 'Ask its operator for a new invitation.',
+    say: "The coordinator's response to the join request is invalid: {reason}.",
+    mend: "Ask the coordinator's operator for a new invitation.",
   },
   'clock-off': {
     kind: 'bad-request',
@@ -66,7 +66,7 @@ export async function joinNetwork(
     listen: readonly string[];
     announce: readonly string[];
     publicUrl: string | null;
-    /** Where this node listens already, as a member that runs. */
+    /** The addresses that this node already listens on, if it is a running member. */
     listening?: readonly string[] | undefined;
   },
   onProgress: (progress: { step: number; steps: number; doing: string }) => void,
@@ -76,18 +76,18 @@ export async function joinNetwork(
   const invitation = parseInvitation(line);
   assertInvitationInTime(invitation, clock.now());
   const before = await readNetworkRecord(store);
-  // Two networks may have one name: the coordinator's key is what tells them apart.
+  // Two networks can have the same name, so compare the coordinator's PeerId too.
   if (
     before !== undefined &&
     !(before.network === invitation.network && before.coordinator === invitation.coordinator)
   ) {
     throw joinErrors('other-network', { network: before.network, name: before.name });
   }
-  const say = (step: number, doing: string) => onProgress({ step, steps: 3, doing });
+  const reportStep = (step: number, doing: string) => onProgress({ step, steps: 3, doing });
   const gate = onlyGate(invitation.coordinator);
   const lobby = await (deps.createHost ?? hostOnLibp2p)(
     { key, gate, log, clock },
-    // Listens where the node will, so that the coordinator can try to dial it.
+    // Listen on the node's future addresses, so that the coordinator can test dialling them.
     {
       ...(about.listening ? { listen: [], announce: [] } : { listen: about.listen, announce: about.announce }),
       ...{ gossip: false, dht: false },
@@ -95,12 +95,12 @@ export async function joinNetwork(
   );
   try {
     await lobby.start();
-    say(1, `reaching the coordinator of "${invitation.network}"`);
-    const answer = await within(clock, LIMITS.join.deadlineMs, signal, async (limit) => {
+    reportStep(1, `connecting to the coordinator of "${invitation.network}"`);
+    const response = await within(clock, LIMITS.join.deadlineMs, signal, async (limit) => {
       await lobby.connect(invitation.coordinator, invitation.lobby, limit).catch((cause: unknown) => {
         throw joinErrors('unreachable', { network: invitation.network, reason: reasonOf(cause) }, { cause });
       });
-      say(2, 'presenting the invitation; the coordinator dials back');
+      reportStep(2, 'sending the invitation; the coordinator is testing the connection back to this node');
       const request = {
         network: invitation.network,
         secret: invitation.secret,
@@ -111,34 +111,34 @@ export async function joinNetwork(
       };
       return call(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {
         if (!limit.aborted || signal?.aborted) throw cause;
-        throw joinErrors('unreachable', { network: invitation.network, reason: 'it stopped answering' }, { cause });
+        throw joinErrors('unreachable', { network: invitation.network, reason: 'it stopped responding' }, { cause });
       });
     });
-    const skew = Math.abs(answer.time - clock.now());
+    const skew = Math.abs(response.time - clock.now());
     if (skew > CLOCK_SKEW_MAX_MS) throw joinErrors('clock-off', { seconds: Math.round(skew / 1000) });
-    if (answer.coordinator !== invitation.coordinator)
+    if (response.coordinator !== invitation.coordinator)
       throw joinErrors('wrong-answer', { reason: 'it names another coordinator' });
-    const credential = checkCredential(answer.credential, {
+    const credential = checkCredential(response.credential, {
       network: invitation.network,
-      coordinator: answer.coordinator,
+      coordinator: response.coordinator,
     });
     if (credential.peerId !== key.peerId)
       throw joinErrors('wrong-answer', { reason: 'the credential is for another node' });
-    say(3, 'writing down the credential and the member list');
+    reportStep(3, 'saving the credential and the member list');
     const members = new MemberList(
       { store, log },
-      { network: invitation.network, coordinator: answer.coordinator, namespace: NODE_NAMESPACE.members },
+      { network: invitation.network, coordinator: response.coordinator, namespace: NODE_NAMESPACE.members },
     );
     await members.start();
-    await members.merge([answer.credential, ...answer.members]);
+    await members.merge([response.credential, ...response.members]);
     const record: NetworkRecord = {
       network: invitation.network,
-      coordinator: answer.coordinator,
-      addresses: answer.addresses,
+      coordinator: response.coordinator,
+      addresses: response.addresses,
       lobby: invitation.lobby,
-      networkUrl: answer.networkUrl,
-      networkKey: answer.networkKey,
-      credential: answer.credential,
+      networkUrl: response.networkUrl,
+      networkKey: response.networkKey,
+      credential: response.credential,
       nodeNumber: credential.nodeNumber,
       name: credential.name,
       location: credential.location,
@@ -149,7 +149,7 @@ export async function joinNetwork(
       network: record.network,
       name: record.name,
       nodeNumber: record.nodeNumber,
-      reachable: { peer: inWords(answer.reachable.libp2p), web: inWords(answer.reachable.url) },
+      reachable: { peer: inWords(response.reachable.libp2p), web: inWords(response.reachable.url) },
     };
   } finally {
     await lobby.stop();
@@ -157,8 +157,8 @@ export async function joinNetwork(
 }
 
 /**
- * Why no member lets this node in, asked in the lobby by a host of its own; what was learnt is in the member list then.
- * False: the coordinator could not be asked.
+ * Asks the coordinator's lobby, from a temporary host, whether this node has been revoked, and adds any revocation to
+ * the member list. Returns false if the query failed.
  */
 export async function askStanding(
   deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: CreateHost },
@@ -182,7 +182,7 @@ export async function askStanding(
     if (revocation !== null) await members.merge([revocation]);
     return true;
   } catch (error) {
-    log.debug({ err: error }, 'the lobby did not say why this node is refused');
+    log.debug({ err: error }, 'failed to ask the coordinator why it rejects this node');
     return false;
   } finally {
     await host.stop();

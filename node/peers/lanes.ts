@@ -1,4 +1,4 @@
-/** Replication's two lanes on the network: entries over `/galaxy/log/1`, bytes over `/galaxy/blob/1`. */
+/** The transfer channels of replication: log entries over `/galaxy/log/1`, and blobs over `/galaxy/blob/1`. */
 import type { BlobRef, BlobStore, OnComing } from '../../protocol/blobs/blob.js';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
@@ -23,10 +23,12 @@ import type { BlobLane, BlobPushResult, LogLane, LogPush, Pacer, SegmentLane } f
 
 type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 
-/** Who might have a blob, best first, before the DHT is asked. */
+/** Returns the peers that probably have a blob, most likely first, without querying the DHT. */
 export type LikelyHolders = (blob: string) => BlobSource[];
 
-/** Callers choose allowed peers. The lanes check each transfer again, because the rules may have changed while it waited. */
+/**
+ * The placement rules against which each transfer is checked again, because they may have changed while it was queued.
+ */
 export interface TransferRules {
   policy: PlacementPolicy;
   blobRules: BlobRules;
@@ -41,18 +43,21 @@ export interface FetchCounts {
 export const laneErrors = defineErrors('lane', {
   'no-holder': {
     kind: 'unavailable',
-    say: 'No node that holds {blob} can be found at the moment.',
-    mend: 'It is tried again; the nodes that hold it may be off.',
+    say: 'Cannot find a node that holds the file {blob} at the moment.',
+    mend: 'The nodes that hold the file may be offline. The transfer is retried.',
   },
 });
 
 const DHT_MS = 3000;
-/** A lookup that meets a dead node takes all its time, so the fetch begins after this much of it. */
+/**
+ * How long a fetch waits for the DHT lookup before starting, because a lookup that meets a dead node runs until its
+ * timeout.
+ */
 const DHT_HEAD_START_MS = 150;
 const DHT_SOURCES_MAX = 8;
 
 export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier, Part {
-  /** How blobs that were not here were found, since the start. */
+  /** Number of blobs fetched since startup, by how they were located: from likely holders or through the DHT. */
   readonly fetched: FetchCounts = { asked: 0, dht: 0 };
   private readonly counted = new WeakSet<BlobRef>();
   private readonly exchange: LogExchange;
@@ -68,11 +73,13 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       placement?: (() => TransferRules | undefined) | undefined;
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSource[];
-      /** Whether entries of epoch 0 that a holder gives count; see origin-check.ts. A reason when not. */
+      /**
+       * Returns the reason to reject an epoch 0 segment that `node` wrote, or undefined to accept it (origin-check.ts).
+       */
       mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>;
-      /** Large enough to have a provider record of its own. */
+      /** Whether the blob is large enough to have its own provider record in the DHT. */
       isLarge: (blob: string) => boolean | Promise<boolean>;
-      /** The size that the ledger records, if any. */
+      /** Returns the blob's size from the ledger, if known. */
       sizeOf?: ((blob: string) => Promise<number | undefined>) | undefined;
       clock: Clock;
       log: Logger;
@@ -86,7 +93,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       clock: deps.clock,
       log: deps.log,
       onWrongBytes: ({ peer, id, chunk }) =>
-        deps.log.error({ peer, blob: id, chunk }, 'a peer sent wrong bytes; nothing of them was stored'),
+        deps.log.error({ peer, blob: id, chunk }, 'a peer sent a corrupt blob chunk; it was discarded'),
     });
   }
 
@@ -119,7 +126,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     return this.exchange.offerAccount(peer, account, signal);
   }
 
-  /** Undefined in a network without placement rules. */
+  /** The placement rules to enforce, or undefined if the network has none. */
   private get rules(): TransferRules | undefined {
     const rules = this.deps.placement?.();
     return rules?.policy.isUnused ? undefined : rules;
@@ -130,7 +137,10 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     for (const account of accounts) await this.rules?.policy.require(account, peer);
   }
 
-  /** The sources of a local-only blob. Error: `placement/forbidden` if the blob may not be at this node. */
+  /**
+   * Returns the peers to fetch a blob from if it is local-only.
+   * @throws `placement/forbidden` if this node may not hold the blob
+   */
   private async localSources({ policy, blobRules }: TransferRules, blob: string): Promise<BlobSource[]> {
     const { localTo, whyNot } = blobRules.ruleFor(await blobRules.localOwners(blob));
     const reason = whyNot(policy.self) && (await blobRules.whyNotGiven(blob, policy.self));
@@ -152,9 +162,9 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
   }
 
   /**
-   * A large blob from whom the DHT names, and from likely holders beside them: several sources share the work, and one
-   * that lies or stalls is dropped. A small blob, which has no record there, from likely holders, and by DHT only when
-   * none of them has it: looking up every small file would be slow. Before all of them comes the shared folder, if there is one.
+   * Fetches a blob, trying the shared folder first. A large blob is fetched in parallel from DHT providers and likely
+   * holders, dropping sources that stall or send corrupt data. A small blob is fetched from likely holders, with the
+   * slower DHT lookup only as a fallback.
    */
   async fetch(
     blob: string,
@@ -176,33 +186,33 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       return this.fetcher.fetch({ id: blob, sizeHint, sources, onComing }, signal);
     };
     const ended = new AbortController();
-    const named: BlobSource[] = [];
-    const lookUp = () => this.findProviders(blob, named, [signal, ended.signal], spared);
+    const providers: BlobSource[] = [];
+    const lookUp = () => this.findProviders(blob, providers, [signal, ended.signal], spared);
     const lookup = !isBatched(sizeHint) && (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     let result: BlobRef;
     try {
       const isOther = ({ peer }: BlobSource) => !spared?.has(peer) && !known.some((one) => one.peer === peer);
-      result = await fetchFrom([...known, ...named, ...this.deps.likelyHolders(blob).filter(isOther)]);
+      result = await fetchFrom([...known, ...providers, ...this.deps.likelyHolders(blob).filter(isOther)]);
     } catch (error) {
       signal.throwIfAborted();
-      const tried = named.length;
+      const tried = providers.length;
       await (lookup ?? lookUp());
       signal.throwIfAborted();
-      if (named.length === tried) throw error;
-      result = await fetchFrom(named.slice(tried));
+      if (providers.length === tried) throw error;
+      result = await fetchFrom(providers.slice(tried));
     } finally {
       ended.abort(new Error('the fetch has ended'));
     }
     // Callers that share a fetch get the same result, and count it once.
     if (this.counted.has(result)) return;
     this.counted.add(result);
-    const by = named.length > 0 ? 'dht' : 'asked';
+    const by = providers.length > 0 ? 'dht' : 'asked';
     this.fetched[by] += 1;
     log.info({ blob, by }, 'a blob was fetched');
   }
 
-  /** Adds whom the DHT names to `found`, and to the fetch if it runs already. Never rejects. */
+  /** Looks up a blob's providers in the DHT, and adds them to `found` and to any fetch in progress. Never rejects. */
   private async findProviders(
     blob: string,
     found: BlobSource[],
@@ -218,7 +228,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
         if (found.length >= DHT_SOURCES_MAX) break;
       }
     } catch (error) {
-      this.deps.log.debug({ blob, err: error }, 'the DHT gave no more providers');
+      this.deps.log.debug({ blob, err: error }, 'DHT lookup of blob providers failed or timed out');
     } finally {
       limit.cancel();
     }

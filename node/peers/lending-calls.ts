@@ -1,4 +1,4 @@
-/** Between a job's home and a node that lends it a slot, over `/galaxy/lending/1`. */
+/** Client and server of `/galaxy/lending/1`, between a job's home node and the node that lends it a job slot. */
 
 import {
   type LentAttempt,
@@ -23,7 +23,7 @@ export class LendingCalls implements LenderLine {
   constructor(
     private readonly deps: {
       host: Pick<Host, 'handle' | 'openStream'>;
-      /** Where the account is at home; rejects or gives undefined while it is not known. */
+      /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
       clock: Clock;
       log: Logger;
@@ -32,7 +32,7 @@ export class LendingCalls implements LenderLine {
 
   async serve(lender: Pick<Lender, 'slot' | 'offer' | 'recall' | 'isOver'>): Promise<void> {
     await serveCalls(this.deps, 'lending', [
-      answer(slotCall, async (question, { peer }) => lender.slot(peer, question)),
+      answer(slotCall, async (request, { peer }) => lender.slot(peer, request)),
       answer(offerCall, async (offer, { peer }) => {
         const refusal = await lender.offer(peer, offer);
         return refusal === undefined ? {} : { refusal };
@@ -45,9 +45,9 @@ export class LendingCalls implements LenderLine {
     ]);
   }
 
-  async slot(peer: string, question: SlotQuestion, signal: AbortSignal): Promise<SlotAnswer> {
-    const said = await call(this.deps.host, peer, slotCall, question, signal);
-    return 'refusal' in said ? { refusal: printable(said.refusal) } : said;
+  async slot(peer: string, request: SlotQuestion, signal: AbortSignal): Promise<SlotAnswer> {
+    const response = await call(this.deps.host, peer, slotCall, request, signal);
+    return 'refusal' in response ? { refusal: printable(response.refusal) } : response;
   }
 
   async offer(peer: string, offer: Offer, signal: AbortSignal): Promise<Refusal | undefined> {
@@ -61,12 +61,12 @@ export class LendingCalls implements LenderLine {
 
   async renew(attempt: LentAttempt, signal: AbortSignal): Promise<boolean> {
     const home = await this.deps.homeOf(attempt.account);
-    if (home === undefined) throw new Error(`the home of ${attempt.account} is not known`);
+    if (home === undefined) throw new Error(`the home node of account ${attempt.account} is unknown`);
     return (await call(this.deps.host, home, renewCall, attempt, signal)).isOver;
   }
 }
 
-/** A peer's reason is shown to users and in terminals. */
+/** Removes control characters from a peer's rejection reason, which is shown to users and in terminals. */
 function printable({ of, reason }: Refusal): Refusal {
   return { of, reason: withoutControlCharacters(reason) };
 }

@@ -1,6 +1,7 @@
 /**
- * A node's life in its network: host, member list, registration, the protocols it serves to others, and the lanes that
- * replication uses. Built when the node has joined; a stand-alone node has none of it.
+ * This folder is the node's libp2p adapter, which only a member node has. This file assembles it: the host, the member
+ * list, the registration with the coordinator, the protocols served to peers, and the transfer channels for
+ * replication.
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -57,7 +58,7 @@ import { RemoteDirectory } from './remote-directory.js';
 import { TakeoverWait } from './takeover-wait.js';
 import { WrittenHeads } from './written-heads.js';
 
-/** What a node says of itself from second to second. */
+/** The load and state that a node reports in each heartbeat. */
 export interface NodeLoad extends Omit<DigestFields, 'logPartners' | 'heads'> {
   /** Age of the oldest data that is not safe, ms. */
   atRiskAgeMs: number;
@@ -75,17 +76,17 @@ export interface NetworkDeps {
   published?: PublishedBlobs | undefined;
   pacePublished?: Pace | undefined;
   leases: HeldLeases;
-  /** Which node made an account, as far as its leases here say. */
+  /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
   placement?: () => TransferRules | undefined;
-  /** What a drain refuses. */
+  /** Decides which incoming data this node rejects during a drain. */
   gate: Pick<DrainGate, 'refusal'>;
   info: FolderInfo;
   lineage: Pick<Lineage, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
-  /** Where the list of peers is kept. */
+  /** The path of the file that caches the list of peers. */
   peersFile: string;
   record: NetworkRecord;
-  /** What changes from second to second. */
+  /** Returns this node's current load and state, for heartbeats. */
   digest: () => NodeLoad;
   logPartners: () => string[];
   /** The log partners that have caught up. */
@@ -93,20 +94,20 @@ export interface NetworkDeps {
   /** Whether a blob has a provider record of its own in the DHT. */
   isLarge: (blob: string) => boolean | Promise<boolean>;
   sizeOf?: (blob: string) => Promise<number | undefined>;
-  /** HTTP that came through the coordinator. */
+  /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
   acceptTunnel: (stream: ByteStream) => Promise<void>;
-  /** Whether HTTP is taken from members too. */
+  /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: () => boolean;
-  /** Registered (again): reconcile what may have changed meanwhile. */
+  /** Called after each registration with the coordinator, to reconcile anything that changed in between. */
   onRegistered: (welcome: Welcome) => Promise<void>;
-  /** The coordinator was tried, and gave no welcome. */
+  /** Called when an attempt to register with the coordinator fails. */
   onAway: () => void;
   onErasures?: (news: ErasureNews) => void;
   onCommand: (command: Command) => Promise<void>;
   onClone: (refusal: DomainError) => void;
-  /** Ends the process at once. Only a node that takes part in game days has it. */
+  /** Kills the process immediately. Present only if the node allows game days. */
   die?: (() => void) | undefined;
-  /** A record that changed (renewed credential, moved addresses) is kept. */
+  /** Saves the network record after a change, such as a renewed credential or new coordinator addresses. */
   saveRecord: (record: NetworkRecord) => Promise<void>;
 }
 
@@ -120,7 +121,9 @@ export interface NetworkOptions extends PeerRightsOptions {
 }
 
 const LIKELY_HOLDERS_MAX = 16;
-/** Note of the coordinator's word on how far it was. */
+/**
+ * Key of the lineage note that stores the coordinator's latest progress token, with which it detects its own restore.
+ */
 const WITNESS = 'witness';
 
 export class Network implements Part {
@@ -140,7 +143,7 @@ export class Network implements Part {
   private readonly background: Background;
   private record: NetworkRecord;
   private reached: Reachability | undefined;
-  private readonly tried = new Listeners<Reachability>();
+  private readonly urlChecks = new Listeners<Reachability>();
 
   static async create(deps: NetworkDeps, options: NetworkOptions): Promise<Network> {
     const { key, store, clock, log, record } = deps;
@@ -235,7 +238,8 @@ export class Network implements Part {
           .list()
           .filter(({ domain }) => domain === this.peers.domain)
           .map(({ peer }) => ({ peer, addresses: this.peers.status(peer)?.addresses ?? [] })),
-      // As if this node brought it itself: its own entries of before it claimed an account count, nobody else's.
+      // Treat this node as the sender, so that only its own entries are accepted for an account that is not in the
+      // directory yet.
       mayStore: (segment) => this.origins.whyNot(deps.key.peerId, segment),
       clock,
       log,
@@ -297,9 +301,9 @@ export class Network implements Part {
         coordinator: record.coordinator,
         addresses: () => this.coordinators.addresses('addresses', this.record.addresses),
         checkTerm: (from) => this.coordinators.accept(from),
-        hello: async (asked) => {
+        hello: async (requestedStart) => {
           await lineage.announce();
-          return this.hello(asked);
+          return this.hello(requestedStart);
         },
         digest: () => ({
           ...withoutAge(deps.digest()),
@@ -309,7 +313,7 @@ export class Network implements Part {
             .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
           mark: lineage.now.mark,
         }),
-        onWelcome: (welcome) => this.welcomed(welcome),
+        onWelcome: (welcome) => this.onWelcome(welcome),
         onAway: () => {
           this.coordinators.search();
           deps.onAway();
@@ -323,7 +327,7 @@ export class Network implements Part {
             log.warn({ reason, mend: publicUrlMend(reason) }, 'the coordinator cannot use the public URL');
           }
           this.reached = reachable;
-          this.tried.tell(reachable);
+          this.urlChecks.tell(reachable);
         },
         onClone: deps.onClone,
         askStanding: (signal) =>
@@ -350,7 +354,7 @@ export class Network implements Part {
     this.lifecycle.add('protocols', { start: () => this.serve() });
     this.lifecycle.add('comparing members', this.background);
     this.lifecycle.add('host', this.host);
-    this.lifecycle.add('gate', this.cutOff());
+    this.lifecycle.add('gate', this.createRevocationEnforcer());
     this.lifecycle.add('faults', this.faults);
     this.lifecycle.add('detection', this.detection);
     this.lifecycle.add('peer book', this.peers);
@@ -364,29 +368,35 @@ export class Network implements Part {
     return this.lifecycle.stop();
   }
 
-  /** Whether browsers reach the public URL, by the coordinator's own trial; undefined until it has tried. */
+  /** The result of the coordinator's check that browsers can reach the public URL. Undefined until it has run. */
   get reachable(): Reachability | undefined {
     return this.reached;
   }
 
-  /** Resolves with the trial's result; undefined without a public URL, and when the signal aborts first. */
+  /**
+   * Waits for the coordinator's check of the public URL. Returns undefined if there is no public URL or `signal` aborts
+   * first.
+   */
   whenReachable(signal: AbortSignal): Promise<Reachability | undefined> {
     if (this.reached !== undefined || this.options.publicUrl === null || signal.aborted)
       return Promise.resolve(this.reached);
-    return this.tried.next(signal).catch(() => this.reached);
+    return this.urlChecks.next(signal).catch(() => this.reached);
   }
 
   get networkUrl(): string {
     return this.record.networkUrl;
   }
 
-  /** Streams are opened by PeerId, so connections to two machines with the coordinator's key would mix their answers. */
+  /**
+   * Whether a new connection would be a second one with the coordinator's PeerId. Streams are opened by PeerId, so two
+   * machines would be mixed up.
+   */
   private isSecondCoordinator(peer: string): boolean {
     if (peer !== this.record.coordinator || !this.host.isConnected(peer)) return false;
     return this.coordinators.hasSeats || this.registration.registered;
   }
 
-  private hello(asked: string | undefined): Hello {
+  private hello(requestedStart: string | undefined): Hello {
     const { host, options } = this;
     const { info, lineage } = this.deps;
     const witness = lineage.noted(WITNESS);
@@ -394,7 +404,7 @@ export class Network implements Part {
       boot: info.boot,
       bootNonce: lineage.now.nonce,
       storeId: info.storeId,
-      starts: [...lineage.earlierStarts(HELLO_STARTS_MAX, asked)],
+      starts: [...lineage.earlierStarts(HELLO_STARTS_MAX, requestedStart)],
       mark: lineage.now.mark,
       ...(witness === undefined ? {} : { witness }),
       roster: this.coordinators.roster?.token,
@@ -424,12 +434,12 @@ export class Network implements Part {
     });
     host.onPeer(({ peer, connected }) => {
       if (!connected || peer === coordinator || this.coordinators.isSeat(peer)) return;
-      this.background.run('compare member lists', () => bringMembers(this.meeting, peer));
+      this.background.run('compare member lists', () => bringMembers(this.memberSyncDeps, peer));
     });
   }
 
-  /** A revocation ends connections that are open, too. */
-  private cutOff(): Part {
+  /** Returns a service that closes the open connections of peers when they are revoked. */
+  private createRevocationEnforcer(): Part {
     const { host, members, admitting } = this;
     let release: (() => void) | undefined;
     return {
@@ -440,16 +450,16 @@ export class Network implements Part {
     };
   }
 
-  /** A credential that was renewed on an open line is in the member list only. */
+  /** This node's current credential. One that was renewed during a registration is stored only in the member list. */
   private get credential(): string {
     return this.members.get(this.host.peerId)?.token ?? this.record.credential;
   }
 
-  private get meeting() {
+  private get memberSyncDeps() {
     return { host: this.host, members: this.members, log: this.deps.log };
   }
 
-  private async welcomed(welcome: Welcome): Promise<void> {
+  private async onWelcome(welcome: Welcome): Promise<void> {
     const seat = welcome.roster === undefined ? undefined : activeSeatOf(this.coordinators.roster);
     const next: NetworkRecord = {
       ...this.record,
@@ -465,12 +475,12 @@ export class Network implements Part {
       await this.deps.saveRecord(next);
     }
     if (welcome.members.digest !== this.members.version().digest)
-      await bringMembers(this.meeting, this.record.coordinator);
+      await bringMembers(this.memberSyncDeps, this.record.coordinator);
     await this.deps.onRegistered(welcome);
   }
 }
 
-/** The coordinator's digest has bytes only. */
+/** Removes the age of the at-risk data, which the heartbeat to the coordinator does not include. */
 function withoutAge({ atRiskAgeMs: _, ...load }: NodeLoad): Omit<NodeLoad, 'atRiskAgeMs'> {
   return load;
 }

@@ -1,7 +1,7 @@
 /**
- * Whether entries of epoch 0 that a member pushes here count, by what this node knows of who made the account, else by the
- * directory. What the directory has vouched for is not asked again, and goes on while the coordinator is away; what was
- * never asked waits for it, and its sender comes again.
+ * Validates the epoch 0 entries that members push: only the node that created an account may have written them. Uses
+ * local leases, and otherwise the directory. Positive results are cached and stay valid while the coordinator is down;
+ * unchecked pushes then fail, and their senders retry.
  */
 import { whyNotOrigin } from '../../protocol/log/origin.js';
 import type { DirectoryAccount } from '../accounts/directory.js';
@@ -18,7 +18,10 @@ export class OriginCheck {
     },
   ) {}
 
-  /** A reason when they do not count. Errors: `directory/away`. */
+  /**
+   * Returns the reason to reject epoch 0 entries that `node` wrote for the account, or undefined to accept them.
+   * @throws `directory/away`
+   */
   async whyNot(pusher: string, { account, node }: { account: string; node: string }): Promise<string | undefined> {
     const origin = this.deps.known(account);
     if (origin !== undefined) return whyNotOrigin({ node, pusher }, { origin });
@@ -26,7 +29,7 @@ export class OriginCheck {
     if (this.vouched.has(name)) return undefined;
     const known = await this.deps.directory.byId(account);
     const reason = whyNotOrigin({ node, pusher }, known);
-    // Nobody's yet: whoever claims it decides, so it is asked again.
+    // Do not cache the result for an unregistered account, whose origin is not decided yet.
     if (reason !== undefined || known === undefined) return reason;
     if (this.vouched.size >= VOUCHED_MAX) this.vouched.clear();
     this.vouched.add(name);

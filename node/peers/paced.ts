@@ -1,7 +1,7 @@
 /**
- * Work that looks at every member whenever one of them changes. Both its cost and the number of changes grow with the network,
- * so beyond fifty members it pauses a millisecond for each of them, and is then done once for all that came meanwhile. Its share
- * of the processor is the same at any size, and the first change after a quiet time does not wait.
+ * Throttles work that scans all members whenever one changes. Both its cost and its frequency grow with the network, so
+ * above fifty members it pauses 1 ms per member between runs and coalesces requests. Its CPU share is then constant,
+ * and the first request after an idle period runs immediately.
  */
 import { CONTACTS } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -27,7 +27,7 @@ export class Paced {
     this.deps.work();
   }
 
-  /** Work that is due is dropped. */
+  /** Cancels the timer and drops any pending run. */
   stop(): void {
     this.cancelPause?.();
     this.cancelPause = undefined;

@@ -1,6 +1,6 @@
 /**
- * The other members as this node knows them: names from signed credentials, state and addresses from the coordinator's
- * stream. While it is away, from what it said last, which is kept on disk, and what the members have said since.
+ * This node's view of the other members: names from their signed credentials, state and addresses from the coordinator.
+ * While the coordinator is down, it combines the last known state, cached on disk, with the members' announcements.
  */
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -24,14 +24,14 @@ import { Contacts } from './contacts.js';
 import type { Detection } from './detection.js';
 import { Paced } from './paced.js';
 
-/** A status is some 500 bytes. */
+/** Maximum size of `peers.json`. One peer's status takes about 500 bytes. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 const peerFile = z.object({ peers: z.array(peerStatus).max(PEERS_MAX) });
 
-/** What the members say of each other, and whether it counts: the coordinator's word does while it is heard. */
+/** The members' own failure detection results, which apply only while the coordinator is unreachable (`counts`). */
 export interface MembersWord {
   get: Detection['get'];
-  /** Also when it begins to count, or ends. */
+  /** Subscribes to changes of peer liveness, and of whether the members' view or the coordinator's applies. */
   onChange(listener: () => void): () => void;
   counts(): boolean;
 }
@@ -39,12 +39,12 @@ export interface MembersWord {
 export interface PeerBookDeps {
   host: ConstructorParameters<typeof Contacts>[0]['host'];
   members: MemberList;
-  /** `peers.json` in the data folder: a hint for finding the others again, which an operator may read and delete. */
+  /** The path of `peers.json` in the data folder: a cache of peer addresses, which an operator may read or delete. */
   file: string;
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Absent: what the coordinator said last is all there is. */
+  /** Returns the members' view of peer liveness. If absent, only the coordinator's last reports are used. */
   word?: () => MembersWord;
 }
 
@@ -53,15 +53,15 @@ export class PeerBook implements Holders, Part {
   private readonly known = new Map<string, PeerStatus>();
   private readonly listeners = new Listeners();
   private readonly releases: (() => void)[] = [];
-  /** What the file says, without loads: those change each second, and are worth no write. */
+  /** The peer data as last written to the file, excluding load figures, which change too often to justify a write. */
   private saved = '';
   private isStale = false;
-  /** The coordinator has said something since `saved` was compared. */
+  /** Whether the coordinator has sent peer updates since the last comparison with `saved`. */
   private isUpdated = false;
-  /** Cached, because finding it out takes a walk over all members. */
+  /** Whether all members run 0.3.0 or later. Cached, because computing it scans all members. */
   private areAllUpgraded: boolean | undefined;
   private readonly review: Paced;
-  /** The repository's free space is not told; it refuses when it is full. */
+  /** The repository's PeerId. The repository does not report its free space, and rejects data when it is full. */
   private repository: string | undefined;
 
   constructor(private readonly deps: PeerBookDeps) {
@@ -69,7 +69,7 @@ export class PeerBook implements Holders, Part {
     this.contacts = new Contacts({
       ...{ host, clock, random, log },
       domain: () => this.domain,
-      members: () => this.dialled(),
+      members: () => this.listDialable(),
       onChange: () => this.review.request(),
     });
     this.review = new Paced({
@@ -88,7 +88,7 @@ export class PeerBook implements Holders, Part {
     for (const status of this.readFile()) {
       if (status.peerId !== this.deps.host.peerId) this.known.set(status.peerId, status);
     }
-    this.saved = this.worthSaving();
+    this.saved = this.serializeStableFields();
     const changed = () => this.review.request();
     this.areAllUpgraded = undefined;
     this.releases.push(
@@ -97,8 +97,8 @@ export class PeerBook implements Holders, Part {
         changed();
       }),
     );
-    const word = this.deps.word?.();
-    if (word !== undefined) this.releases.push(word.onChange(changed));
+    const gossip = this.deps.word?.();
+    if (gossip !== undefined) this.releases.push(gossip.onChange(changed));
     await this.contacts.start();
   }
 
@@ -107,11 +107,11 @@ export class PeerBook implements Holders, Part {
     await this.contacts.stop();
     this.review.stop();
     this.save();
-    // The loads as of now; not a file that somebody has deleted meanwhile.
+    // Save the latest load figures, unless an operator has deleted the file.
     if (this.isStale && existsSync(this.deps.file)) this.write();
   }
 
-  /** What the coordinator says of others. */
+  /** Applies the peer statuses that the coordinator reported. */
   update(statuses: readonly PeerStatus[]): void {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
@@ -124,50 +124,56 @@ export class PeerBook implements Holders, Part {
   }
 
   /**
-   * Whether it is there: the coordinator's word while it is heard, else what the members say of each other. That it stops is
-   * believed of the peer itself.
+   * Returns a peer's liveness: the coordinator's view while connected to it, otherwise the members'. A peer's own
+   * shutdown announcement always applies.
    */
   liveness(peer: string): Liveness | undefined {
     const known = this.known.get(peer);
-    const word = this.deps.word?.();
-    const heard = word?.get(peer);
-    const isOfBefore = known?.boot !== undefined && (heard?.announcement?.boot ?? 0) < known.boot;
-    if (heard !== undefined && (word?.counts() || (heard.liveness === 'left' && !isOfBefore))) return heard.liveness;
+    const gossip = this.deps.word?.();
+    const detected = gossip?.get(peer);
+    const isFromEarlierBoot = known?.boot !== undefined && (detected?.announcement?.boot ?? 0) < known.boot;
+    if (detected !== undefined && (gossip?.counts() || (detected.liveness === 'left' && !isFromEarlierBoot)))
+      return detected.liveness;
     if (known === undefined) return undefined;
-    // It died before anybody who runs now had heard of it, so nobody accuses it, and the coordinator's last word is old.
-    if (known.routable && word?.counts() && this.contacts.isOutOfReach(peer) && this.isInformed) return 'dead';
+    // The peer died before any running member knew it, so none reports it, and the coordinator's last status is stale.
+    if (known.routable && gossip?.counts() && this.contacts.isOutOfReach(peer) && this.isInformed) return 'dead';
     if (known.routable) return 'alive';
     if (known.state === 'drained') return 'left';
-    // It gets no users now, which passes: dead is whom the members do not reach either.
-    return heard?.liveness === 'alive' || heard?.liveness === 'suspect' ? 'suspect' : 'dead';
-  }
-
-  /** Whether anybody's word is heard: who hears nobody knows nothing of others. */
-  get isInformed(): boolean {
-    const word = this.deps.word?.();
-    return word === undefined || !word.counts() || this.contacts.hasConnection;
-  }
-
-  /** By the word that counts. `routable`: it answers. */
-  status(peer: string): PeerStatus | undefined {
-    const known = this.known.get(peer);
-    const liveness = this.liveness(peer);
-    const word = this.deps.word?.();
-    if (!word?.counts()) return known && { ...known, routable: known.routable && liveness !== 'left' };
-    const routable = liveness === 'alive' || liveness === 'suspect';
-    const said = word.get(peer)?.announcement;
-    if (said === undefined) return known && { ...known, routable };
-    // Only the coordinator can declare a drain complete, and the node's last announcement may be older than that.
-    const leaving = known?.state === 'drained' ? 'drained' : 'draining';
-    const state = said.state === 'draining' || said.state === 'drained' ? leaving : said.state;
-    const { boot, addresses, capacityBytes, freeBytes } = said;
-    const kept = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
-    return { ...kept, state, routable, boot, addresses, capacityBytes, freeBytes };
+    // An unroutable peer may recover, so it is dead only if the members cannot reach it either.
+    return detected?.liveness === 'alive' || detected?.liveness === 'suspect' ? 'suspect' : 'dead';
   }
 
   /**
-   * Whether all members and the coordinator run 0.3.0 or later. Before the first welcome, the saved versions of the members
-   * stand for the coordinator's, since older coordinators send none.
+   * Whether this node is connected to the coordinator or to a contact, and so has current information about its peers.
+   */
+  get isInformed(): boolean {
+    const gossip = this.deps.word?.();
+    return gossip === undefined || !gossip.counts() || this.contacts.hasConnection;
+  }
+
+  /**
+   * Returns a peer's status from the coordinator or, while that is down, from the members. `routable` means that the
+   * peer responds.
+   */
+  status(peer: string): PeerStatus | undefined {
+    const known = this.known.get(peer);
+    const liveness = this.liveness(peer);
+    const gossip = this.deps.word?.();
+    if (!gossip?.counts()) return known && { ...known, routable: known.routable && liveness !== 'left' };
+    const routable = liveness === 'alive' || liveness === 'suspect';
+    const announcement = gossip.get(peer)?.announcement;
+    if (announcement === undefined) return known && { ...known, routable };
+    // Only the coordinator can declare a drain complete, and the node's last announcement may be older than that.
+    const leaving = known?.state === 'drained' ? 'drained' : 'draining';
+    const state = announcement.state === 'draining' || announcement.state === 'drained' ? leaving : announcement.state;
+    const { boot, addresses, capacityBytes, freeBytes } = announcement;
+    const base = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
+    return { ...base, state, routable, boot, addresses, capacityBytes, freeBytes };
+  }
+
+  /**
+   * Whether all members and the coordinator run 0.3.0 or later. Before the first registration, any cached member
+   * version implies an upgraded coordinator, since older ones report none.
    */
   isUpgraded(coordinatorVersion: string | undefined): boolean {
     const { members, host } = this.deps;
@@ -232,11 +238,14 @@ export class PeerBook implements Holders, Part {
     return this.listeners.add(listener);
   }
 
-  /** Without it nothing is lost: the coordinator tells it again, and others dial this node. */
+  /**
+   * Reads the cached peer list. A missing or invalid file is harmless: the coordinator resends the list, and peers dial
+   * this node.
+   */
   private readFile(): PeerStatus[] {
     const { file, log } = this.deps;
     try {
-      if (statSync(file).size > FILE_BYTES_MAX) throw new Error('it is too large');
+      if (statSync(file).size > FILE_BYTES_MAX) throw new Error('the file is too large');
       return peerFile.parse(JSON.parse(readFileSync(file, 'utf8'))).peers;
     } catch (error) {
       const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
@@ -249,14 +258,14 @@ export class PeerBook implements Holders, Part {
   private save(): void {
     if (!this.isUpdated) return;
     this.isUpdated = false;
-    const now = this.worthSaving();
+    const now = this.serializeStableFields();
     this.isStale = now === this.saved;
     if (this.isStale) return;
     this.saved = now;
     this.write();
   }
 
-  /** Whole and durably, and seldom: who is there, in what state and where. */
+  /** Durably rewrites the peer file with every peer's state and addresses. */
   private write(): void {
     const { file, log } = this.deps;
     try {
@@ -266,7 +275,7 @@ export class PeerBook implements Holders, Part {
     }
   }
 
-  private worthSaving(): string {
+  private serializeStableFields(): string {
     return JSON.stringify(
       [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes, readsGuests, version }) => [
         peerId,
@@ -280,14 +289,15 @@ export class PeerBook implements Holders, Part {
     );
   }
 
-  private dialled() {
+  private listDialable() {
     const wall = this.deps.clock.now();
     return this.statuses()
       .filter(({ peerId, state }) => state !== 'revoked' && this.deps.members.admits(peerId, wall))
       .map(({ peerId, state, routable, addresses }) => ({
         peer: peerId,
         domain: this.nameOf(peerId),
-        // A coordinator that has just started routes to nobody, which is no reason to look for other contacts and partners.
+        // A coordinator that has just started marks no peer as routable, which must not change the contacts and log
+        // partners.
         isWell: (routable || this.liveness(peerId) === 'suspect') && state !== 'drained' && addresses.length > 0,
         addresses,
       }));

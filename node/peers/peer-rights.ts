@@ -1,4 +1,7 @@
-/** What other peers may read at this node, and leave here. Each answer is the reason why not, or undefined. */
+/**
+ * Decides what other peers may read from and store on this node. Each check returns the reason for a denial, or
+ * undefined.
+ */
 
 import type { BlobAccess } from '../../protocol/blobs/access.js';
 import type { BlobRules } from '../../protocol/placement/blob-rules.js';
@@ -16,14 +19,14 @@ export interface PeerRightsDeps {
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
   placement?: Pick<TransferRules, 'policy' | 'blobRules'> | undefined;
-  /** Its PeerId. */
+  /** The coordinator's PeerId. */
   coordinator: string;
 }
 
-/** They are read at each question, because they may change while the node runs. */
+/** The options that restrict peers' access. Read at each check, because they can change while the node runs. */
 export interface PeerRightsOptions {
   mayHoldFrom: readonly string[] | null;
-  /** @deprecated It is ignored, because the list never excludes the repository. */
+  /** @deprecated This option is ignored, because the list never excludes the repository. */
   maySendTo?: readonly string[] | null;
 }
 
@@ -34,23 +37,27 @@ export class PeerRights {
   ) {}
 
   /**
-   * The home, its holders and the repository read; that is: members that are in good standing. Which of them holds what
-   * is not a secret among trusted institutions; what a holder can read is said in docs/TRUST.md.
+   * Returns why a peer may not read data from this node, if so. Every admitted member and the repository may read
+   * (docs/TRUST.md).
    */
   mayRead(peer: string): string | undefined {
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'you are not a member of this network';
   }
 
-  /** The coordinator lists a node's accounts to rebuild a lost repository. */
+  /**
+   * Returns why a peer may not list this node's accounts, if so. Only the coordinator may, to rebuild a lost
+   * repository.
+   */
   mayList(peer: string): string | undefined {
-    return peer === this.deps.coordinator ? undefined : 'only the coordinator asks for it';
+    return peer === this.deps.coordinator ? undefined : "only the coordinator may list this node's accounts";
   }
 
   mayPush(peer: string, offered: readonly string[] = []): string | undefined {
     const leaving = this.deps.gate.refusal('entries');
     if (leaving !== undefined) return leaving;
     if (peer === this.deps.coordinator) return undefined;
-    // A stand-in or former host of any institution must be able to return what a user of this node wrote there.
+    // A temporary or former home in any institution must be able to return the entries that this node's users wrote
+    // there.
     const isAccepted = (account: string) => this.deps.isHome?.(account) || this.holdsDataOf(account);
     if (offered.length > 0 && offered.every(isAccepted)) return undefined;
     return this.mayHold(this.deps.peers.nameOf(peer));
@@ -58,21 +65,24 @@ export class PeerRights {
 
   toBlobs(): BlobAccess {
     return {
-      mayServe: (peer) => verdict(this.mayRead(peer)),
+      mayServe: (peer) => toDecision(this.mayRead(peer)),
       mayHold: (peer, ref) => {
         const { gate, placement } = this.deps;
         const leaving = gate.refusal('replicas') ?? gate.refusal('entries');
         const reason = leaving ?? this.mayPush(peer);
-        if (leaving !== undefined || reason === undefined || placement === undefined) return verdict(reason);
-        // A drain may begin while the repository is asked.
+        if (leaving !== undefined || reason === undefined || placement === undefined) return toDecision(reason);
+        // Check the drain gate again, because a drain may have started during the query to the repository.
         return this.hasAllowedOwner(placement.blobRules, ref.blob).then((isAllowed) =>
-          verdict(isAllowed ? gate.refusal('replicas') : reason),
+          toDecision(isAllowed ? gate.refusal('replicas') : reason),
         );
       },
     };
   }
 
-  /** A host sends its guests' data too, so the owner's institution decides when the sender's is not listed. */
+  /**
+   * Whether this node accepts data of the owner's institution. Used when the sender's is not allowed, since a node also
+   * sends its hosted users' data.
+   */
   private holdsDataOf(owner: Owner): boolean {
     const policy = this.deps.placement?.policy;
     if (policy === undefined) return false;
@@ -82,7 +92,7 @@ export class PeerRights {
 
   private async hasAllowedOwner(rules: BlobRules, blob: string): Promise<boolean> {
     if ((await rules.localOwners(blob)).some((owner) => this.holdsDataOf(owner))) return true;
-    // Without an answer from the repository the blob is refused, and its sender offers it again later.
+    // If the repository does not respond, reject the blob; the sender offers it again later.
     const owners = await rules.ownersOf(blob).catch(() => []);
     return owners.some((owner) => this.holdsDataOf(owner));
   }
@@ -90,10 +100,10 @@ export class PeerRights {
   private mayHold(institution: string): string | undefined {
     const allowed = this.options.mayHoldFrom;
     if (allowed === null || allowed.includes(institution)) return undefined;
-    return `this node holds nothing of ${institution} (replication.mayHoldFrom)`;
+    return `this node does not accept data from ${institution} (replication.mayHoldFrom)`;
   }
 }
 
-function verdict(reason: string | undefined): { allowed: true } | { allowed: false; reason: string } {
+function toDecision(reason: string | undefined): { allowed: true } | { allowed: false; reason: string } {
   return reason === undefined ? { allowed: true } : { allowed: false, reason };
 }

@@ -1,4 +1,7 @@
-/** The protocols that a node serves to other members and to its coordinator. Who may use them is in peer-rights.ts. */
+/**
+ * Registers the protocols that a node serves to other members and to the coordinator. peer-rights.ts controls access to
+ * them.
+ */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import type { Pace } from '../../protocol/blobs/pace.js';
@@ -39,15 +42,15 @@ export interface PeerServicesDeps {
   pacePublished?: Pace | undefined;
   store: Store;
   storeId: string;
-  /** HTTP that came through the coordinator. */
+  /** Serves the HTTP requests that arrive on a tunnel stream from the coordinator or a member. */
   acceptTunnel: (stream: ByteStream) => Promise<void>;
-  /** Whether HTTP is taken from members too. */
+  /** Whether HTTP tunnels are accepted from members as well as from the coordinator. */
   takesDetours?: (() => boolean) | undefined;
   clock: Clock;
   log: Logger;
 }
 
-/** Who asks whether another node is there waits no longer than this. */
+/** Timeout for probing another node on a peer's behalf. */
 const REACH_MS = 2000;
 
 export async function servePeers(deps: PeerServicesDeps): Promise<void> {
@@ -59,7 +62,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
       const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
       return { version: ours, tokens, ...(next === undefined ? {} : { next }) };
     }),
-    answer(reachCall, async ({ peer }, { signal }) => ({ reached: await reaches(deps, peer, signal) })),
+    answer(reachCall, async ({ peer }, { signal }) => ({ reached: await probePeer(deps, peer, signal) })),
     deps.detection.call(),
     deps.faults.call(host),
   ]);
@@ -89,15 +92,18 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
   await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
-      stream.abort(new Error('only the coordinator may open this'));
+      stream.abort(new Error('only the coordinator may open an HTTP tunnel to this node'));
       return;
     }
     await deps.acceptTunnel(stream);
   });
 }
 
-/** An answer counts, and not an open connection: a line that was cut looks open for long. */
-async function reaches(deps: PeerServicesDeps, peer: string, signal: AbortSignal): Promise<boolean> {
+/**
+ * Whether a peer responds to a call. An open connection is not enough, because a broken one can look open for a long
+ * time.
+ */
+async function probePeer(deps: PeerServicesDeps, peer: string, signal: AbortSignal): Promise<boolean> {
   const { host, members, peers, clock } = deps;
   if (!members.admits(peer, clock.now())) return false;
   try {

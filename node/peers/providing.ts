@@ -1,11 +1,10 @@
 /**
- * Tells the DHT which accounts are at home here and which large blobs are. Records live in the memory of other nodes and for two days: they are given anew
- * after each start, when somebody connects who may have forgotten them or never had them, and twice a day. Small blobs
- * have none: asking the few likely holders is faster than the DHT.
- *
- * A record costs milliseconds of processor time, so only the first accounts are given at once and the rest at a slow pace.
- * That can take hours, and so accounts have a loop of their own. A round is never begun anew before its end, because in a
- * restless network the last accounts would then never have their turn.
+ * Publishes DHT provider records for this node's accounts and large blobs. Other nodes hold the records in memory for
+ * two days, so they are republished at startup, when a peer connects, and twice a day. Small blobs have none, because
+ * querying their likely holders is faster.
+ * A record costs milliseconds of CPU time, so only the first accounts are published immediately and the rest slowly.
+ * That can take hours, so accounts have their own loop. A round is never restarted early, or with frequent
+ * reconnections the last accounts would never be published.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -16,17 +15,19 @@ import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 
 const PROVIDE_MS = 20_000;
-const PROVIDED_AT_ONCE = 4;
-const EVERY_MS = 12 * 3600 * 1000;
-/** Nodes come in crowds: one round for all of them. */
+const CONCURRENT_PROVIDES_MAX = 4;
+const REPUBLISH_MS = 12 * 3600 * 1000;
+/** Delay before republishing, so that peers that connect together trigger only one round. */
 const SETTLE_MS = 2000;
-/** New blobs that wait; past it the whole list is gone through instead. */
+/** Maximum number of new blobs queued for publishing. Beyond it, all blobs are scanned instead. */
 const WAITING_MAX = 10_000;
 export const UNPACED_ACCOUNTS = 100;
-/** Between two of the other accounts, unless a round would then outlast `EVERY_MS`. */
+/**
+ * Pause between the provider records of throttled accounts. Shortened if a round would exceed the republish interval.
+ */
 export const ACCOUNT_PAUSE_MS = 1000;
 
-/** Under which name the home of an account is found. */
+/** Returns the DHT key under which an account's home node is published. */
 export function accountKey(account: string): string {
   return `account/${account}`;
 }
@@ -34,9 +35,9 @@ export function accountKey(account: string): string {
 export interface ProvidingDeps {
   host: Pick<Host, 'provide' | 'onPeer'>;
   blobs: Pick<BlobStore, 'list' | 'onAdded'>;
-  /** Accounts at home here. */
+  /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
-  /** In a large network most connections last as long as something is sent, and are no reason to tell all again. */
+  /** Whether the connection to a peer is permanent. Short-lived connections do not trigger republishing. */
   isLasting?: (peer: string) => boolean;
   clock: Clock;
   log: Logger;
@@ -82,7 +83,7 @@ export class Providing implements Part {
         this.fresh.clear();
         allBlobs();
       }),
-      clock.every(EVERY_MS, all),
+      clock.every(REPUBLISH_MS, all),
     );
     this.background.run('provide accounts', (signal) => this.provideAccounts(signal));
     this.background.run('provide large blobs', (signal) => this.provideBlobs(signal));
@@ -127,14 +128,14 @@ export class Providing implements Part {
       if (signal.aborted) break;
       const one: Promise<void> = this.provide(key, signal).finally(() => running.delete(one));
       running.add(one);
-      if (running.size >= PROVIDED_AT_ONCE) await Promise.race(running);
+      if (running.size >= CONCURRENT_PROVIDES_MAX) await Promise.race(running);
     }
     await Promise.all(running);
   }
 
   private async *pacedAccounts(signal: AbortSignal): AsyncIterable<string> {
     const accounts = [...this.deps.homed()];
-    const pauseMs = Math.min(ACCOUNT_PAUSE_MS, EVERY_MS / accounts.length);
+    const pauseMs = Math.min(ACCOUNT_PAUSE_MS, REPUBLISH_MS / accounts.length);
     for (const [index, account] of accounts.entries()) {
       if (index >= UNPACED_ACCOUNTS) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
       yield accountKey(account);
@@ -150,7 +151,7 @@ export class Providing implements Part {
     try {
       await within(clock, PROVIDE_MS, signal, (limit) => host.provide(key, limit));
     } catch (error) {
-      if (!signal.aborted) this.deps.log.debug({ key, err: error }, 'a provider record could not be published');
+      if (!signal.aborted) this.deps.log.debug({ key, err: error }, 'failed to publish a DHT provider record');
     }
   }
 }

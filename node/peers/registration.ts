@@ -1,9 +1,9 @@
 /**
- * The stream to the coordinator: hello once, a digest each second and when there is news, and whatever the coordinator must
- * tell at once. When it breaks, it is built again with growing pauses; nothing that matters travels on it alone.
- *
- * connecting → registered → connecting …; a refusal is kept and shown, and tried again slowly, because most of them
- * (clock off, newer version needed) end by what an operator does elsewhere.
+ * Maintains the registration stream to the coordinator. The node sends a hello, then a heartbeat (`digest`) every
+ * second and after writes; the coordinator sends updates and commands. A broken stream is reopened with backoff, and no
+ * essential state depends on it alone.
+ * A rejection is stored for display and retried slowly, because most (wrong clock, version too old) need an operator's
+ * action.
  */
 import type { z } from 'zod';
 import type { Reachability } from '../../protocol/calls/join.js';
@@ -43,18 +43,18 @@ import { compareVersions, FIRST_VERSION } from '../../protocol/wire/versions.js'
 export const registrationErrors = defineErrors('registration', {
   lost: {
     kind: 'unavailable',
-    say: 'The stream to the coordinator ended: {reason}.',
-    mend: 'It is built again by itself.',
+    say: 'The connection to the coordinator was lost: {reason}.',
+    mend: 'The node reconnects automatically.',
   },
   revoked: {
     kind: 'untrusted',
     say: 'This node was revoked from the network: {reason}.',
-    mend: 'Ask the operator of the coordinator; a return needs a new invitation and a new key: `galaxy-node init` in an empty folder.',
+    mend: "Contact the coordinator's operator. To rejoin, you need a new invitation and a new key: run `galaxy-node init` in an empty folder.",
   },
   failed: {
     kind: 'internal',
-    say: 'A command of the coordinator failed for a reason that has no code.',
-    mend: "Look at the node's log.",
+    say: 'The node failed to execute a command from the coordinator because of an unexpected error.',
+    mend: "Check the node's log for details.",
   },
 });
 
@@ -70,31 +70,43 @@ export interface RegistrationDeps {
   random: Random;
   log: Logger;
   coordinator: string;
-  /** Where it is reached; asked anew at each try. */
+  /** Returns the coordinator's addresses. Called for each connection attempt. */
   addresses: () => readonly string[];
-  /** `asked`: the start of this folder that the coordinator knows, and did not find in the hello before. */
-  hello: (asked?: string) => Hello | Promise<Hello>;
+  /**
+   * Builds the hello message. `requestedStart` is an earlier start of this data folder that the coordinator wants
+   * included.
+   */
+  hello: (requestedStart?: string) => Hello | Promise<Hello>;
   digest: () => DigestFields;
-  /** Rejects a welcome or a beat from a coordinator that was replaced. */
+  /** Throws if a welcome or heartbeat comes from a coordinator that has been replaced. */
   checkTerm?: (from: Pick<Welcome, 'term' | 'roster'>) => Promise<void>;
   onWelcome: (welcome: Welcome) => Promise<void>;
-  /** It was tried, and gave no welcome: what is known here is what counts. Never said of a copy, whose word counts for nothing. */
+  /**
+   * Called when a registration attempt fails, so that the node falls back on local state. Not called if the data folder
+   * was rejected as a copy.
+   */
   onAway: () => void;
   onErasures?: ((news: ErasureNews) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
-  /** The coordinator's word on how far it has come, to be shown to it again. */
+  /**
+   * Called with the coordinator's progress token, which the next hello returns so that the coordinator can detect its
+   * own restore.
+   */
   onWitness?: (witness: string) => void;
-  /** The coordinator fetched the public URL: whether browsers are sent there. */
+  /** Called with the result of the coordinator's check of this node's public URL. */
   onReachable: (url: Reachability) => void;
-  /** This data folder is a copy of another one: two processes must not go on under one key. */
+  /** Called when the coordinator rejects this data folder as a copy. Two processes must not run with the same key. */
   onClone: (refusal: DomainError) => void;
-  /** Asks, where everybody may, whether this node was revoked; what is learnt is in `members` then. False: no answer came. */
+  /**
+   * Asks the coordinator's lobby whether this node has been revoked, and updates `members`. Returns false if there was
+   * no response.
+   */
   askStanding?: (signal: AbortSignal) => Promise<boolean>;
-  /** Carried out before it is confirmed; a thrown code is reported back. */
+  /** Executes a coordinator command. It is acknowledged afterwards, with the error code if this throws. */
   onCommand: (command: Command) => Promise<void>;
 }
 
-/** Without a word for this long the coordinator is taken for gone. It beats each second. */
+/** Time without a message after which the coordinator is considered down. It sends a heartbeat every second. */
 const SILENCE_MS = 6000;
 const COPY_REFUSALS = new Set([
   'register/old-boot',
@@ -103,20 +115,23 @@ const COPY_REFUSALS = new Set([
   'register/other-store',
 ]);
 
-/** Refused because this data folder was restored or cloned. */
-function isCopy(error: unknown): boolean {
+/** Whether the coordinator rejected the registration because this data folder was restored or cloned. */
+function isCopiedFolderRejection(error: unknown): boolean {
   return isDomainError(error) && COPY_REFUSALS.has(error.code);
 }
 
-/** What was just written is told after this and not with the next digest: a crash leaves little that nobody has heard of. */
-const NEWS_MS = 100;
-/** A refusal is tried again, but not in a hurry. */
+/** Delay before new writes are reported in an extra heartbeat. Short, so that a crash leaves few unreported. */
+const EARLY_HEARTBEAT_MS = 100;
+/** Delay before retrying a registration that the coordinator rejected. */
 const REFUSED_PAUSE_MS = 10_000;
-/** Asked when tries are refused in a row: at the first one, until an answer comes, and again after so many. */
-const ASK_STANDING_EVERY = 30;
+/** Number of consecutive refused connections between two checks of whether this node has been revoked. */
+const REVOCATION_CHECK_EVERY = 30;
 
-/** A coordinator that was restored may know none of the starts that a hello has room for: it names the one that it knows. */
-function startAskedFor(message: RegisterDown | undefined): string | undefined {
+/**
+ * Returns the earlier node start that a rejection asks for. A restored coordinator may know none of the starts that fit
+ * in a hello.
+ */
+function getRequestedStart(message: RegisterDown | undefined): string | undefined {
   if (message?.kind !== 'refused' || message.code !== 'register/restored') return undefined;
   const { start } = message.data;
   return typeof start === 'string' ? start : undefined;
@@ -129,24 +144,24 @@ export class Registration implements Part {
   private dialling: AbortController | undefined;
   private sequence = 0;
   private markTried: () => void = () => {};
-  /** Resolves after the first try, whatever came of it. */
+  /** Resolves when the first registration attempt has succeeded or failed. */
   readonly tried = new Promise<void>((resolve) => {
     this.markTried = resolve;
   });
   private isRegistered = false;
   private isPausing = false;
-  /** In the present try, or the last one. */
+  /** Whether the coordinator accepted the current or most recent registration attempt. */
   private isWelcome = false;
-  private heard = 0;
-  /** The same on the clock that nobody can set. */
-  private heardMonotonic = 0;
+  private lastMessageAt = 0;
+  /** Time of the last message from the coordinator, on the monotonic clock. */
+  private lastMessageMonotonic = 0;
   private problem: DomainError | undefined;
-  private tellSoon: (() => void) | undefined;
+  private scheduleHeartbeat: (() => void) | undefined;
   private refusals = 0;
   private lastFailure: string | undefined;
   private aheadMs: number | undefined;
   private isStandingKnown = false;
-  private welcomedBy: string | undefined;
+  private remoteVersion: string | undefined;
 
   constructor(
     private readonly deps: RegistrationDeps,
@@ -169,22 +184,25 @@ export class Registration implements Part {
     return this.isRegistered;
   }
 
-  /** When the coordinator was last heard, ms since 1970; 0: never. */
+  /** Time of the last message from the coordinator, in ms since the Unix epoch; 0 if there was none. */
   get heardAt(): number {
-    return this.heard;
+    return this.lastMessageAt;
   }
 
-  /** As of its last welcome; undefined before the first. */
+  /** The coordinator's version at the last registration. Undefined before the first. */
   get coordinatorVersion(): string | undefined {
-    return this.welcomedBy;
+    return this.remoteVersion;
   }
 
-  /** Why the coordinator refused this node, while it does. */
+  /** The error with which the coordinator currently rejects this node, if it does. */
   get refusal(): DomainError | undefined {
     return this.problem;
   }
 
-  /** Why the last try failed, and how far this machine's clock was ahead when the coordinator last told the time. */
+  /**
+   * The reason why the last registration attempt failed, and how far this machine's clock was last ahead of the
+   * coordinator's.
+   */
   get diagnosis(): { failure: string | null; clockAheadMs: number | null } {
     return { failure: this.isRegistered ? null : (this.lastFailure ?? null), clockAheadMs: this.aheadMs ?? null };
   }
@@ -193,18 +211,18 @@ export class Registration implements Part {
     return this.listeners.add(listener);
   }
 
-  /** There is news for the coordinator: a digest goes in a moment, one for all that comes meanwhile. */
+  /** Schedules an early heartbeat to report new writes. Calls in the meantime share it. */
   news(): void {
-    this.tellSoon?.();
+    this.scheduleHeartbeat?.();
   }
 
-  /** The coordinator has connected or has other addresses, so neither a pause nor a dial to the old address is waited out. */
+  /** Skips the backoff and any outdated dial, because the coordinator has connected or has new addresses. */
   retryNow(): void {
     if (this.deps.host.isConnected(this.deps.coordinator)) this.dialling?.abort();
     if (this.isPausing && this.problem === undefined) this.wakeup.wake();
   }
 
-  /** Resolves when registered; rejects with the refusal, or when the signal aborts. */
+  /** Resolves when this node is registered. Rejects if the coordinator rejects the node or `signal` aborts. */
   async whenRegistered(signal: AbortSignal): Promise<void> {
     while (!this.isRegistered) {
       signal.throwIfAborted();
@@ -217,14 +235,14 @@ export class Registration implements Part {
     let failures = 0;
     while (!signal.aborted) {
       try {
-        await this.once(signal, () => {
+        await this.runSession(signal, () => {
           failures = 0;
           this.refusals = 0;
         });
       } catch (error) {
         if (signal.aborted) return;
         failures += 1;
-        if (!this.isWelcome && !isCopy(error)) this.deps.onAway();
+        if (!this.isWelcome && !isCopiedFolderRejection(error)) this.deps.onAway();
         if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
         const reason = describeError(this.problem ?? error);
         this.lastFailure = reason;
@@ -239,7 +257,7 @@ export class Registration implements Part {
     }
   }
 
-  private async once(signal: AbortSignal, onRegistered: () => void): Promise<void> {
+  private async runSession(signal: AbortSignal, onRegistered: () => void): Promise<void> {
     const { host, coordinator, members, clock } = this.deps;
     const limit = startDeadline(clock, LIMITS.register.deadlineMs, signal);
     this.isWelcome = false;
@@ -251,46 +269,48 @@ export class Registration implements Part {
     try {
       await this.connect(limit.signal);
       let oldest: string | undefined;
-      const greet = async (asked?: string): Promise<[Channel, RegisterDown | undefined]> => {
+      const greet = async (requestedStart?: string): Promise<[Channel, RegisterDown | undefined]> => {
         const opened = await openChannel(host, coordinator, registerChannel, limit.signal, clock);
         channel = opened;
-        const hello = await this.deps.hello(asked);
+        const hello = await this.deps.hello(requestedStart);
         oldest = hello.oldest;
         await opened.send({ kind: 'hello', time: clock.now(), members: members.version(), ...hello });
         return [opened, await opened.receive(limit.signal)];
       };
-      let [line, first] = await greet();
-      const asked = startAskedFor(first);
-      if (asked !== undefined) {
-        line.abort(new Error('the coordinator wants to see an older start'));
-        [line, first] = await greet(asked);
+      let [stream, first] = await greet();
+      const requestedStart = getRequestedStart(first);
+      if (requestedStart !== undefined) {
+        stream.abort(new Error('the coordinator requested an earlier start record of this node'));
+        [stream, first] = await greet(requestedStart);
       }
       limit.cancel();
       if (first?.kind === 'refused') throw this.refusedBy(first);
-      if (first?.kind !== 'welcome') throw registrationErrors('lost', { reason: 'no welcome came' });
+      if (first?.kind !== 'welcome')
+        throw registrationErrors('lost', { reason: 'the coordinator did not confirm the registration' });
       await this.deps.checkTerm?.(first);
-      this.meet(first.version ?? FIRST_VERSION, oldest);
+      this.checkVersion(first.version ?? FIRST_VERSION, oldest);
       this.problem = undefined;
       this.isWelcome = true;
       this.aheadMs = clock.now() - first.time;
-      this.hear();
-      stop.push(...this.keepAlive(line, first.digestIntervalMs));
-      // Heard and read all the while: what follows a welcome may take longer than the coordinator bears a silence.
-      welcomed = this.welcome(first, line, onRegistered);
-      for await (const message of line.messages()) {
-        this.hear();
-        await this.take(message, line);
+      this.recordMessage();
+      stop.push(...this.keepAlive(stream, first.digestIntervalMs));
+      // Keep exchanging messages meanwhile, because the post-registration work can exceed the coordinator's heartbeat
+      // timeout.
+      welcomed = this.welcome(first, stream, onRegistered);
+      for await (const message of stream.messages()) {
+        this.recordMessage();
+        await this.handleMessage(message, stream);
       }
       throw registrationErrors('lost', { reason: 'the coordinator closed it' });
     } catch (error) {
-      if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.hangUp();
+      if ((limit.signal.aborted && !signal.aborted) || isDomainError(error, 'standby/superseded')) this.disconnect();
       throw error;
     } finally {
       limit.cancel();
       for (const cancel of stop) cancel();
       signal.removeEventListener('abort', onAbort);
       channel?.abort(new Error('the registration ended'));
-      // Two of them at once would do everything twice.
+      // Wait for the post-registration work, so that the next attempt does not run it concurrently.
       await welcomed;
     }
   }
@@ -310,20 +330,29 @@ export class Registration implements Part {
     }
   }
 
-  /** A coordinator of the first version does not read `oldest`, and welcomes a node that cannot work with it. */
-  private meet(version: string, oldest: string | undefined): void {
-    this.welcomedBy = version;
+  /**
+   * Throws if the coordinator is too old for this node. The first coordinator version ignores `oldest` and accepts any
+   * node.
+   */
+  private checkVersion(version: string, oldest: string | undefined): void {
+    this.remoteVersion = version;
     if (oldest === undefined || compareVersions(version, oldest) >= 0) return;
     const data = { version, needed: oldest };
     throw this.refusedBy({ kind: 'refused', code: 'register/coordinator-version', data, message: '' });
   }
 
-  /** Registered once everything that follows a welcome is done; if that fails, the stream is built again. */
+  /**
+   * Runs the post-registration work and then marks the node as registered. On failure, aborts the stream so that it is
+   * reopened.
+   */
   private async welcome(welcome: Welcome, channel: Channel, onRegistered: () => void): Promise<void> {
     try {
       await this.deps.onWelcome(welcome);
     } catch (error) {
-      this.deps.log.warn({ reason: describeError(error) }, 'what follows a registration could not be done');
+      this.deps.log.warn(
+        { reason: describeError(error) },
+        'failed to synchronise with the coordinator after registering',
+      );
       channel.abort(asError(error));
       return;
     }
@@ -336,44 +365,49 @@ export class Registration implements Part {
   private keepAlive(channel: Channel, digestIntervalMs: number): Cancel[] {
     const { clock } = this.deps;
     this.sendDigest(channel);
-    let lookedAt = clock.monotonic();
-    const look = () => {
+    let checkedAt = clock.monotonic();
+    const checkTimeout = () => {
       const now = clock.monotonic();
-      // Late itself, this process may have the words in its buffer: they are read before anybody is accused.
-      if (now - lookedAt > SILENCE_MS / 2) this.heardMonotonic = now;
-      lookedAt = now;
-      if (now - this.heardMonotonic <= SILENCE_MS) return;
-      channel.abort(new Error('the coordinator is silent'));
-      this.hangUp();
+      // If this process itself stalled, messages may be waiting in its buffer, so restart the timeout.
+      if (now - checkedAt > SILENCE_MS / 2) this.lastMessageMonotonic = now;
+      checkedAt = now;
+      if (now - this.lastMessageMonotonic <= SILENCE_MS) return;
+      channel.abort(new Error('the coordinator stopped sending heartbeats'));
+      this.disconnect();
     };
     let due: Cancel | undefined;
-    this.tellSoon = () => {
-      due ??= clock.after(NEWS_MS, () => {
+    this.scheduleHeartbeat = () => {
+      due ??= clock.after(EARLY_HEARTBEAT_MS, () => {
         due = undefined;
         this.sendDigest(channel);
       });
     };
     return [
       () => {
-        this.tellSoon = undefined;
+        this.scheduleHeartbeat = undefined;
         due?.();
       },
       clock.every(Math.min(digestIntervalMs, this.options.heartbeatMs), () => this.sendDigest(channel)),
-      // One timer for all messages.
-      clock.every(SILENCE_MS / 4, look),
+      // One periodic check is cheaper than resetting a timer for every message.
+      clock.every(SILENCE_MS / 4, checkTimeout),
     ];
   }
 
-  /** A line that was cut looks open for minutes, and every try on it waits for its deadline: the next one dials anew. */
-  private hangUp(): void {
+  /**
+   * Disconnects from the coordinator so that the next attempt redials. A broken connection can look open for minutes.
+   */
+  private disconnect(): void {
     const { host, coordinator } = this.deps;
-    this.background.run('hanging up', async () => host.disconnect?.(coordinator));
+    this.background.run('disconnect from the coordinator', async () => host.disconnect?.(coordinator));
   }
 
-  /** Not even a word is taken: the lobby knows why. Once may be a member list that is a moment behind. */
+  /**
+   * Finds out why the coordinator refuses connections, by checking for a revocation. A single refusal is ignored, since
+   * its member list may lag.
+   */
   private async whyRefused(error: DomainError, signal: AbortSignal): Promise<DomainError | undefined> {
     this.refusals += 1;
-    if (this.refusals % ASK_STANDING_EVERY === 1) this.isStandingKnown = false;
+    if (this.refusals % REVOCATION_CHECK_EVERY === 1) this.isStandingKnown = false;
     if (this.ownRevocation() === undefined && !this.isStandingKnown) {
       this.isStandingKnown = (await this.deps.askStanding?.(signal)) ?? true;
     }
@@ -385,17 +419,17 @@ export class Registration implements Part {
     return revocation && registrationErrors('revoked', { reason: revocation.reason });
   }
 
-  /** Kept and shown until a welcome comes. */
+  /** Converts the coordinator's rejection to an error, and stores it for display until a registration succeeds. */
   private refusedBy({ code, data, message }: Extract<RegisterDown, { kind: 'refused' }>): DomainError {
     const own = code === 'register/revoked' ? this.ownRevocation() : undefined;
     const problem = own ?? errorFromCode(code, data, message);
     this.problem = problem;
     this.listeners.tell(false);
-    if (isCopy(problem)) this.deps.onClone(problem);
+    if (isCopiedFolderRejection(problem)) this.deps.onClone(problem);
     return problem;
   }
 
-  private async take(message: RegisterDown, channel: Channel): Promise<void> {
+  private async handleMessage(message: RegisterDown, channel: Channel): Promise<void> {
     if (message.kind === 'members') await this.deps.members.merge(message.tokens);
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
@@ -404,16 +438,16 @@ export class Registration implements Part {
       if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
-    // Revoked, in the middle of everything.
+    // The node can be revoked while it is registered.
     else if (message.kind === 'refused') throw this.refusedBy(message);
-    // Not awaited: a take-over may need messages that come on this very stream.
+    // Run commands in the background, because a takeover may need further messages from this stream.
     else if (message.kind === 'command') {
       const { id, do: command } = message;
-      this.background.run(`command ${command.what}`, () => this.carryOut(id, command, channel));
+      this.background.run(`command ${command.what}`, () => this.executeCommand(id, command, channel));
     }
   }
 
-  private async carryOut(id: number, command: Command, channel: Channel): Promise<void> {
+  private async executeCommand(id: number, command: Command, channel: Channel): Promise<void> {
     const { log } = this.deps;
     let code: string | undefined;
     try {
@@ -421,11 +455,11 @@ export class Registration implements Part {
     } catch (error) {
       code = isDomainError(error) ? error.code : 'registration/failed';
       const what = { command: command.what, account: command.account, reason: describeError(error) };
-      log.error(what, 'a command of the coordinator failed');
+      log.error(what, 'failed to execute a coordinator command');
     }
     if (channel.closed) return;
     await channel.send({ kind: 'done', command: id, ...(code ? { code } : {}) }).catch((error: unknown) => {
-      log.debug({ command: command.what, err: error }, 'the coordinator was not told how a command ended');
+      log.debug({ command: command.what, err: error }, "failed to report a command's result to the coordinator");
     });
   }
 
@@ -433,25 +467,27 @@ export class Registration implements Part {
     if (channel.closed) return;
     this.sequence += 1;
     const { sequence } = this;
-    // Inside a promise, so that a fault in what is told ends this stream and not the process.
+    // Build the heartbeat inside a promise, so that an exception aborts this stream instead of crashing the process.
     const send = async () => channel.send({ kind: 'digest', sequence, ...this.deps.digest() });
     send().catch((error: unknown) => {
       if (channel.closed) return;
-      this.deps.log.warn({ reason: describeError(error) }, 'a digest could not be sent');
-      channel.abort(new Error('a digest could not be sent'));
+      this.deps.log.warn({ reason: describeError(error) }, 'failed to send a heartbeat to the coordinator');
+      channel.abort(new Error('failed to send a heartbeat to the coordinator'));
     });
   }
 
-  private hear(): void {
-    this.heard = this.deps.clock.now();
-    this.heardMonotonic = this.deps.clock.monotonic();
-    this.deps.members.coordinatorHeard(this.heard);
+  private recordMessage(): void {
+    this.lastMessageAt = this.deps.clock.now();
+    this.lastMessageMonotonic = this.deps.clock.monotonic();
+    this.deps.members.coordinatorHeard(this.lastMessageAt);
   }
 
   private setRegistered(registered: boolean): void {
     if (this.isRegistered === registered) return;
     this.isRegistered = registered;
-    const lost = this.background.signal.aborted ? 'no longer registered: this node stops' : 'the coordinator is away';
+    const lost = this.background.signal.aborted
+      ? 'unregistered from the coordinator: this node is stopping'
+      : 'lost the connection to the coordinator';
     this.deps.log.info({ registered }, registered ? 'registered with the coordinator' : lost);
     this.listeners.tell(registered);
   }

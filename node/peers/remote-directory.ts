@@ -1,4 +1,7 @@
-/** The network's directory, asked over `/galaxy/directory/1`. The coordinator being away is one clear error, never a hang. */
+/**
+ * The client of the network's directory (`/galaxy/directory/1`). An unreachable coordinator is always reported as
+ * `directory/away`.
+ */
 
 import type { z } from 'zod';
 import { directoryCalls } from '../../protocol/calls/directory.js';
@@ -25,7 +28,7 @@ export class RemoteDirectory implements Directory {
       host: Pick<Host, 'openStream' | 'isConnected'>;
       coordinator: string;
       takeover?: Pick<TakeoverWait, 'retry'>;
-      /** A lease that came with an answer: kept before the answer is used. */
+      /** Stores a lease that arrived in a response. Awaited before the response is returned. */
       onLease: (account: string, epoch: number, token: string) => Promise<void>;
     },
   ) {}
@@ -36,72 +39,76 @@ export class RemoteDirectory implements Directory {
     username: string;
     passwordHash: string;
   }): Promise<DirectoryAccount> {
-    const answer = await this.ask(directoryCalls.claim, claim);
-    await this.deps.onLease(answer.account.account, answer.account.epoch, answer.lease);
-    return answer.account;
+    const response = await this.callDirectory(directoryCalls.claim, claim);
+    await this.deps.onLease(response.account.account, response.account.epoch, response.lease);
+    return response.account;
   }
 
   async find(login: string): Promise<DirectoryAccount | undefined> {
-    if (!canAsk(directoryCalls.find, { login })) return undefined;
-    return (await this.ask(directoryCalls.find, { login })).account ?? undefined;
+    if (!isValidRequest(directoryCalls.find, { login })) return undefined;
+    return (await this.callDirectory(directoryCalls.find, { login })).account ?? undefined;
   }
 
   async byId(account: string): Promise<DirectoryAccount | undefined> {
-    if (!canAsk(directoryCalls.byId, { account })) return undefined;
-    return (await this.ask(directoryCalls.byId, { account })).account ?? undefined;
+    if (!isValidRequest(directoryCalls.byId, { account })) return undefined;
+    return (await this.callDirectory(directoryCalls.byId, { account })).account ?? undefined;
   }
 
   async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
-    const { account, revoked } = await this.ask(directoryCalls.byKeyHash, { hash });
-    // An older coordinator does not say which of the two it is.
+    const { account, revoked } = await this.callDirectory(directoryCalls.byKeyHash, { hash });
+    // An older coordinator does not distinguish unknown keys from revoked ones.
     return account ?? (revoked === false ? undefined : 'revoked');
   }
 
   async putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void> {
-    await this.ask(directoryCalls.putKey, key);
+    await this.callDirectory(directoryCalls.putKey, key);
   }
 
   async update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void> {
-    await this.ask(directoryCalls.update, { account, change });
+    await this.callDirectory(directoryCalls.update, { account, change });
   }
 
   async signIn(login: string, password: string): Promise<{ account: DirectoryAccount; handOff: string }> {
-    if (!canAsk(directoryCalls.signIn, { login, password })) throw directoryErrors('wrong-password');
-    return this.ask(directoryCalls.signIn, { login, password });
+    if (!isValidRequest(directoryCalls.signIn, { login, password })) throw directoryErrors('wrong-password');
+    return this.callDirectory(directoryCalls.signIn, { login, password });
   }
 
   async endSessions(account: string): Promise<boolean> {
-    const { sessionsEnded = false } = await this.ask(directoryCalls.update, { account, change: {}, endSessions: true });
+    const { sessionsEnded = false } = await this.callDirectory(directoryCalls.update, {
+      account,
+      change: {},
+      endSessions: true,
+    });
     return sessionsEnded;
   }
 
   async handOff(account: string): Promise<string> {
-    return (await this.ask(directoryCalls.handOff, { account })).handOff;
+    return (await this.callDirectory(directoryCalls.handOff, { account })).handOff;
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
     return this.deps.takeover?.retry(request) ?? request();
   }
 
-  /** The node that her account prefers; with `node` she chooses it. */
+  /** Returns the account's preferred home node, after setting it to `node` if given. */
   async prefer(account: string, node?: string): Promise<string> {
-    return (await this.ask(directoryCalls.prefer, { account, node })).preferred;
+    return (await this.callDirectory(directoryCalls.prefer, { account, node })).preferred;
   }
 
   async recall(account: string): Promise<void> {
-    await this.ask(directoryCalls.recall, { account });
+    await this.callDirectory(directoryCalls.recall, { account });
   }
 
   locate(account: string): Promise<Located> {
-    return this.ask(directoryCalls.locate, { account });
+    return this.callDirectory(directoryCalls.locate, { account });
   }
 
-  /** Which of these keys' hashes are revoked, and from when on sign-ins count. */
+  /** Returns which of the API key hashes are revoked, and the time before which the account's sessions are invalid. */
   revocations(account: string, hashes: string[]): Promise<{ revoked: string[]; sessionsNotBefore: number }> {
-    return this.ask(directoryCalls.revocations, { account, hashes });
+    return this.callDirectory(directoryCalls.revocations, { account, hashes });
   }
 
-  /** For a directory that was restored from a backup; see network/homes/reminder.ts. */
+  /** Registers an account again with a directory that was restored from a backup (network/homes/directory-resync.ts). */
   async restore(account: {
     account: string;
     email: string;
@@ -109,61 +116,62 @@ export class RemoteDirectory implements Directory {
     passwordHash: string;
     lease: string;
   }): Promise<DirectoryAccount> {
-    return (await this.ask(directoryCalls.restore, account)).account;
+    return (await this.callDirectory(directoryCalls.restore, account)).account;
   }
 
+  /** Reports to a restored directory that the account has since moved to `home`. */
   async wentOn(account: string, { epoch, home }: { epoch: number; home: string }): Promise<void> {
-    await this.ask(directoryCalls.wentOn, { account, epoch, home });
+    await this.callDirectory(directoryCalls.wentOn, { account, epoch, home });
   }
 
   async ownerOf(id: string): Promise<string | undefined> {
-    return (await this.ask(directoryCalls.ownerOf, { id })).account ?? undefined;
+    return (await this.callDirectory(directoryCalls.ownerOf, { id })).account ?? undefined;
   }
 
-  /** Who shares histories with an account at home here. */
+  /** Returns the accounts that share items with the given account, whose home must be this node. */
   async sharedWith(account: string): Promise<string[]> {
-    return (await this.ask(directoryCalls.sharedWith, { account })).owners;
+    return (await this.callDirectory(directoryCalls.sharedWith, { account })).owners;
   }
 
-  /** Who shows something to everybody. */
+  /** Returns the accounts that have published items. */
   async published(): Promise<string[]> {
-    return (await this.ask(directoryCalls.published, {})).owners;
+    return (await this.callDirectory(directoryCalls.published, {})).owners;
   }
 
   async libraryLogs(libraries: string[]): Promise<string[]> {
-    return (await this.ask(directoryCalls.libraryLogs, { libraries })).logs;
+    return (await this.callDirectory(directoryCalls.libraryLogs, { libraries })).logs;
   }
 
-  /** The users of this node's institution who are at home elsewhere. */
+  /** Lists the users of this node's institution whose home is another node. */
   async *remoteUsers(): AsyncIterable<string> {
     for (let after: string | undefined; ; ) {
-      const { accounts, next } = await this.ask(directoryCalls.remoteUsers, { after });
+      const { accounts, next } = await this.callDirectory(directoryCalls.remoteUsers, { after });
       yield* accounts;
       if (next === undefined || next <= (after ?? '')) return;
       after = next;
     }
   }
 
-  /** What other nodes wrote for an account at home here that nobody else has yet. */
+  /** Returns the account's changes that still exist only on the other nodes that wrote them. */
   async waiting(account: string): Promise<WaitingChanges[]> {
-    const { waiting } = await this.ask(directoryCalls.waiting, { account });
+    const { waiting } = await this.callDirectory(directoryCalls.waiting, { account });
     return waiting.map(({ name, changes, things }) => ({ name, changes, things }));
   }
 
-  /** Every lease of this node, in pages. */
+  /** Lists all leases assigned to this node, fetching them page by page. */
   async *leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }> {
     let after: string | undefined;
     for (;;) {
-      const page = await this.ask(directoryCalls.leases, after === undefined ? {} : { after });
+      const page = await this.callDirectory(directoryCalls.leases, after === undefined ? {} : { after });
       yield* page.leases;
       const last = page.leases.at(-1)?.account;
-      // In order of account: a page that does not go on would never end.
+      // Pages are sorted by account. Stop if one does not advance, to avoid an endless loop.
       if (!page.more || last === undefined || (after !== undefined && last <= after)) return;
       after = last;
     }
   }
 
-  private async ask<Req extends z.ZodType, Res extends z.ZodType>(
+  private async callDirectory<Req extends z.ZodType, Res extends z.ZodType>(
     def: CallDef<Req, Res>,
     request: z.input<Req>,
   ): Promise<z.output<Res>> {
@@ -171,15 +179,15 @@ export class RemoteDirectory implements Directory {
     try {
       return await call(this.deps.host, this.deps.coordinator, def, request);
     } catch (cause) {
-      // What the directory itself refused goes on as it is; that it could not be asked is said as such.
+      // Rethrow the directory's own rejections. Transport failures become `directory/away`.
       if (cause instanceof DomainError && !/^(wire|host|stream)\//.test(cause.code)) throw cause;
-      if (!canAsk(def, request)) throw cause;
+      if (!isValidRequest(def, request)) throw cause;
       throw directoryErrors('away', {}, { cause });
     }
   }
 }
 
-/** What somebody typed may be too short or too long for any account: that is an answer, and no fault of the directory. */
-function canAsk(def: { request: z.ZodType }, request: unknown): boolean {
+/** Whether a request matches its schema. Malformed user input means "no such account", not a directory failure. */
+function isValidRequest(def: { request: z.ZodType }, request: unknown): boolean {
   return def.request.safeParse(request).success;
 }

@@ -1,4 +1,4 @@
-/** A node's side of `/galaxy/sharing/1`. */
+/** A node's client and server of `/galaxy/sharing/1`, which finds the owners of shared items. */
 import { EVERYBODY } from '../../protocol/account/kind.js';
 import { SHOWN_KINDS } from '../../protocol/account/records.js';
 import { OWNERS_MAX } from '../../protocol/calls/directory.js';
@@ -24,24 +24,24 @@ export class SharingCalls implements Part {
 
   async start(): Promise<void> {
     await serveCalls(this.deps, 'sharing', [
-      answer(sharingCalls.owners, async (question) => ({ owners: await this.ownersHere(question) })),
+      answer(sharingCalls.owners, async (query) => ({ owners: await this.findLocalOwners(query) })),
     ]);
   }
 
-  async owners(peer: string, question: OwnerQuestion, signal: AbortSignal): Promise<string[]> {
-    return (await call(this.deps.host, peer, sharingCalls.owners, question, signal)).owners;
+  async owners(peer: string, query: OwnerQuestion, signal: AbortSignal): Promise<string[]> {
+    return (await call(this.deps.host, peer, sharingCalls.owners, query, signal)).owners;
   }
 
   extent(account: string, signal: AbortSignal): Promise<LogExtent> {
     return call(this.deps.host, this.deps.coordinator, sharingCalls.extent, { account }, signal);
   }
 
-  private async ownersHere(question: OwnerQuestion): Promise<string[]> {
+  private async findLocalOwners(query: OwnerQuestion): Promise<string[]> {
     const { accountLog } = this.deps;
-    if (question.of === 'shared') return ownersListedFor(accountLog, question.with, SHOWN_KINDS, OWNERS_MAX);
-    if (question.of === 'published')
+    if (query.of === 'shared') return ownersListedFor(accountLog, query.with, SHOWN_KINDS, OWNERS_MAX);
+    if (query.of === 'published')
       return ownersListedFor(accountLog, EVERYBODY, ['library', ...SHOWN_KINDS], OWNERS_MAX);
-    const owner = await accountLog.ownerOf(question.id);
+    const owner = await accountLog.ownerOf(query.id);
     return owner === undefined ? [] : [owner];
   }
 }

@@ -1,4 +1,7 @@
-/** How far this node wrote each account since the coordinator was last told, and what; see coordinator/repository/heads.ts. */
+/**
+ * Collects the segment heads and changed items that this node has not yet reported to the coordinator
+ * (coordinator/repository/heads.ts).
+ */
 
 import { segmentKeyText } from '../../protocol/account/entry.js';
 import { type Thing, thingsOf } from '../../protocol/account/things.js';
@@ -6,16 +9,18 @@ import { type AccountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../prot
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 
-/** Told oldest first; past this many segments the oldest news is dropped, and told again with the account's next change. */
+/**
+ * Maximum number of segments with unreported changes. Beyond it the oldest is dropped, and reported at its next change.
+ */
 const SEGMENTS_MAX = 50_000;
 
-interface Written extends Omit<AccountHead, 'things'> {
-  /** By kind and id; the one changed last is the last. */
+interface PendingHead extends Omit<AccountHead, 'things'> {
+  /** The changed items, keyed by kind and id, with the most recently changed last. */
   things: Map<string, Thing & { seq: number }>;
 }
 
 export class WrittenHeads implements Part {
-  private readonly changed = new Map<string, Written>();
+  private readonly changed = new Map<string, PendingHead>();
   private release: (() => void) | undefined;
 
   constructor(
@@ -51,7 +56,10 @@ export class WrittenHeads implements Part {
     this.release?.();
   }
 
-  /** At most `max`, and no more than a digest may name things; the others come with the next one. */
+  /**
+   * Removes and returns up to `max` unreported segment heads, limited by the number of items that one heartbeat can
+   * list.
+   */
   take(max: number): AccountHead[] {
     const heads: AccountHead[] = [];
     let things = 0;

@@ -1,12 +1,12 @@
 /**
- * A node goes away for a while: a reboot, an update. It is expected back, so nothing is moved but the people who are at work
- * just now, and nothing is copied but what nobody else has:
- *
- *   told to the coordinator → accounts of people at work handed over → a moment for their runs to end, which otherwise go on
- *   without the node; meanwhile logs and what is only here go to others → the end
- *
- * All of it within `LEAVING_MS`, because a supervisor waits. What has not gone then waits on this disk, and is named. A
- * coordinator that cannot be asked, or is older, moves nobody: then this is an orderly stop that takes care of the data.
+ * This folder takes a node offline temporarily (`galaxy-node away`), for a reboot or an update. This file runs the
+ * procedure. The node is expected back, so it moves only active users and copies only data that no other node has:
+ * 1. Notify the coordinator.
+ * 2. Hand over the accounts of active users.
+ * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node.
+ * All steps must fit in `LEAVING_MS`, because a supervisor is waiting. Remaining data stays on this disk and is
+ * reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data and
+ * stops.
  */
 
 import { AWAY_HAND_OVER_MS } from '../../../protocol/calls/handover.js';
@@ -25,13 +25,13 @@ export interface OnlyHere {
   bytes: number;
 }
 
-/** All that nobody else has: beside changes and files, what is in no log yet. */
+/** Counts of everything that exists only on this node: changes, files, uploads and job outcomes. */
 export interface LeftHere extends OnlyHere {
-  /** Uploads that a job has taken and not made datasets of. */
+  /** Number of uploads that a job has accepted but not yet turned into datasets. */
   uploads: number;
-  /** Uploads that no job has taken, finished or not. */
+  /** Number of uploads, finished or not, that no job has used yet. */
   unusedUploads: number;
-  /** Outcomes that no home has acknowledged. */
+  /** Number of job outcomes that their account's home node has not acknowledged. */
   outcomes: number;
 }
 
@@ -47,13 +47,15 @@ export function leftHere(deps: {
 export interface AbsenceDeps extends HandOverDeps {
   uploads: HandOverDeps['uploads'] & { readonly unused: number };
   coordinator: {
-    /** When this node is expected back, ms since 1970. */
+    /**
+     * Announces the absence to the coordinator. Returns when this node is expected back, in ms since the Unix epoch.
+     */
     away(forMs: number, signal: AbortSignal): Promise<number>;
     rehome(account: string, signal: AbortSignal): Promise<NewHome>;
   };
-  /** The leases of accounts at home here, and of guests. */
+  /** The leases of all accounts that this node serves, including failed-over accounts. */
   guests: HandOverDeps['leases'];
-  /** Who is at work, the latest first. */
+  /** Returns the accounts of active users, most recently active first. */
   atWork: () => string[];
   gate: Pick<DrainGate, 'close'>;
   jobs: Omit<LeavingJobs, 'running' | 'resumeTaking' | 'abandon'> & {
@@ -62,25 +64,28 @@ export interface AbsenceDeps extends HandOverDeps {
   onlyHere: () => OnlyHere;
   /** Lifts `replication.paused` until the next start. */
   endPause: () => void;
-  /** Waits until others have everything, or cannot take it. */
+  /** Flushes data to peers, and waits until they have all of it or cannot accept more. */
   bringAway: (waitMs: number, onLeft: (left: OnlyHere) => void, signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
   logger: Logger;
 }
 
-/** How it ended: nothing of it is a failure. */
+/** The result of `galaxy-node away`. None of its values counts as a failure. */
 export interface AwayEnd {
-  /** When others expect this node back; undefined: the coordinator does not know of it. */
+  /** When the network expects this node back. Undefined if the coordinator could not be notified. */
   until: number | undefined;
-  /** Why not. */
+  /** The reason why the coordinator could not be notified of the absence. */
   problem: string | undefined;
-  /** Accounts that went to other nodes. */
+  /** Number of accounts that were handed over to other nodes. */
   moved: number;
-  /** Accounts of people at work that could not go. */
+  /** Number of active accounts that could not be handed over. */
   stayed: number;
-  /** Runs that go on without the node, for accounts that are elsewhere and here. */
+  /**
+   * Number of jobs that keep running while the node is stopped, by whether another node or this node serves the
+   * account.
+   */
   runs: { elsewhere: number; here: number };
-  /** On this disk alone. */
+  /** Counts of the data that still exists only on this node's disk. */
   waiting: LeftHere;
 }
 
@@ -91,28 +96,31 @@ export interface AwayProgress extends Record<string, unknown> {
   bytesLeft?: number;
 }
 
-/** Monotonic: until when runs may end by themselves, and when everything is over. */
-interface Times {
+/** Monotonic deadlines: `soonMs` for running jobs to finish, and `endMs` for the whole procedure. */
+interface Deadlines {
   soonMs: number;
   endMs: number;
 }
 
-/** With the stop that follows, the process ends within two minutes. */
+/** Time limit of `galaxy-node away`, chosen so that the process exits within two minutes, including the shutdown. */
 export const LEAVING_MS = 90_000;
-const TELL_MS = 5000;
-const ACCOUNTS_AT_ONCE = 8;
-/** What ends in a moment is reported before the node goes. */
-const RUNS_MS = 10_000;
-/** Open pages ask again within this and are sent on, and new homes ask which files are here, so that they copy none of them. */
-const FOLLOWED_MS = 5000;
-const LOOK_MS = 100;
+const NOTIFY_TIMEOUT_MS = 5000;
+const CONCURRENT_HANDOVERS_MAX = 8;
+/** How long to wait for nearly finished jobs, so that their outcomes are reported before the node stops. */
+const JOB_WAIT_MS = 10_000;
+/**
+ * How long the node stays up after a handover, so that open pages poll and are redirected, and the new home learns
+ * which files this node holds and does not copy them again.
+ */
+const LINGER_MS = 5000;
+const POLL_MS = 100;
 
 export class Absence {
   private going: Promise<AwayEnd> | undefined;
   private readonly controller = new AbortController();
-  /** Accounts whose hand-over was tried, and whether they went. */
-  private readonly went = new Map<string, boolean>();
-  private followedMs = 0;
+  /** Whether the handover succeeded, for each account for which one was attempted. */
+  private readonly handoverResults = new Map<string, boolean>();
+  private lingerUntilMs = 0;
 
   constructor(private readonly deps: AbsenceDeps) {}
 
@@ -120,14 +128,14 @@ export class Absence {
     return this.going !== undefined;
   }
 
-  /** Whoever asks a second time joins in. Never rejects but when it is stopped. */
+  /** Starts the temporary shutdown, or joins the one in progress. Rejects only if `stop` is called. */
   go(forMs: number, report: (progress: AwayProgress) => void): Promise<AwayEnd> {
     this.going ??= this.leave(forMs, report);
     return this.going;
   }
 
   async stop(): Promise<void> {
-    this.controller.abort(new Error('the node stops'));
+    this.controller.abort(new Error('the node is stopping'));
     await this.going?.catch(() => {});
   }
 
@@ -135,98 +143,101 @@ export class Absence {
     const { gate, jobs, clock, logger } = this.deps;
     const { signal } = this.controller;
     const endMs = clock.monotonic() + LEAVING_MS;
-    report({ step: 'tell', say: 'telling the coordinator that this node goes away for a while' });
+    report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
     gate.close();
     this.deps.endPause();
     jobs.stopTaking({ keepUploads: true });
-    const told = await this.tell(forMs, signal);
-    // Who is left after this gets another home when she asks for one.
-    const handing = told.until === undefined ? undefined : startDeadline(clock, AWAY_HAND_OVER_MS, signal);
+    const announcement = await this.notifyCoordinator(forMs, signal);
+    // An account that is not handed over by this deadline gets a new home at its user's next request.
+    const handoverDeadline =
+      announcement.until === undefined ? undefined : startDeadline(clock, AWAY_HAND_OVER_MS, signal);
     try {
-      if (handing) {
-        report({ step: 'accounts', say: 'handing the accounts of people at work over to other nodes' });
-        await this.handOverAll(handing.signal);
+      if (handoverDeadline) {
+        report({ step: 'accounts', say: 'handing over the accounts of active users to other nodes' });
+        await this.handOverAll(handoverDeadline.signal);
       }
-      const soonMs = Math.min(endMs, clock.monotonic() + RUNS_MS);
-      // Who went meanwhile has left runs and files behind, too.
+      const soonMs = Math.min(endMs, clock.monotonic() + JOB_WAIT_MS);
+      // Repeat while accounts keep moving, because each one may leave more jobs and files behind.
       for (let before = -1; before < this.moved; ) {
         before = this.moved;
-        await this.withLatecomers(this.bringAll({ soonMs, endMs }, report), handing?.signal);
+        await this.handOverDuring(this.flushAll({ soonMs, endMs }, report), handoverDeadline?.signal);
       }
     } finally {
-      handing?.cancel();
+      handoverDeadline?.cancel();
     }
     const end: AwayEnd = {
-      ...told,
+      ...announcement,
       moved: this.moved,
-      stayed: this.went.size - this.moved,
+      stayed: this.handoverResults.size - this.moved,
       runs: { elsewhere: this.foreignRuns().length, here: this.ownRuns().length },
       waiting: leftHere(this.deps),
     };
-    logger.info({ ...end }, 'this node goes away for a while');
+    logger.info({ ...end }, 'node is going offline temporarily');
     return end;
   }
 
-  private async tell(forMs: number, signal: AbortSignal): Promise<Pick<AwayEnd, 'until' | 'problem'>> {
+  private async notifyCoordinator(forMs: number, signal: AbortSignal): Promise<Pick<AwayEnd, 'until' | 'problem'>> {
     const { clock, coordinator, logger } = this.deps;
     try {
-      const until = await within(clock, TELL_MS, signal, (limit) => coordinator.away(forMs, limit));
+      const until = await within(clock, NOTIFY_TIMEOUT_MS, signal, (limit) => coordinator.away(forMs, limit));
       return { until, problem: undefined };
     } catch (error) {
       signal.throwIfAborted();
       const problem = describeError(error);
-      logger.warn(
-        { reason: problem },
-        'the coordinator does not know that this node comes back: it stops all the same',
-      );
+      logger.warn({ reason: problem }, 'failed to notify the coordinator of the temporary absence; stopping anyway');
       return { until: undefined, problem };
     }
   }
 
   private get moved(): number {
-    return [...this.went.values()].filter(Boolean).length;
+    return [...this.handoverResults.values()].filter(Boolean).length;
   }
 
-  private async bringAll(times: Times, report: (progress: AwayProgress) => void): Promise<void> {
+  private async flushAll(times: Deadlines, report: (progress: AwayProgress) => void): Promise<void> {
     const { clock, bringAway } = this.deps;
     const { signal } = this.controller;
-    const say = 'bringing away what only this node has';
+    const say = 'replicating data that exists only on this node';
     report({ step: 'data', say });
     const onLeft = ({ changes, objects, bytes }: OnlyHere) =>
       report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
-    const bring = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
-    await Promise.all([this.endRuns(times, signal), bring()]);
-    // An outcome that came last is a change too.
-    await bring();
+    const flush = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
+    await Promise.all([this.waitForJobs(times, signal), flush()]);
+    // Flush again, because jobs that have just finished wrote their outcomes to the log.
+    await flush();
     signal.throwIfAborted();
-    if (clock.monotonic() < this.followedMs) await sleep(clock, this.followedMs - clock.monotonic(), signal);
+    if (clock.monotonic() < this.lingerUntilMs) await sleep(clock, this.lingerUntilMs - clock.monotonic(), signal);
   }
 
-  /** The coordinator still sends people here, so whoever begins to work during `work` is handed over as well. */
-  private async withLatecomers(work: Promise<void>, handing: AbortSignal | undefined): Promise<void> {
+  /**
+   * Awaits `work` while handing over accounts that become active, because the coordinator still routes users to this
+   * node.
+   */
+  private async handOverDuring(work: Promise<void>, handoverDeadline: AbortSignal | undefined): Promise<void> {
     let isOver = false;
     const end = () => {
       isOver = true;
     };
     const ended = work.then(end, end);
-    while (!isOver && handing?.aborted === false) {
-      await waitAtMost(this.deps.clock, LOOK_MS, ended);
-      await this.handOverAll(handing);
+    while (!isOver && handoverDeadline?.aborted === false) {
+      await waitAtMost(this.deps.clock, POLL_MS, ended);
+      await this.handOverAll(handoverDeadline);
     }
     await work;
   }
 
   private async handOverAll(signal: AbortSignal): Promise<void> {
     const { atWork, leases, clock } = this.deps;
-    const places = new Limit(ACCOUNTS_AT_ONCE);
-    // Epoch 0: of this node alone, the directory does not know it.
-    const accounts = atWork().filter((account) => !this.went.has(account) && (leases.current(account)?.epoch ?? 0) > 0);
+    const semaphore = new Limit(CONCURRENT_HANDOVERS_MAX);
+    // Skip accounts with epoch 0: they exist only on this node and are not in the directory.
+    const accounts = atWork().filter(
+      (account) => !this.handoverResults.has(account) && (leases.current(account)?.epoch ?? 0) > 0,
+    );
     const hand = async (account: string) => {
       const isGone = await this.handOverOne(account, signal);
-      this.went.set(account, isGone);
-      if (isGone) this.followedMs = clock.monotonic() + FOLLOWED_MS;
+      this.handoverResults.set(account, isGone);
+      if (isGone) this.lingerUntilMs = clock.monotonic() + LINGER_MS;
     };
-    await Promise.all(accounts.map((account) => places.run(() => hand(account))));
+    await Promise.all(accounts.map((account) => semaphore.run(() => hand(account))));
   }
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<boolean> {
@@ -234,36 +245,36 @@ export class Absence {
     if (signal.aborted) return false;
     try {
       const { home, name, epoch } = await handOver(this.deps, account, (id, at) => coordinator.rehome(id, at), signal);
-      logger.info({ account, home, name, epoch }, 'an account went to another node for a while');
+      logger.info({ account, home, name, epoch }, 'moved an account to another node temporarily');
       return true;
     } catch (error) {
       stay(this.deps, account);
       if (!this.controller.signal.aborted)
-        logger.warn({ account, reason: describeError(error) }, 'an account could not be handed over');
+        logger.warn({ account, reason: describeError(error) }, 'failed to hand over an account');
       return false;
     }
   }
 
-  private async endRuns({ soonMs, endMs }: Times, signal: AbortSignal): Promise<void> {
+  private async waitForJobs({ soonMs, endMs }: Deadlines, signal: AbortSignal): Promise<void> {
     const { jobs, clock } = this.deps;
     for (;;) {
       const now = clock.monotonic();
-      // The bytes of an upload are only here. A run, and an outcome that nobody takes at the moment, are on disk.
+      // Wait longest for uploads, whose content exists only on this node. Jobs and undelivered outcomes survive a stop.
       const isBusy = jobs.uploadsLeft > 0 || ((this.foreignRuns().length > 0 || jobs.undelivered > 0) && now < soonMs);
       if (!isBusy || now >= endMs) return;
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, POLL_MS, signal);
     }
   }
 
   private foreignRuns() {
-    return this.deps.jobs.running().filter(({ account, isUpload }) => !isUpload && !this.isHere(account));
+    return this.deps.jobs.running().filter(({ account, isUpload }) => !isUpload && !this.isServedLocally(account));
   }
 
   private ownRuns() {
-    return this.deps.jobs.running().filter(({ account }) => this.isHere(account));
+    return this.deps.jobs.running().filter(({ account }) => this.isServedLocally(account));
   }
 
-  private isHere(account: string): boolean {
+  private isServedLocally(account: string): boolean {
     return this.deps.guests.current(account) !== undefined;
   }
 }

@@ -1,58 +1,66 @@
-/** Who has a request under way, or had one in the last minute: an open page asks every few seconds, a program at least while it waits. */
+/**
+ * Tracks active users: those with a request in progress or in the last minute. An open page polls every few seconds,
+ * and a script polls at least while it waits for a job.
+ */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 
-const AT_WORK_MS = 60_000;
-/** The requests that one click makes follow each other within this time. */
-const NOW_MS = 1000;
+const ACTIVE_WINDOW_MS = 60_000;
+/** The window in which the node counts as busy after a request starts. The requests of one click fall within it. */
+const BUSY_WINDOW_MS = 1000;
 
 export class AtWork {
-  /** Account → when it asked last, monotonic; who asked last is the last one. */
-  private readonly askedAt = new Map<string, number>();
-  /** Account → its requests under way; the door bounds their number. */
-  private readonly underWay = new Map<string, number>();
+  /** The monotonic time of each account's last request, ordered from oldest to newest. */
+  private readonly lastRequestAt = new Map<string, number>();
+  /** Number of requests in progress for each account. The HTTP server limits the total. */
+  private readonly inProgress = new Map<string, number>();
 
-  private begunAt = Number.NEGATIVE_INFINITY;
+  private lastStartedAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
+  /** Records that the account has just made a request. */
   asked(account: string): void {
-    this.askedAt.delete(account);
-    this.askedAt.set(account, this.deps.clock.monotonic());
-    this.forgetOld();
+    this.lastRequestAt.delete(account);
+    this.lastRequestAt.set(account, this.deps.clock.monotonic());
+    this.pruneInactive();
   }
 
-  /** A request begins. What is returned is called once, at its end. */
+  /** Records the start of a request. Call the returned function once, when the request finishes. */
   begin(account: string): () => void {
-    this.begunAt = this.deps.clock.monotonic();
-    this.underWay.set(account, (this.underWay.get(account) ?? 0) + 1);
+    this.lastStartedAt = this.deps.clock.monotonic();
+    this.inProgress.set(account, (this.inProgress.get(account) ?? 0) + 1);
     return () => {
-      const left = (this.underWay.get(account) ?? 1) - 1;
-      if (left > 0) this.underWay.set(account, left);
-      else this.underWay.delete(account);
+      const left = (this.inProgress.get(account) ?? 1) - 1;
+      if (left > 0) this.inProgress.set(account, left);
+      else this.inProgress.delete(account);
       this.asked(account);
     };
   }
 
-  /** Only beginnings count: a download or a stream of events is under way for hours. */
+  /**
+   * Whether any request started in the last second. Only starts count, because downloads and event streams last for
+   * hours.
+   */
   isAskedNow(): boolean {
-    return this.deps.clock.monotonic() - this.begunAt < NOW_MS;
+    return this.deps.clock.monotonic() - this.lastStartedAt < BUSY_WINDOW_MS;
   }
 
+  /** Whether the account has a request in progress. */
   isAsking(account: string): boolean {
-    return this.underWay.has(account);
+    return this.inProgress.has(account);
   }
 
-  /** Who asks now, or asked last, comes first. */
+  /** Returns the active accounts: first those with a request in progress, then the most recently active. */
   accounts(): string[] {
-    this.forgetOld();
-    return [...new Set([...this.underWay.keys(), ...[...this.askedAt.keys()].reverse()])];
+    this.pruneInactive();
+    return [...new Set([...this.inProgress.keys(), ...[...this.lastRequestAt.keys()].reverse()])];
   }
 
-  private forgetOld(): void {
-    const since = this.deps.clock.monotonic() - AT_WORK_MS;
-    for (const [account, at] of this.askedAt) {
+  private pruneInactive(): void {
+    const since = this.deps.clock.monotonic() - ACTIVE_WINDOW_MS;
+    for (const [account, at] of this.lastRequestAt) {
       if (at >= since) return;
-      this.askedAt.delete(account);
+      this.lastRequestAt.delete(account);
     }
   }
 }

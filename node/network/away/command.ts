@@ -1,4 +1,4 @@
-/** The control commands `away` and `can-stop`: what they answer, in plain words and as values. */
+/** The control commands `away` and `can-stop`. Each responds with readable text and with structured values. */
 import { z } from 'zod';
 import { AWAY_MAX_MS } from '../../../protocol/calls/handover.js';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
@@ -11,44 +11,45 @@ import type { DrainPlan } from '../drain/plan.js';
 import { type Absence, type AwayEnd, LEAVING_MS, type LeftHere, leftHere, type OnlyHere } from './absence.js';
 import { awayErrors } from './errors.js';
 
-const argumentsShape = z.object({ forMs: z.number().int().positive().max(AWAY_MAX_MS).optional() });
+const argumentsSchema = z.object({ forMs: z.number().int().positive().max(AWAY_MAX_MS).optional() });
 
 export interface AwayCommandDeps {
   absence: () => Absence | undefined;
   drainState: () => DrainState;
-  /** How long a node is away when nobody says it. */
+  /** The default duration of the absence, used when the operator gives none. */
   usualMs: number;
-  /** The process ends once the answer has left. */
+  /** Exits the process after the command's response has been sent. */
   end: () => void;
 }
 
 export function awayCommand(deps: AwayCommandDeps): ControlHandler {
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
-    const { data, problem } = check(argumentsShape, args);
+    const { data, problem } = check(argumentsSchema, args);
     if (problem !== undefined) throw awayErrors('bad-arguments', { reason: sentenceOf(problem) });
     if (drainState() !== 'serving') throw awayErrors('draining');
     const ended = await absence()?.go(data.forMs ?? deps.usualMs, progress);
     end();
-    if (ended === undefined) return { text: ['This node belongs to no network: it stops, and its data stays here.'] };
+    if (ended === undefined)
+      return { text: ['This node is not in a network. It is stopping, and its data stays on its disk.'] };
     return { text: awayText(ended), ...ended };
   };
 }
 
 export function awayText({ until, problem, moved, stayed, runs, waiting }: AwayEnd): string[] {
   const lines: string[] = [];
-  if (moved > 0) lines.push(`${counted(moved, 'person', 'people')} at work went on at other nodes.`);
+  if (moved > 0) lines.push(`Moved ${counted(moved, 'active user')} to other nodes.`);
   if (stayed > 0)
-    lines.push(`${counted(stayed, 'account')} in use could not go yet: the network looks for another home.`);
-  if (runs.elsewhere + runs.here > 0) lines.push(runningOn(runs.elsewhere + runs.here));
+    lines.push(`Could not move ${counted(stayed, 'active account')} yet. The network will look for another home node.`);
+  if (runs.elsewhere + runs.here > 0) lines.push(describeRunningJobs(runs.elsewhere + runs.here));
   const left = leftText(waiting);
   lines.push(
     left === ''
-      ? 'Others have everything that is here.'
-      : `Here alone until this node is back: ${left}. Keep the data folder.`,
+      ? 'All data on this node has a copy elsewhere in the network.'
+      : `Stored only on this node until it is back: ${left}. Keep the data folder.`,
     until === undefined
-      ? `The node stops. Others do not know that it comes back: ${problem}`
-      : `The node stops. It is expected back by ${inDate(until)}; start it before then.`,
+      ? `The node is stopping. The network could not be notified that it will return: ${problem}`
+      : `The node is stopping. It is expected back by ${inDate(until)}; start it before then.`,
   );
   return lines;
 }
@@ -63,12 +64,12 @@ export interface CanStopDeps {
 }
 
 export interface StopReport extends Record<string, unknown> {
-  /** Whether the machine may be switched off now and nobody would miss anything. */
+  /** Whether the machine can be switched off now without making any data unavailable to the network. */
   may: boolean;
   state: DrainState | 'away' | 'alone';
   onlyHere: LeftHere;
   jobs: { queued: number; running: number };
-  /** How long each would take; null: not known. */
+  /** Estimated duration of `galaxy-node away` (and of a drain, in `drainMs`); null if unknown. */
   awayMs: number | null;
   drainMs: number | null;
   drainPossible: boolean | null;
@@ -83,8 +84,8 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
     const jobs = { queued, running };
     if (leaving === undefined) {
       const text = [
-        'Yes: this node belongs to no network, and what is on its disk goes on at the next start.',
-        'Nobody else has its data: if the disk is lost, so is everything.',
+        'Yes: this node is not in a network, and it resumes its work at the next start.',
+        'No other node has a copy of its data: if the disk is lost, all data is lost.',
       ];
       return { may: true, state: 'alone', onlyHere, jobs, awayMs: 0, drainMs: 0, drainPossible: null, text };
     }
@@ -98,14 +99,14 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
   };
 }
 
-/** Telling, and handing over who is at work. */
-const AWAY_LEAST_MS = 5000;
+/** Minimum estimate for `galaxy-node away`: the time to notify the coordinator and hand over active users. */
+const AWAY_ESTIMATE_MS_MIN = 5000;
 
 function awayMs({ bytes }: OnlyHere, { bytesPerSecond, copies }: DrainPlan): number | null {
-  if (bytes === 0) return AWAY_LEAST_MS;
-  // All copies of a new file leave side by side and share the line.
+  if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
+  // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
-    ? Math.min(LEAVING_MS, AWAY_LEAST_MS + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
+    ? Math.min(LEAVING_MS, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
     : null;
 }
 
@@ -114,49 +115,51 @@ function canStopText(
   plan: DrainPlan,
 ): string[] {
   const lines = [
-    may ? 'Yes: others have everything that users made here.' : `Not yet. Only this node has ${leftText(onlyHere)}.`,
+    may
+      ? 'Yes: all data that users created on this node has a copy elsewhere in the network.'
+      : `Not yet. Only this node has ${leftText(onlyHere)}.`,
   ];
   if (plan.unknown.blobs > 0) {
     lines.push(
-      `Not known: whether others have the ${counted(plan.unknown.blobs, 'copy', 'copies')} that are held here for them (${inBytes(plan.unknown.bytes)}). A drain finds out.`,
+      `This node holds ${counted(plan.unknown.blobs, 'copy', 'copies')} of other nodes' files (${inBytes(plan.unknown.bytes)}), and does not know whether other copies exist. A drain checks this.`,
     );
   }
-  if (jobs.running > 0) lines.push(runningOn(jobs.running));
-  if (state === 'draining') lines.push('A drain is under way: `galaxy-node status` says how far it is.');
+  if (jobs.running > 0) lines.push(describeRunningJobs(jobs.running));
+  if (state === 'draining') lines.push('A drain is in progress. Run `galaxy-node status` to see how far it is.');
   lines.push(
     away === null
-      ? `\`galaxy-node away\` takes ${inTime(LEAVING_MS)} at most; how long is not known: no rate was measured since the start.`
-      : `\`galaxy-node away\` takes about ${inTime(away)}${away < LEAVING_MS ? '' : ', which may be too short for all of it to leave'}.`,
+      ? `\`galaxy-node away\` takes ${inTime(LEAVING_MS)} at most. There is no estimate, because no transfer rate has been measured since startup.`
+      : `\`galaxy-node away\` takes about ${inTime(away)}${away < LEAVING_MS ? '' : ', which may be too short to replicate all data'}.`,
     plan.possible
-      ? `\`galaxy-node drain\` ${drainTime(plan)}.`
-      : `\`galaxy-node drain\` could not be completed now: ${plan.reasons.join('; ')}.`,
+      ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
+      : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,
   );
   if (plan.possible && plan.estimate) lines.push(...limitsText(plan.estimate));
   return lines;
 }
 
-function runningOn(jobs: number): string {
-  return `Running on while the node is off: ${counted(jobs, 'job')}. What runs on this machine begins again if that is restarted.`;
+function describeRunningJobs(jobs: number): string {
+  return `${counted(jobs, 'job')} will keep running while the node is stopped. If this machine is rebooted, jobs on it start again from the beginning.`;
 }
 
-function drainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
-  const and = jobs.running > 0 ? ', and as long as its running jobs' : '';
-  if (estimateMs === null) return `has ${inBytes(lacking.bytes)} to copy; how long that takes is not known${and}`;
-  return `takes about ${inTime(Math.max(AWAY_LEAST_MS, estimateMs))}${and}`;
+function describeDrainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
+  const and = jobs.running > 0 ? ', and it also waits for running jobs' : '';
+  if (estimateMs === null) return `has ${inBytes(lacking.bytes)} to copy (duration unknown)${and}`;
+  return `takes about ${inTime(Math.max(AWAY_ESTIMATE_MS_MIN, estimateMs))}${and}`;
 }
 
-/** Empty when others have everything. */
+/** Describes the data that exists only on this node. Returns an empty string if there is none. */
 export function leftText(left: LeftHere): string {
   const { uploads, unusedUploads, outcomes } = left;
   const parts: string[] = [];
-  if (left.changes + left.objects > 0) parts.push(onlyHereText(left));
-  if (uploads > 0) parts.push(`${counted(uploads, 'upload')} on the way in`);
+  if (left.changes + left.objects > 0) parts.push(describeUnreplicatedData(left));
+  if (uploads > 0) parts.push(`${counted(uploads, 'upload')} being processed`);
   if (unusedUploads > 0) parts.push(`${counted(unusedUploads, 'upload')} not finished or not used yet`);
-  if (outcomes > 0) parts.push(`${counted(outcomes, 'end')} of jobs that other nodes wait for`);
+  if (outcomes > 0) parts.push(`${counted(outcomes, 'job result')} not yet delivered to other nodes`);
   return parts.join(', ');
 }
 
-function onlyHereText({ changes, objects, bytes }: OnlyHere): string {
+function describeUnreplicatedData({ changes, objects, bytes }: OnlyHere): string {
   const parts: string[] = [];
   if (changes > 0) parts.push(counted(changes, 'change'));
   if (objects > 0) parts.push(`${counted(objects, 'file')}, ${inBytes(bytes)}`);

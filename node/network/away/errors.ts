@@ -1,15 +1,15 @@
-/** What leaving for a while refuses. */
+/** The errors of `galaxy-node away`. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const awayErrors = defineErrors('away', {
   draining: {
     kind: 'conflict',
-    say: 'This node leaves for good: a drain is under way.',
-    mend: 'Let it end, call it off with `galaxy-node drain --cancel`, or stop the node: the drain goes on at its next start.',
+    say: 'Cannot take this node offline temporarily, because a drain is in progress.',
+    mend: 'Let the drain finish, cancel it with `galaxy-node drain --cancel`, or stop the node; the drain then resumes at the next start.',
   },
   'bad-arguments': {
     kind: 'bad-request',
-    say: 'Leaving for a while was asked for in a way that is not understood: {reason}.',
+    say: 'Invalid arguments for `galaxy-node away`: {reason}.',
     mend: 'See `galaxy-node away --help`.',
   },
 });

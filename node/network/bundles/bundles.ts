@@ -1,4 +1,7 @@
-/** Carries out the `bundle` commands at a member. A bundle that fails does not keep the others of the same command back. */
+/**
+ * This folder exchanges tools and reference data between members as signed bundles. This file implements the
+ * `galaxy-node bundle` commands. If one bundle fails, the command still processes the others.
+ */
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { AvailableBundle, BundlePeer, BundlePeers, Discovery } from './discovery.js';
@@ -18,7 +21,7 @@ export interface BundlesDeps extends PublisherDeps {
   discovery: Discovery;
   subscriptions: Subscriptions;
   peers: Pick<BundlePeers, 'list'>;
-  /** The institutions of all members, including those that have drained. */
+  /** Returns the institutions of all members, including drained ones. */
   institutions(): string[];
 }
 
@@ -41,7 +44,7 @@ export interface BundleResult {
   notes: string[];
   /** The error code of a failure. */
   code?: string;
-  /** In a dry run: the files of this machine that every member could read. */
+  /** The local files that publishing would let every member read. Set only in a dry run. */
   files?: string[];
 }
 
@@ -49,9 +52,9 @@ export interface ListedBundle extends BundleResult {
   id: string;
   bytes: number;
   isCode: boolean;
-  /** The institutions that signed it. */
+  /** The institutions that signed the bundle. */
   publishers: string[];
-  /** How many other members have it. */
+  /** Number of other members that have the bundle. */
   holders: number;
 }
 
@@ -67,26 +70,31 @@ export interface CommandContext {
   signal: AbortSignal;
 }
 
-type InstallTerms = Pick<InstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & { from?: string | undefined };
+type InstallOptions = Pick<InstallRequest, 'allowCode' | 'allowShadowing' | 'programs'> & { from?: string | undefined };
 
-const namesOf = (members: readonly BundlePeer[]) => [...new Set(members.map(({ institution }) => institution))];
+const getInstitutionNames = (members: readonly BundlePeer[]) => [
+  ...new Set(members.map(({ institution }) => institution)),
+];
 
 export class Bundles {
-  /** Publishing rewrites records that a removal deletes. */
-  private readonly recordsTurn = new Limit(1);
+  /** Serialises publishing and removal, which change the same bundle records. */
+  private readonly recordsMutex = new Limit(1);
 
   constructor(private readonly deps: BundlesDeps) {}
 
-  /** Errors: `bundle/no-source`. */
+  /**
+   * Publishes the named tools and reference data, and offers them to the members.
+   * @throws `bundle/no-source`
+   */
   async publish(names: readonly string[] | 'all', isDryRun: boolean, { onProgress, signal }: CommandContext) {
     const { discovery, peers } = this.deps;
     const published: HeldBundle[] = [];
-    const results = await eachOf(await this.sources(names), signal, async (source) => {
+    const results = await collectResults(await this.sources(names), signal, async (source) => {
       if (isDryRun) {
         const draft = await source.draft();
         return { state: 'publishable', bytes: await sizeOfDraft(draft), files: [...draft.files.values()], notes: [] };
       }
-      const bundle = await this.recordsTurn.run(() => publish(this.deps, source, onProgress, signal));
+      const bundle = await this.recordsMutex.run(() => publish(this.deps, source, onProgress, signal));
       published.push(bundle);
       return { id: bundle.id, bytes: bundle.bytes, state: 'published', notes: [] };
     });
@@ -115,26 +123,29 @@ export class Bundles {
         listed.state = problem ? 'changed' : own.installed ? 'installed' : 'published';
         if (problem) listed.notes.push(describeError(bundleErrors('changed', { name, reason: problem })));
         if (own.signatures.every((one) => discovery.isRevoked(one)))
-          listed.notes.push('Its publisher has been revoked.');
+          listed.notes.push('The node that published this bundle has been revoked.');
       }
       bundles.push(listed);
     }
     return {
       bundles: bundles.sort((a, b) => a.name.localeCompare(b.name, 'en')),
       subscriptions,
-      silent: namesOf(silent),
+      silent: getInstitutionNames(silent),
     };
   }
 
-  /** Errors: `bundle/unknown`, `bundle/ambiguous`. */
-  async install(names: readonly string[] | 'all', { from, ...terms }: InstallTerms, context: CommandContext) {
+  /**
+   * Finds the named bundles on other members and installs them.
+   * @throws `bundle/unknown`, `bundle/ambiguous`
+   */
+  async install(names: readonly string[] | 'all', { from, ...terms }: InstallOptions, context: CommandContext) {
     const { discovery, installer, peers } = this.deps;
     if (from !== undefined) this.assertInstitution(from);
     const { bundles, silent } = await discovery.search(from, context.signal);
-    const where = `at the members that are up${silent.length > 0 ? ` (${namesOf(silent).join(', ')} did not respond)` : ''}`;
+    const where = `on the members that are online${silent.length > 0 ? ` (${getInstitutionNames(silent).join(', ')} did not respond)` : ''}`;
     if (names === 'all' && bundles.length === 0) throw bundleErrors('unknown', { name: from, where });
-    const chosen = names === 'all' ? bundles : names.map((name) => theOne(name, bundles, where));
-    return eachOf(chosen, context.signal, async (bundle) => {
+    const chosen = names === 'all' ? bundles : names.map((name) => selectOne(name, bundles, where));
+    return collectResults(chosen, context.signal, async (bundle) => {
       const same = bundles.filter(({ id }) => id === bundle.id);
       const sources = peers.list().filter(({ peer }) => same.some(({ holders }) => holders.has(peer)));
       const done = await installer.install({ ...terms, ...context, bundle, sources });
@@ -147,7 +158,10 @@ export class Bundles {
     });
   }
 
-  /** Resolves when the institution's present bundles are installed or skipped. Errors: `bundle/no-institution`. */
+  /**
+   * Subscribes to an institution, and resolves when its current bundles are installed or skipped.
+   * @throws `bundle/no-institution`
+   */
   async subscribe(terms: Omit<Subscription, 'removed'>, { onProgress, signal }: CommandContext) {
     const { discovery, subscriptions } = this.deps;
     const { institution } = terms;
@@ -157,20 +171,23 @@ export class Bundles {
     await subscriptions.settled(institution, signal).finally(subscriptions.progress.add(onProgress));
     const status = subscriptions.statuses().find((one) => one.institution === institution);
     if (status === undefined) throw this.notSubscribed(institution);
-    return { ...status, silent: namesOf(silent) };
+    return { ...status, silent: getInstitutionNames(silent) };
   }
 
   async unsubscribe(institution: string): Promise<void> {
     if (!(await this.deps.subscriptions.unsubscribe(institution))) throw this.notSubscribed(institution);
   }
 
-  /** Errors: `bundle/unknown`, `bundle/ambiguous`. */
+  /**
+   * Uninstalls the named bundles, or withdraws those that this node published.
+   * @throws `bundle/unknown`, `bundle/ambiguous`
+   */
   remove(names: readonly string[], signal: AbortSignal): Promise<BundleResult[]> {
     const { held, installer, subscriptions } = this.deps;
-    const chosen = names.map((name) => theOne(name, held.all(), 'on this node'));
-    return eachOf(chosen, signal, async (bundle) => {
+    const chosen = names.map((name) => selectOne(name, held.all(), 'on this node'));
+    return collectResults(chosen, signal, async (bundle) => {
       await subscriptions.exclude(bundle);
-      await this.recordsTurn.run(() => installer.remove(bundle.id));
+      await this.recordsMutex.run(() => installer.remove(bundle.id));
       subscriptions.reconsider();
       return { id: bundle.id, bytes: bundle.bytes, state: bundle.installed ? 'removed' : 'withdrawn', notes: [] };
     });
@@ -178,7 +195,7 @@ export class Bundles {
 
   private async sources(names: readonly string[] | 'all'): Promise<Source[]> {
     const all = await sourcesOf(this.deps.local);
-    // Signing another institution's bundle vouches for it, so that needs its name.
+    // Signing another institution's bundle vouches for it, so `--all` skips installed bundles.
     const installed = new Set(this.deps.held.all().flatMap((one) => (one.installed ? one.name : [])));
     const own = all.filter(({ name }) => !installed.has(name));
     if (names === 'all') return own;
@@ -202,7 +219,7 @@ export class Bundles {
   }
 }
 
-function theOne<T extends { id: string; name: string; institution?: string }>(
+function selectOne<T extends { id: string; name: string; institution?: string }>(
   name: string,
   all: readonly T[],
   where: string,
@@ -215,7 +232,7 @@ function theOne<T extends { id: string; name: string; institution?: string }>(
   throw bundleErrors('ambiguous', { name, matches: matches.join(', ') });
 }
 
-async function eachOf<T extends { name: string }>(
+async function collectResults<T extends { name: string }>(
   items: readonly T[],
   signal: AbortSignal,
   work: (item: T) => Promise<Omit<BundleResult, 'name'>>,

@@ -1,4 +1,6 @@
-/** Loads the tools of a fetched bundle apart from the toolbox, and compares them with the node's own before they are installed. */
+/**
+ * Loads the tools of a fetched bundle outside the toolbox, and compares them with the node's tools before installation.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
@@ -14,20 +16,23 @@ import type { CodeManifest } from './manifest.js';
 import { shortId } from './names.js';
 
 export interface StagedCode {
-  /** Renaming `from` to `to` installs the bundle. */
+  /** The staging folder. Renaming it to `to` installs the bundle. */
   from: string;
   to: string;
   tools: Tool[];
   notes: string[];
-  /** The node already has all of it. */
+  /** Whether the node already has all of the bundle's tools. */
   isPresent: boolean;
-  /** Local tools that some requests would no longer get. */
+  /** The local tools over which the bundle's tools would take precedence for some requests. */
   shadowed: Tool[];
 }
 
 export const toolLabel = ({ id, version }: Tool) => `version ${version} of "${id}"`;
 
-/** `staged` has the bundle's files where a Tool Shed revision has them. Errors: `bundle/invalid`, `bundle/conflict`. */
+/**
+ * Validates a downloaded code bundle and prepares its installation. `staged` is laid out like a Tool Shed revision.
+ * @throws `bundle/invalid`, `bundle/conflict`
+ */
 export async function stageCode(
   local: LocalTools,
   { id, name }: Publication,
@@ -53,27 +58,34 @@ export async function stageCode(
   const to = record
     ? new ShedFolder(local.toolsFolder).revisionFolder(record)
     : join(local.toolsFolder, `bundle-${shortId(id)}`);
-  const twinOf = (tool: Tool) =>
+  const findExisting = (tool: Tool) =>
     local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);
   for (const tool of tools) {
-    const twin = twinOf(tool);
+    const existing = findExisting(tool);
     // Revisions of one repository often share a tool version. That is shadowing, which the administrator may allow.
-    if (twin && twin.repository?.revision === tool.repository?.revision && toolDigest(twin) !== toolDigest(tool)) {
-      throw bundleErrors('conflict', { name, reason: `this node has ${toolLabel(twin)} with other content` });
+    if (
+      existing &&
+      existing.repository?.revision === tool.repository?.revision &&
+      toolDigest(existing) !== toolDigest(tool)
+    ) {
+      throw bundleErrors('conflict', {
+        name,
+        reason: `this node already has ${toolLabel(existing)} with different content`,
+      });
     }
   }
   return {
     from: record ? staged : files,
     to,
     tools,
-    notes: problems.map((message) => `Left out: ${message}.`),
-    isPresent: record ? existsSync(to) : tools.every(twinOf),
-    shadowed: tools.flatMap((tool) => shadowedBy(tool, local.toolbox)),
+    notes: problems.map((message) => `Skipped: ${message}.`),
+    isPresent: record ? existsSync(to) : tools.every(findExisting),
+    shadowed: tools.flatMap((tool) => findShadowedTools(tool, local.toolbox)),
   };
 }
 
 function loadProblem(manifest: CodeManifest, tools: readonly Tool[], [problem]: readonly string[]): string | undefined {
-  // The ids of a repository's tools begin with its name, so it cannot bring a tool of another name.
+  // A repository's tool ids begin with the repository name, so they cannot impersonate other tools.
   if (manifest.kind === 'repository') return tools.length === 0 ? problem : undefined;
   const indexOf = (tool: Tool) =>
     manifest.tools.findIndex(({ id, version }) => id === tool.id && version === tool.version);
@@ -82,8 +94,10 @@ function loadProblem(manifest: CodeManifest, tools: readonly Tool[], [problem]: 
   return tools.some((tool) => indexOf(tool) === 0) ? undefined : (problem ?? 'it does not contain its tool');
 }
 
-/** A request may name a tool without its version, and a Tool Shed's tool by its short id. */
-function shadowedBy(tool: Tool, toolbox: Pick<Toolbox, 'tool'>): Tool[] {
+/**
+ * Returns the local tools that `tool` would shadow. Requests may omit the version, or use a Tool Shed tool's short id.
+ */
+function findShadowedTools(tool: Tool, toolbox: Pick<Toolbox, 'tool'>): Tool[] {
   const exact = toolbox.tool(tool.id, tool.version);
   if (exact) return toolDigest(exact) === toolDigest(tool) ? [] : [exact];
   const usual = toolbox.tool(shortToolId(tool.id));

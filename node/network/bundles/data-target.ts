@@ -1,4 +1,6 @@
-/** Puts a bundle of reference data into the data tables. Its files stay invisible until one write adds its lines. */
+/**
+ * Installs a reference data bundle into the data tables. Its files stay invisible until a single write adds its lines.
+ */
 import { dirname, join, relative } from 'node:path';
 import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { addLines } from '../../toolbox/data-tables/data-table-row.js';
@@ -11,7 +13,7 @@ import type { LocalTools } from './local-tools.js';
 import type { DataManifest } from './manifest.js';
 import { bundleNames } from './names.js';
 
-/** The folder of the `.loc` file, as Galaxy writes it. Lines that use it stay valid when the data folder moves. */
+/** Galaxy's placeholder for the folder of the `.loc` file. Lines that use it stay valid when the data folder moves. */
 const HERE = '$__HERE__';
 
 const conflict = ({ table, key }: DataManifest, reason: string) =>
@@ -22,29 +24,33 @@ function hasKey({ tables }: LocalTools, { table, key }: DataManifest): boolean {
   return found !== undefined && linesByKey(found).has(key);
 }
 
-/** Whether the node already has this content under this key. Errors: `bundle/conflict`. */
+/**
+ * Whether the node already has the bundle's reference data under the same key.
+ * @throws `bundle/conflict`
+ */
 export async function hasData(local: LocalTools, manifest: DataManifest, signal: AbortSignal): Promise<boolean> {
   const { table, key, digest, lines } = manifest;
   const definition = local.tables.definition(table);
   if (definition === undefined) return false;
   const [ours, theirs] = [definition, { columns: new Map(manifest.columns) }].map((one) => columnNames(one).join(', '));
-  if (ours !== theirs) throw conflict(manifest, `its table has the columns ${theirs}, and here it has ${ours}`);
+  if (ours !== theirs)
+    throw conflict(manifest, `its data table has the columns ${theirs}, but this node's table has ${ours}`);
   if (lines.flat().some((field) => (typeof field === 'string' ? field : field.path).includes(definition.separator))) {
     throw conflict(
       manifest,
-      `a field contains "${definition.separator}", which separates the fields of the table here`,
+      `a field contains "${definition.separator}", which is the field separator of this node's data table`,
     );
   }
   if (!hasKey(local, manifest)) return false;
   if ((await orAborted(local.capabilities.references.digestOf({ table, key }), signal)) === digest) return true;
-  throw conflict(manifest, `this node has "${key}" in ${table} with other content`);
+  throw conflict(manifest, `this node already has "${key}" in ${table} with different content`);
 }
 
-/** Defines the table if it is new, and returns the lines for files that will lie in `folder`. */
+/** Defines the data table if it is new, and returns its lines for files that will be stored in `folder`. */
 export function prepareLines({ tables, tablesPlace }: LocalTools, manifest: DataManifest, folder: string): TableLines {
   const { table } = manifest;
   const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
-  // The suffix keeps a publisher from choosing the file of another table.
+  // The file suffix prevents a publisher from naming a table so that it writes to another table's `.loc` file.
   const definition = { ...plain, name: table, columns: new Map(manifest.columns), files: [`${table}.bundles.loc`] };
   defineTables([definition], tablesPlace.folder, 'bundles', tablesPlace.adopted);
   const isBeside = dirname(tables.definition(table)?.files[0] ?? '') === tablesPlace.folder;
@@ -55,13 +61,18 @@ export function prepareLines({ tables, tablesPlace }: LocalTools, manifest: Data
   return { table, lines };
 }
 
-/** Synchronous, so that no data manager can add the same key between the check and the write. Errors: `bundle/conflict`. */
+/**
+ * Adds the bundle's lines to the data table. Synchronous, so that no data manager can add the same key between the
+ * check and the write.
+ * @throws `bundle/conflict`
+ */
 export function commitLines(local: LocalTools, manifest: DataManifest, written: TableLines): void {
-  if (hasKey(local, manifest)) throw conflict(manifest, `"${manifest.key}" was added to the table meanwhile`);
+  if (hasKey(local, manifest))
+    throw conflict(manifest, `"${manifest.key}" was added to the data table during the installation`);
   addLines(local.tables, written.table, written.lines);
   if (hasLines(local, written)) return;
   removeLines(local, written);
-  throw conflict(manifest, 'the table here does not accept its lines (see `galaxy-node data list`)');
+  throw conflict(manifest, "this node's data table rejected the bundle's lines (see `galaxy-node data list`)");
 }
 
 export function hasLines({ tables, tablesPlace }: LocalTools, { table, lines }: TableLines): boolean {

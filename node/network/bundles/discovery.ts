@@ -1,4 +1,7 @@
-/** Finds out which members have which bundles. Members are asked directly, so this works while the coordinator is down. */
+/**
+ * Discovers which members have which bundles. Members are queried directly, so this works while the coordinator is
+ * down.
+ */
 import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -9,13 +12,13 @@ import type { MemberList } from '../../../protocol/trust/members.js';
 import { BUNDLES_MAX, BUNDLES_PER_MESSAGE } from '../../../protocol/wire/limits.js';
 import type { HeldBundle, HeldBundles } from './held.js';
 
-const PEERS_AT_ONCE = 32;
+const CONCURRENT_PEERS_MAX = 32;
 
 export interface BundlePeer {
   peer: string;
   institution: string;
   addresses: readonly string[];
-  /** False while the member drains. */
+  /** Whether the member is serving, as opposed to draining. */
   isServing: boolean;
   isConnected: boolean;
 }
@@ -31,7 +34,7 @@ export interface ListPage {
 }
 
 export interface BundlePeers {
-  /** The other members that are up and whose version knows bundles. */
+  /** Returns the other members that are online and whose version supports bundles. */
   list(): BundlePeer[];
   onChange(listener: () => void): () => void;
   bundlesOf(peer: string, request: ListRequest, signal: AbortSignal): Promise<ListPage>;
@@ -39,7 +42,7 @@ export interface BundlePeers {
 }
 
 export interface AvailableBundle extends Publication {
-  /** The PeerIds of the members that have it. */
+  /** The PeerIds of the members that have the bundle. */
   holders: Set<string>;
 }
 
@@ -51,12 +54,12 @@ export interface DiscoveryDeps {
 }
 
 export class Discovery {
-  /** Many members list the same bundles, and a drain repeats its offer, so each signature is verified once. */
+  /** Cache of verified signatures. Many members list the same bundles, and a drain repeats its offer. */
   private readonly verified = new Recent<string, Publication>(BUNDLES_MAX);
 
   constructor(private readonly deps: DiscoveryDeps) {}
 
-  /** This node's response to a member that asks. */
+  /** Returns one page of this node's bundles, in response to a member's list request. */
   page({ institution, after = '' }: ListRequest): ListPage {
     const rest = this.deps.held
       .servable()
@@ -70,12 +73,15 @@ export class Discovery {
     };
   }
 
-  /** A revoked key may have been stolen, so nothing that it signed is installed any more. */
+  /**
+   * Whether a bundle's publisher has been revoked. Its key may have been stolen, so nothing that it signed is
+   * installed.
+   */
   isRevoked({ publisher }: { publisher: string }): boolean {
     return this.deps.members.revocationOf(publisher) !== undefined;
   }
 
-  /** Leaves out the bundles whose signature does not count. */
+  /** Returns the bundles that have a valid signature from a publisher that is not revoked. */
   verify(bundles: readonly SignedBundle[], peer: string): Publication[] {
     const { members, log } = this.deps;
     return bundles.flatMap((signed) => {
@@ -92,10 +98,10 @@ export class Discovery {
     });
   }
 
-  /** A bundle appears once for each institution that has signed it. */
+  /** Queries the members for their bundles. A bundle appears once for each institution that signed it. */
   async search(institution: string | undefined, signal: AbortSignal, peers = this.deps.peers.list()) {
     const found = new Map<string, AvailableBundle>();
-    const silent = await this.askEach(peers, signal, async (peer) => {
+    const silent = await this.queryEach(peers, signal, async (peer) => {
       let after: string | undefined;
       // A held bundle has at most two signatures: the publisher's and the holder's.
       for (let listed = 0; listed < 2 * BUNDLES_MAX; listed += BUNDLES_PER_MESSAGE) {
@@ -112,11 +118,11 @@ export class Discovery {
     return { bundles: [...found.values()], silent };
   }
 
-  /** Returns the responses by PeerId. A member that did not respond is absent. */
+  /** Offers bundles to members, and returns their responses by PeerId. Members that did not respond are omitted. */
   async offer(bundles: readonly HeldBundle[], mode: OfferMode, peers: readonly BundlePeer[], signal: AbortSignal) {
     const signed = bundles.flatMap(({ signatures }) => signatures.map((one) => one.signed));
     const responses = new Map<string, OfferResponse>();
-    await this.askEach(peers, signal, async (peer) => {
+    await this.queryEach(peers, signal, async (peer) => {
       const whole: OfferResponse = { bundles: [], receivedBytes: 0 };
       for (let start = 0; start < signed.length; start += BUNDLES_PER_MESSAGE) {
         const part = await this.deps.peers.offer(peer, signed.slice(start, start + BUNDLES_PER_MESSAGE), mode, signal);
@@ -128,16 +134,16 @@ export class Discovery {
     return responses;
   }
 
-  /** Returns the members for which `ask` failed. */
-  private async askEach(peers: readonly BundlePeer[], signal: AbortSignal, ask: (peer: string) => Promise<void>) {
-    const limit = new Limit(PEERS_AT_ONCE);
+  /** Runs `ask` for each member with limited concurrency, and returns the members for which it failed. */
+  private async queryEach(peers: readonly BundlePeer[], signal: AbortSignal, ask: (peer: string) => Promise<void>) {
+    const limit = new Limit(CONCURRENT_PEERS_MAX);
     const silent: BundlePeer[] = [];
-    const askOne = (member: BundlePeer) =>
+    const queryOne = (member: BundlePeer) =>
       ask(member.peer).catch((error: unknown) => {
-        this.deps.log.debug({ peer: member.peer, err: error }, 'a member did not respond about bundles');
+        this.deps.log.debug({ peer: member.peer, err: error }, 'bundle request to a member failed');
         silent.push(member);
       });
-    await Promise.all(peers.map((member) => limit.run(() => askOne(member))));
+    await Promise.all(peers.map((member) => limit.run(() => queryOne(member))));
     signal.throwIfAborted();
     return silent;
   }

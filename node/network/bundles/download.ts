@@ -20,7 +20,7 @@ import { bundleErrors } from './errors.js';
 import type { HashedFile, HeldBundles } from './held.js';
 import { type BundleManifest, foldersOf } from './manifest.js';
 
-const WRITES_AT_ONCE = 8;
+const CONCURRENT_WRITES_MAX = 8;
 
 export interface DownloadDeps extends Omit<FetchDeps, 'blobs'> {
   held: Pick<HeldBundles, 'installedCopy' | 'manifest'>;
@@ -36,7 +36,7 @@ export interface DownloadOptions {
 
 export class Download {
   private readonly space: Space;
-  private readonly writes = new Limit(WRITES_AT_ONCE);
+  private readonly writes = new Limit(CONCURRENT_WRITES_MAX);
 
   constructor(
     private readonly deps: DownloadDeps,
@@ -67,9 +67,12 @@ export class Download {
       this.options.signal.throwIfAborted();
       const target = join(root, path);
       if ((await stat(this.pathOf(blob))).size !== size) {
-        throw bundleErrors('invalid', { name: this.options.bundle.name, reason: `it gives a wrong size for ${path}` });
+        throw bundleErrors('invalid', {
+          name: this.options.bundle.name,
+          reason: `its manifest has the wrong size for ${path}`,
+        });
       }
-      // Code is copied, because an edit of one script must not change its twins.
+      // Code is copied instead of hard-linked, so that editing one script does not change identical ones.
       await (kind === 'data' ? link : copyFile)(this.pathOf(blob), target);
       if (isExecutable) await chmod(target, 0o555);
       await syncPath(target);
@@ -80,7 +83,10 @@ export class Download {
     return placed;
   }
 
-  /** The indexes of one genome usually contain the same FASTA file. */
+  /**
+   * Hard-links a blob from an installed bundle instead of fetching it. Indexes of one genome usually share a FASTA
+   * file.
+   */
   private async shareInstalled(blob: BlobId): Promise<void> {
     const { held } = this.deps;
     const copy = await held.installedCopy(blob);
@@ -104,7 +110,7 @@ export class Download {
     ).finally(() => fetcher.stop());
   }
 
-  /** A bundle that cannot fit is refused before its first files fill the disk. */
+  /** Throws if the missing blobs do not fit on the disk, before any of them is downloaded. */
   private async assertSpace(missing: readonly BlobRef[]): Promise<void> {
     let needed = 0;
     for (const { blob, size } of missing) {

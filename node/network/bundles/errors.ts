@@ -3,7 +3,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 export const bundleErrors = defineErrors('bundle', {
   alone: {
     kind: 'bad-request',
-    say: 'Bundles are exchanged between members of a network, and this node belongs to none.',
+    say: 'Cannot exchange bundles, because this node is not in a network.',
     mend: 'Join a network with `galaxy-node join`.',
   },
   unknown: {
@@ -14,18 +14,18 @@ export const bundleErrors = defineErrors('bundle', {
   ambiguous: {
     kind: 'bad-request',
     say: '"{name}" matches several bundles: {matches}.',
-    mend: 'Name one of them by its id.',
+    mend: 'Specify one of these bundles by its id.',
     isList: true,
   },
   'no-source': {
     kind: 'not-found',
     say: 'This node has nothing called "{name}" to publish.',
-    mend: 'Write tool:ID, repository:OWNER/NAME or data:TABLE/KEY. `galaxy-node bundle publish --all --dry-run` lists them.',
+    mend: 'Use tool:ID, repository:OWNER/NAME or data:TABLE/KEY. `galaxy-node bundle publish --all --dry-run` lists the names.',
   },
   unpublishable: {
     kind: 'bad-request',
     say: '{name} cannot be published: {reason}.',
-    mend: 'Correct this, and publish it again.',
+    mend: 'Fix the problem, then run `galaxy-node bundle publish` again.',
   },
   invalid: {
     kind: 'untrusted',
@@ -40,12 +40,12 @@ export const bundleErrors = defineErrors('bundle', {
   conflict: {
     kind: 'conflict',
     say: '{name} was not installed: {reason}.',
-    mend: 'Remove or rename the local one first, or ask the publisher for another key or version.',
+    mend: 'Remove or rename the local tool or data first, or ask the publisher for another key or version.',
   },
   shadows: {
     kind: 'conflict',
-    say: '{name} was not installed: requests that now get {tool} could get the tool of the bundle instead.',
-    mend: 'If you want that, run `galaxy-node bundle install` with --allow-shadowing.',
+    say: '{name} was not installed: its tool could take precedence over {tool}, which this node already has.',
+    mend: 'To install it anyway, run `galaxy-node bundle install` with --allow-shadowing.',
   },
   changed: {
     kind: 'conflict',
@@ -54,10 +54,14 @@ export const bundleErrors = defineErrors('bundle', {
   },
   'no-space': {
     kind: 'no-space',
-    say: '{name} needs {needed} more, and the disk has {free} above storage.minFreeBytes.',
-    mend: 'Free some space.',
+    say: '{name} needs {needed} more disk space, but only {free} is available above storage.minFreeBytes.',
+    mend: 'Free some disk space, then install the bundle again.',
   },
-  'too-many': { kind: 'too-many', say: 'This node already has {max} bundles.', mend: 'Remove some of them.' },
+  'too-many': {
+    kind: 'too-many',
+    say: 'This node already has the maximum of {max} bundles.',
+    mend: 'Remove unused bundles with `galaxy-node bundle remove`.',
+  },
   'no-institution': {
     kind: 'not-found',
     say: '"{institution}" is not among {known}.',

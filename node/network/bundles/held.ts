@@ -1,8 +1,8 @@
 /**
- * The bundles that this node has published or installed. Peers fetch their files from where the tools read them, so a genome
- * is on the disk once, and the deletion of blobs never sees it. Only the chunk hashes are stored in addition.
- *
- *   installing → ready → removing → (no record)      A published bundle is `ready` from the start.
+ * Stores the records of the bundles that this node has published or installed. Peers are served the same files that
+ * tools read, so a genome is stored once and is not subject to blob deletion. Only the chunk hashes are stored in
+ * addition.
+ * States: installing → ready → removing → (no record). A published bundle starts as `ready`.
  */
 import { open, rm, stat } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
@@ -25,30 +25,36 @@ import { bundleErrors } from './errors.js';
 
 const MANIFESTS_FOLDER = 'bundles';
 
-/** A path inside the data folder is relative to it, so that the folder can be moved or restored elsewhere. */
+/**
+ * One file of a bundle. Paths inside the data folder are relative, so that the folder can be moved or restored
+ * elsewhere.
+ */
 const heldFile = z.object({ blob: z.string(), size: z.number(), path: z.string(), mtimeMs: z.number() });
 type HeldFile = z.output<typeof heldFile>;
 
-/** The lines of one key, as they are written in their `.loc` file. */
+/** The data table lines of one key, as written in their `.loc` file. */
 const tableLines = z.object({ table: z.string(), lines: z.array(z.array(z.string())) });
 export type TableLines = z.output<typeof tableLines>;
 
-const heldBundle = bundleSummary.extend({
+const localBundleSchema = bundleSummary.extend({
   state: z.enum(['installing', 'ready', 'removing']),
-  /** The publisher's signature comes first. */
+  /** The bundle's signatures, with the publisher's first. */
   signatures: z.array(z.object({ institution: z.string(), publisher: z.string(), signed: signedBundle })),
-  /** Absent for a bundle that was published here, whose files belong to the administrator. */
+  /**
+   * Where the bundle is installed. Absent for a bundle that this node published, whose files belong to the
+   * administrator.
+   */
   installed: z
     .object({
       folder: z.string(),
       data: tableLines.optional(),
-      /** The institution whose subscription pays for it. */
+      /** The institution whose subscription budget the bundle counts against. */
       subscription: z.string().optional(),
     })
     .optional(),
   files: z.array(heldFile),
 });
-export type HeldBundle = z.output<typeof heldBundle>;
+export type HeldBundle = z.output<typeof localBundleSchema>;
 
 export interface HashedFile extends HeldFile {
   /** The blob's own manifest: its size and chunk hashes. */
@@ -78,7 +84,7 @@ export async function hashInPlace(
 export class HeldBundles implements PublishedBlobs, Part {
   private readonly bundles = new Map<string, HeldBundle>();
   private readonly copies = new Map<BlobId, Map<HeldFile, string>>();
-  /** Files that no longer have their content, with the modification time at which that was found. */
+  /** Bundle files that were modified or removed, each with the modification time seen at the check. */
   private readonly changed = new WeakMap<HeldFile, number | undefined>();
   private readonly checks = new Turns();
   private readonly stopping = new AbortController();
@@ -90,7 +96,7 @@ export class HeldBundles implements PublishedBlobs, Part {
 
   async start(): Promise<void> {
     for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.bundles)) {
-      this.index(heldBundle.parse(readJson(value)));
+      this.index(localBundleSchema.parse(readJson(value)));
     }
   }
 
@@ -106,12 +112,15 @@ export class HeldBundles implements PublishedBlobs, Part {
     return this.bundles.get(id);
   }
 
-  /** The bundles that peers may fetch, as far as the last check or transfer showed. */
+  /** Returns the bundles that peers may fetch: those that were intact at the last check or transfer. */
   servable(): HeldBundle[] {
     return this.all().filter(({ state, files }) => state === 'ready' && !files.some((file) => this.changed.has(file)));
   }
 
-  /** Records a bundle with its manifest. Errors: `bundle/too-many`. */
+  /**
+   * Stores a bundle's record and manifest.
+   * @throws `bundle/too-many`
+   */
   async add(bundle: Omit<HeldBundle, 'files'>, manifest: string, content: readonly HashedFile[]): Promise<HeldBundle> {
     const { id } = bundle;
     const { dataFolder } = this.options;
@@ -145,7 +154,10 @@ export class HeldBundles implements PublishedBlobs, Part {
     await rm(this.manifestPath(id), { force: true });
   }
 
-  /** Names a file of the bundle that is gone or has other content. A file is hashed only if its time has changed. */
+  /**
+   * Describes the first missing or modified file of the bundle, if any. A file is rehashed only if its mtime has
+   * changed.
+   */
   problemOf(bundle: HeldBundle): Promise<string | undefined> {
     return this.checks.take(bundle.id, async () => {
       let problem: string | undefined;
@@ -156,7 +168,7 @@ export class HeldBundles implements PublishedBlobs, Part {
     });
   }
 
-  /** A file of an installed data bundle with this content, which another data bundle may share by a hard link. */
+  /** Returns the path of an installed data bundle's file with this content, which another bundle may hard-link. */
   async installedCopy(blob: BlobId): Promise<string | undefined> {
     for (const [file, id] of this.copies.get(blob) ?? []) {
       if (this.bundles.get(id)?.installed?.data && (await this.isIntact(file))) return this.pathOf(file);
@@ -178,12 +190,12 @@ export class HeldBundles implements PublishedBlobs, Part {
     return parseManifest(hashes, blob);
   }
 
-  /** The file is no longer served. It is not moved, because it may be the administrator's own. */
+  /** Stops serving a corrupt bundle file. The file is not moved, because it may belong to the administrator. */
   async quarantine(blob: BlobId, reason: string): Promise<void> {
     if (!this.has(blob)) return;
     const { file, id } = this.copyOf(blob);
     this.changed.set(file, undefined);
-    this.deps.log.error({ bundle: id, file: file.path, reason }, 'a file of a bundle has changed and is not served');
+    this.deps.log.error({ bundle: id, file: file.path, reason }, 'a bundle file has changed and is no longer served');
   }
 
   private async isIntact(file: HeldFile): Promise<boolean> {

@@ -29,7 +29,13 @@ import { bundleNames, shortId } from './names.js';
 
 /** An unfinished download that nobody resumes is deleted after this time. */
 const STAGING_MS = 7 * 24 * 3_600_000;
-const REFUSALS = ['bundle/invalid', 'bundle/conflict', 'bundle/shadows', 'bundle/changed', 'bundle/too-many'];
+const PERMANENT_ERROR_CODES = [
+  'bundle/invalid',
+  'bundle/conflict',
+  'bundle/shadows',
+  'bundle/changed',
+  'bundle/too-many',
+];
 
 export type OnProgress = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
 
@@ -38,16 +44,16 @@ export interface InstallRequest {
   sources: readonly BlobSource[];
   allowCode: boolean;
   allowShadowing: boolean;
-  /** Whether to create the conda environments of its tools. */
+  /** Whether to create the conda environments for the bundle's tools. */
   programs: boolean;
-  /** The institution whose subscription asks for it. */
+  /** The institution whose subscription triggered the installation. */
   subscription?: string;
   onProgress: OnProgress;
   signal: AbortSignal;
 }
 
 export interface Installation {
-  /** `present`: the node already had the same content. */
+  /** The outcome of the installation. `present` means that the node already had the same content. */
   state: 'installed' | 'present';
   notes: string[];
 }
@@ -55,11 +61,13 @@ export interface Installation {
 export interface InstallerDeps extends DownloadDeps {
   held: HeldBundles;
   local: LocalTools;
-  /** Resolves when the network knows what this node has now, or cannot be told. */
+  /**
+   * Reports this node's current tools and reference data to the network. Resolves even if the report cannot be sent.
+   */
   advertise(signal: AbortSignal): Promise<unknown>;
 }
 
-interface Fetched extends InstallRequest {
+interface FetchedBundle extends InstallRequest {
   json: string;
   staged: string;
   fetchFiles(): Promise<HashedFile[]>;
@@ -67,13 +75,13 @@ interface Fetched extends InstallRequest {
 
 const PRESENT: Installation = { state: 'present', notes: [] };
 
-/** Whether trying again would give the same error. */
-export const isRefusal = (error: unknown) => isDomainError(error) && REFUSALS.includes(error.code);
+/** Whether an installation error is permanent, so that a retry would fail in the same way. */
+export const isRefusal = (error: unknown) => isDomainError(error) && PERMANENT_ERROR_CODES.includes(error.code);
 
 export class BundleInstaller implements Part {
-  private readonly turns = new Turns();
-  /** Two bundles with the same tool must not both pass the comparison with the toolbox. */
-  private readonly toolboxTurn = new Limit(1);
+  private readonly bundleMutex = new Turns();
+  /** Serialises code installations, so that two bundles with the same tool cannot both pass the conflict check. */
+  private readonly toolboxMutex = new Limit(1);
 
   constructor(
     private readonly deps: InstallerDeps,
@@ -86,19 +94,22 @@ export class BundleInstaller implements Part {
       const isComplete = bundle.state === 'installing' && this.isInPlace(bundle);
       const settled = isComplete
         ? held.update({ ...bundle, state: 'ready' }).then(() => this.discard(bundle))
-        : this.takeOut(bundle, bundle.state === 'removing');
+        : this.uninstall(bundle, bundle.state === 'removing');
       await settled.catch((err: unknown) =>
-        log.error({ bundle: bundle.id, err }, 'an interrupted bundle was not settled'),
+        log.error({ bundle: bundle.id, err }, 'failed to recover an interrupted bundle installation or removal'),
       );
     }
     await this.discardAbandoned();
   }
 
-  /** Errors: `bundle/…`, `blobs/unavailable`. */
+  /**
+   * Fetches and installs a bundle, unless the node already has it.
+   * @throws `bundle/…`, `blobs/unavailable`
+   */
   install(request: InstallRequest): Promise<Installation> {
     const { bundle, signal } = request;
     const { name, institution } = bundle;
-    return this.turns.take(bundle.id, async () => {
+    return this.bundleMutex.take(bundle.id, async () => {
       signal.throwIfAborted();
       const known = this.deps.held.get(bundle.id);
       if (known) {
@@ -111,7 +122,7 @@ export class BundleInstaller implements Part {
         const done = await this.fetchAndInstall(request);
         await this.discard(bundle);
         await this.deps.advertise(signal);
-        this.deps.log.info({ bundle: bundle.id, name, institution, ...done }, 'a bundle is on this node');
+        this.deps.log.info({ bundle: bundle.id, name, institution, ...done }, 'bundle installation completed');
         return done;
       } catch (error) {
         if (isRefusal(error)) await this.discard(bundle);
@@ -120,23 +131,23 @@ export class BundleInstaller implements Part {
     });
   }
 
-  /** Uninstalls a bundle. One that was published here is only withdrawn, and its files stay. */
+  /** Uninstalls a bundle. A bundle that this node published is only withdrawn, and its files are retained. */
   remove(id: string): Promise<void> {
-    return this.turns.take(id, async () => {
+    return this.bundleMutex.take(id, async () => {
       const bundle = this.deps.held.get(id);
       if (bundle === undefined) return;
       await this.deps.held.update({ ...bundle, state: 'removing' });
-      await this.takeOut(bundle, true);
+      await this.uninstall(bundle, true);
       await this.discard(bundle);
     });
   }
 
-  /** Deletes an unfinished download once nothing works on it. */
+  /** Deletes a bundle's partial download, after any operation in progress on the bundle has finished. */
   abandon(bundle: BundleSummary): Promise<void> {
-    return this.turns.take(bundle.id, () => this.discard(bundle));
+    return this.bundleMutex.take(bundle.id, () => this.discard(bundle));
   }
 
-  /** Why a held bundle is not usable as it was published. */
+  /** Returns why a local bundle is no longer usable as published, or undefined if it is intact. */
   async problemOf(bundle: HeldBundle): Promise<string | undefined> {
     if (bundle.state !== 'ready') return `it is still ${bundle.state}`;
     return this.isInPlace(bundle) ? this.deps.held.problemOf(bundle) : 'its folder or its table line was removed';
@@ -144,7 +155,7 @@ export class BundleInstaller implements Part {
 
   private async fetchAndInstall(request: InstallRequest): Promise<Installation> {
     const { bundle, sources, signal, onProgress } = request;
-    const folder = this.stagingOf(bundle);
+    const folder = this.getStagingFolder(bundle);
     const download = new Download(this.deps, {
       bundle,
       sources,
@@ -166,7 +177,7 @@ export class BundleInstaller implements Part {
     return manifest.kind === 'data' ? this.installData(fetched, manifest) : this.installCode(fetched, manifest);
   }
 
-  private async installData(fetched: Fetched, manifest: DataManifest): Promise<Installation> {
+  private async installData(fetched: FetchedBundle, manifest: DataManifest): Promise<Installation> {
     const { local } = this.deps;
     const { bundle, signal } = fetched;
     if (await hasData(local, manifest, signal)) return PRESENT;
@@ -183,22 +194,23 @@ export class BundleInstaller implements Part {
     const { table, key } = manifest;
     const digest = await orAborted(local.capabilities.references.digestOf({ table, key }), signal);
     local.capabilities.refresh();
-    const note = "Its digest here is not the publisher's, so jobs that were accepted there will not use it.";
+    const note =
+      "The digest of the installed data differs from the publisher's, so jobs submitted on the publisher's node will not use it.";
     return { state: 'installed', notes: digest === manifest.digest ? [] : [note] };
   }
 
-  private async installCode(fetched: Fetched, manifest: CodeManifest): Promise<Installation> {
+  private async installCode(fetched: FetchedBundle, manifest: CodeManifest): Promise<Installation> {
     const { local, clock } = this.deps;
     const { bundle, staged, signal } = fetched;
     const files = await fetched.fetchFiles();
-    const code = await this.toolboxTurn.run(async () => {
+    const code = await this.toolboxMutex.run(async () => {
       const code = await stageCode(local, bundle, manifest, { staged, now: clock.now() });
       if (code.isPresent) return undefined;
       for (const tool of code.shadowed) {
         if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
           throw bundleErrors('shadows', { name: bundle.name, tool: toolLabel(tool) });
         }
-        code.notes.push(`Requests that got ${toolLabel(tool)} may now get the tool of this bundle.`);
+        code.notes.push(`This bundle's tool may now take precedence over ${toolLabel(tool)}.`);
       }
       const origin =
         manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortId(bundle.id) };
@@ -210,7 +222,8 @@ export class BundleInstaller implements Part {
     });
     if (code === undefined) return PRESENT;
     const { tools, notes } = code;
-    if (manifest.kind === 'tool' && tools.length > 1) notes.push(`It contains ${tools.map(toolLabel).join(', ')}.`);
+    if (manifest.kind === 'tool' && tools.length > 1)
+      notes.push(`The bundle contains ${tools.map(toolLabel).join(', ')}.`);
     if (fetched.programs)
       notes.push(...(await local.createPrograms(tools, signal)).flatMap(({ error }) => error ?? []));
     for (const tool of tools) {
@@ -220,22 +233,26 @@ export class BundleInstaller implements Part {
     for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
       const revisions = await new ShedFolder(local.toolsFolder).revisionsOf(need);
       if (revisions.length === 0)
-        notes.push(`It depends on ${bundleNames.repository(need)}, which is a bundle of its own.`);
+        notes.push(`The bundle depends on ${bundleNames.repository(need)}, which is a separate bundle.`);
     }
     return { state: 'installed', notes };
   }
 
-  /** An institution may follow its own tool with a newer version. */
+  /**
+   * Whether `tools` has another version of `old`, and `old` came from the same institution. Such shadowing is always
+   * allowed.
+   */
   private isUpdateOf(old: Tool, tools: readonly Tool[], institution: string): boolean {
-    const hasBrought = ({ installed, signatures }: HeldBundle) =>
+    const providesOldTool = ({ installed, signatures }: HeldBundle) =>
       signatures[0]?.institution === institution && installed && !outside(this.folderOf(installed), old.file);
     return (
-      tools.some(({ id, version }) => id === old.id && version !== old.version) && this.deps.held.all().some(hasBrought)
+      tools.some(({ id, version }) => id === old.id && version !== old.version) &&
+      this.deps.held.all().some(providesOldTool)
     );
   }
 
   private async commit(
-    { bundle, json, staged, subscription, signal }: Fetched,
+    { bundle, json, staged, subscription, signal }: FetchedBundle,
     files: readonly HashedFile[],
     { from, to, data }: { from: string; to: string; data?: TableLines },
     reveal = () => {},
@@ -243,7 +260,7 @@ export class BundleInstaller implements Part {
     const { held } = this.deps;
     const { name, institution, publisher, signed } = bundle;
     signal.throwIfAborted();
-    if (existsSync(to)) throw bundleErrors('conflict', { name, reason: `the folder ${to} exists` });
+    if (existsSync(to)) throw bundleErrors('conflict', { name, reason: `the folder ${to} already exists` });
     const installed = { folder: relative(this.options.dataFolder, to), data, subscription };
     const record = await held.add(
       {
@@ -261,21 +278,23 @@ export class BundleInstaller implements Part {
       await syncPath(dirname(to));
       reveal();
     } catch (error) {
-      // If the rename failed, a folder at `to` is somebody else's.
-      await (existsSync(from) ? held.delete(record) : this.takeOut(record, false));
+      // If the rename failed, any folder at `to` does not belong to this bundle and must not be deleted.
+      await (existsSync(from) ? held.delete(record) : this.uninstall(record, false));
       throw error;
     }
     await held.update({ ...record, state: 'ready' });
   }
 
-  /** `hasOwnLines` is false for an installation that did not get as far as the table. */
-  private async takeOut(bundle: HeldBundle, hasOwnLines: boolean): Promise<void> {
+  /**
+   * Deletes a bundle's installed files and record. `hasOwnLines` is false if its data table lines were never written.
+   */
+  private async uninstall(bundle: HeldBundle, hasOwnLines: boolean): Promise<void> {
     const { local, held } = this.deps;
     const { installed } = bundle;
     if (installed) {
       if (installed.data && hasOwnLines) removeLines(local, installed.data);
-      const [folder, aside] = [this.folderOf(installed), join(this.stagingOf(bundle), 'removed')];
-      // The rename keeps a crash from leaving a wrapper without its scripts.
+      const [folder, aside] = [this.folderOf(installed), join(this.getStagingFolder(bundle), 'removed')];
+      // Rename before deleting, so that a crash cannot leave a wrapper without its scripts.
       if (existsSync(folder)) {
         await makeFolders(dirname(aside));
         await rename(folder, aside);
@@ -304,14 +323,14 @@ export class BundleInstaller implements Part {
   }
 
   private discard(bundle: BundleSummary): Promise<void> {
-    return rm(this.stagingOf(bundle), { recursive: true, force: true });
+    return rm(this.getStagingFolder(bundle), { recursive: true, force: true });
   }
 
   private folderOf({ folder }: { folder: string }): string {
     return join(this.options.dataFolder, folder);
   }
 
-  private stagingOf({ id, name }: BundleSummary): string {
+  private getStagingFolder({ id, name }: BundleSummary): string {
     return join(this.options.dataFolder, BUNDLE_STAGING[name.startsWith('data:') ? 'data' : 'code'], id);
   }
 }

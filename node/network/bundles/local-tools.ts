@@ -13,7 +13,7 @@ export interface LocalTools {
   capabilities: Pick<Capabilities, 'references' | 'refresh'>;
   /** The folder of installed tools. */
   toolsFolder: string;
-  /** The option `tools.folders`. */
+  /** Returns the configured tool folders (`tools.folders`). */
   toolFolders(): readonly string[];
   tablesPlace: Pick<DataTablesOptions, 'folder' | 'adopted'>;
   createPrograms(tools: readonly Tool[], signal: AbortSignal): Promise<EnvironmentOutcome[]>;

@@ -1,6 +1,7 @@
 /**
- * The manifest of a bundle: what it is, and the blob id of each file. It has no time, publisher or absolute path, so equal
- * content has the same id on every node. It can describe only regular files, so a bundle cannot create a link. Pure.
+ * Defines and validates bundle manifests, which list a bundle's kind and each file's blob id. A manifest has no
+ * timestamp, publisher or absolute path, so equal content has the same id on every node. It can describe only regular
+ * files, so a bundle cannot create a link.
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../../protocol/blobs/manifest.js';
@@ -38,7 +39,10 @@ const files = z.array(file).max(FILES_MAX);
 
 const tool = z.strictObject({ id: text(255), version: text(255) });
 
-/** A job may read every path in its table line, so a line may name only files of its own bundle. */
+/**
+ * A data table field without paths. Jobs may read every path in their table line, so a line may name only its bundle's
+ * files.
+ */
 const plainField = text(4096).refine(
   (value) => !/(?:^|[,;])\s*\/|(?:^|\/)\.\.(?:\/|$)|__HERE__/.test(value),
   'must not name a path outside the bundle',
@@ -61,7 +65,7 @@ const manifestSchema = z.discriminatedUnion('kind', [
     kind: z.literal('data'),
     table: z.string().regex(/^\w[\w.-]{0,149}$/),
     key: text(500),
-    /** The content digest by which jobs identify the line. */
+    /** The content digest by which jobs identify this reference data. */
     digest: z.string().max(64),
     /** Each column's name and position. */
     columns: z.array(z.tuple([text(255).min(1), z.number().int().nonnegative().lt(COLUMNS_MAX)])).max(COLUMNS_MAX),
@@ -78,7 +82,7 @@ export function summarize(manifest: BundleManifest): Pick<BundleSummary, 'name' 
   if (manifest.kind === 'data') {
     // Equal data files are hard links to one copy.
     const bytes = total(new Map(manifest.files.map((one) => [one.blob, one])).values());
-    return { name: bundleNames.data(manifest.table, manifest.key), bytes, isCode: couldRun(manifest) };
+    return { name: bundleNames.data(manifest.table, manifest.key), bytes, isCode: hasExecutableContent(manifest) };
   }
   const name =
     manifest.kind === 'tool'
@@ -87,13 +91,19 @@ export function summarize(manifest: BundleManifest): Pick<BundleSummary, 'name' 
   return { name, bytes: total(manifest.files), isCode: true };
 }
 
-/** Wrappers put table fields into shell commands unescaped, so a line with shell syntax needs the same consent as code. */
-function couldRun({ lines, files }: DataManifest): boolean {
+/**
+ * Whether a data bundle has executable files or shell syntax. Wrappers put table fields into commands unescaped, so
+ * such a bundle needs the same consent as code.
+ */
+function hasExecutableContent({ lines, files }: DataManifest): boolean {
   const texts = [...lines.flat(), ...files].map((one) => (typeof one === 'string' ? one : one.path));
   return files.some(({ isExecutable }) => isExecutable) || texts.some((one) => /['"`$;|&<>\\]/.test(one));
 }
 
-/** `refuse` makes the error, because the publisher and the receiver apply the same rules. */
+/**
+ * Validates a bundle manifest. `refuse` creates the error, because the publisher and the receiver report different
+ * ones.
+ */
 export function checkManifest(value: unknown, refuse: (reason: string) => Error): BundleManifest {
   const { data, problem } = check(manifestSchema, value);
   if (problem !== undefined) throw refuse(sentenceOf(problem));
@@ -102,7 +112,10 @@ export function checkManifest(value: unknown, refuse: (reason: string) => Error)
   return data;
 }
 
-/** Consent and budget were decided by the signed summary, so the manifest must agree with it. Errors: `bundle/invalid`. */
+/**
+ * Parses a fetched manifest and checks that it matches the signed summary, on which consent and budget were decided.
+ * @throws `bundle/invalid`
+ */
 export function readManifest(json: string, signed: BundleSummary): BundleManifest {
   const refuse = (reason: string) => bundleErrors('invalid', { name: signed.name, reason });
   let value: unknown;
@@ -119,7 +132,7 @@ export function readManifest(json: string, signed: BundleSummary): BundleManifes
   return manifest;
 }
 
-/** The folders that contain these paths, each after its parent. */
+/** Returns all ancestor folders of the paths, each after its parent. */
 export function foldersOf(paths: readonly { path: string }[]): Set<string> {
   const folders = new Set<string>();
   for (const { path } of paths) for (const { index } of path.matchAll(/\//g)) folders.add(path.slice(0, index));

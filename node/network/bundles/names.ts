@@ -1,4 +1,7 @@
-/** How commands name bundles. The prefix tells the kind, so that a tool cannot pass for data. Pure. */
+/**
+ * Formats and matches the bundle names that commands use. The prefix gives the kind, so a tool cannot be disguised as
+ * data.
+ */
 import { labelOf } from '../../toolbox/shed/names.js';
 
 export const bundleNames = {
@@ -7,10 +10,12 @@ export const bundleNames = {
   data: (table: string, key: string) => `data:${table}/${key}`,
 };
 
-/** The part of an id that commands print and accept. All blob ids begin with the same seven characters. */
+/**
+ * Returns the abbreviated bundle id that commands print and accept. Skips the seven characters common to all blob ids.
+ */
 export const shortId = (id: string) => id.slice(7, 19);
 
-/** A selector is an id, a name, or the name of code without its version or revision. */
+/** Whether a bundle matches a selector: an id, a name, or a code bundle's name without its version or revision. */
 export function isSelected(selector: string, { id, name }: { id?: string; name: string }): boolean {
   if (id !== undefined && (selector === id || selector === shortId(id))) return true;
   return name === selector || (!name.startsWith('data:') && name.startsWith(`${selector}@`));

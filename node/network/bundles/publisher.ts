@@ -1,4 +1,4 @@
-/** Turns a source into a signed bundle. Its files are hashed where they are, and nothing is copied. */
+/** Publishes a local tool, repository or reference data as a signed bundle. Files are hashed in place, not copied. */
 import { stat } from 'node:fs/promises';
 import { manifestId } from '../../../protocol/blobs/manifest.js';
 import { hashAll } from '../../../protocol/blobs/recover.js';
@@ -21,7 +21,10 @@ export async function sizeOfDraft({ files }: Draft): Promise<number> {
   return bytes;
 }
 
-/** Errors: `bundle/unpublishable`, `bundle/changed`. */
+/**
+ * Signs and records a bundle for `source`, or countersigns it if it was installed from another node.
+ * @throws `bundle/unpublishable`, `bundle/changed`
+ */
 export async function publish(
   { held, sign }: PublisherDeps,
   source: Source,
@@ -40,13 +43,13 @@ export async function publish(
     await held.update(countersigned);
     return countersigned;
   }
-  const { summary, json, hashed } = await describe(source, onProgress, signal);
+  const { summary, json, hashed } = await buildManifest(source, onProgress, signal);
   const bundle = await held.add({ ...summary, state: 'ready', signatures: [sign(summary)] }, json, hashed);
   for (const replaced of earlier) if (replaced.id !== bundle.id) await held.delete(replaced);
   return bundle;
 }
 
-async function describe({ name, draft: makeDraft }: Source, onProgress: OnProgress, signal: AbortSignal) {
+async function buildManifest({ name, draft: makeDraft }: Source, onProgress: OnProgress, signal: AbortSignal) {
   const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
   const draft = await makeDraft();
   const progress = { name, doneBytes: 0, totalBytes: await sizeOfDraft(draft) };

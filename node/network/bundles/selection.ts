@@ -1,4 +1,4 @@
-/** Decides which bundles a subscription takes. Pure. */
+/** Decides which bundles a subscription installs. */
 import { z } from 'zod';
 import { inBytes } from '../../../protocol/runtime/text/amounts.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
@@ -8,14 +8,14 @@ export const subscriptionSchema = z.object({
   budgetBytes: z.number(),
   allowCode: z.boolean(),
   programs: z.boolean(),
-  /** The ids of bundles that the administrator removed, which must not come back by themselves. */
+  /** The ids of bundles that the administrator removed, which the subscription must not reinstall. */
   removed: z.array(z.string()),
 });
 export type Subscription = z.output<typeof subscriptionSchema>;
 
 /**
- * Returns the reason for each candidate that is not taken, by id. Earlier candidates get the budget first, and one that does
- * not fit does not keep smaller ones out.
+ * Returns the reason for each candidate bundle that the subscription skips, by id. Earlier candidates get the budget
+ * first; one that does not fit does not block smaller ones.
  */
 export function refusalsOf(
   { budgetBytes, allowCode, removed }: Subscription,
@@ -25,11 +25,14 @@ export function refusalsOf(
   const refusals = new Map<string, string>();
   let left = Math.max(0, budgetBytes - usedBytes);
   for (const { id, bytes, isCode } of candidates) {
-    if (removed.includes(id)) refusals.set(id, 'The administrator removed it.');
+    if (removed.includes(id)) refusals.set(id, 'The administrator removed this bundle.');
     else if (isCode && !allowCode)
-      refusals.set(id, 'It counts as code, and the subscription was made without --allow-code.');
+      refusals.set(id, 'The bundle counts as code, and the subscription was created without --allow-code.');
     else if (bytes > left) {
-      refusals.set(id, `It does not fit: it needs ${inBytes(bytes)}, and ${inBytes(left)} of the budget are left.`);
+      refusals.set(
+        id,
+        `The bundle needs ${inBytes(bytes)}, but the subscription's budget has only ${inBytes(left)} left.`,
+      );
     } else left -= bytes;
   }
   return refusals;

@@ -1,4 +1,7 @@
-/** The candidates for this node's bundles: its Tool Shed repositories, the tools in its tool folders, and its reference data. */
+/**
+ * Lists what this node can publish as bundles: its Tool Shed repositories, the tools in its tool folders, and its
+ * reference data.
+ */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path';
@@ -21,19 +24,25 @@ import { bundleNames } from './names.js';
 type WithoutFiles<M> = M extends unknown ? Omit<M, 'files'> : never;
 
 export interface Draft {
-  /** The path in the bundle, and the file on this machine. */
+  /** Maps each path in the bundle to the file on this machine. */
   files: Map<string, string>;
-  /** For reference data this reads all files, which a dry run must not do. */
+  /**
+   * Returns the manifest without its file list. For reference data this reads every file, so a dry run must not call
+   * it.
+   */
   head(signal: AbortSignal): Promise<WithoutFiles<BundleManifest>>;
 }
 
 export interface Source {
   name: string;
-  /** A repository can also be named by each of its tools. */
+  /** Other names that select this source. A repository can be selected by any of its tools. */
   aliases: string[];
-  /** The names of the repositories that it depends on. */
+  /** The names of the repositories that this source depends on. */
   dependencies: string[];
-  /** Errors: `bundle/unpublishable`. */
+  /**
+   * Collects the files that the bundle would contain.
+   * @throws `bundle/unpublishable`
+   */
   draft(): Promise<Draft>;
 }
 
@@ -69,7 +78,10 @@ function repositorySource(installed: InstalledRepository, tools: readonly Tool[]
   };
 }
 
-/** The bundle has what `tool install` would copy for this wrapper and what its scripts name, without unrelated tools. */
+/**
+ * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
+ * unrelated tools.
+ */
 function toolSource(local: LocalTools, tool: Tool): Source {
   const name = bundleNames.tool(tool);
   const draft = async (): Promise<Draft> => {
@@ -81,21 +93,21 @@ function toolSource(local: LocalTools, tool: Tool): Source {
     const tools = [tool];
     const wrappers = [...paths].filter((file) => file !== tool.file && isWrapperName(basename(file)));
     for (const other of (await loadTools(local, { folders: wrappers })).tools()) {
-      // The plan has another XML wrapper only if this one imports its macros.
+      // The install plan includes another XML wrapper only if this tool imports that wrapper's macros.
       if (required.has(other.file) || other.file.endsWith('.xml')) tools.push(other);
       else paths.delete(other.file);
     }
     const base = commonFolder([...paths]);
     return {
-      files: await codeFiles(name, [...paths], base, boundaryOf(local, tool.file)),
+      files: await codeFiles(name, [...paths], base, getImportRoot(local, tool.file)),
       head: async () => ({ kind: 'tool', tools: tools.map(({ id, version }) => ({ id, version })) }),
     };
   };
   return { name, aliases: [], dependencies: [], draft };
 }
 
-/** The tree from which the toolbox lets this wrapper import files. */
-function boundaryOf({ toolsFolder, toolFolders }: LocalTools, wrapper: string): string {
+/** Returns the folder within which the toolbox lets the wrapper import files. */
+function getImportRoot({ toolsFolder, toolFolders }: LocalTools, wrapper: string): string {
   if (!outside(toolsFolder, wrapper)) return toolsFolder;
   const configured = toolFolders().find((one) => !outside(one, dirname(wrapper)));
   return importBoundary(configured ?? dirname(wrapper), 'folder');
@@ -105,7 +117,10 @@ function managerFilesIn(folder: string): string[] {
   return ['data_manager_conf.xml', SAMPLE_NAME].map((name) => join(folder, name)).filter((file) => existsSync(file));
 }
 
-/** A wrapper's author chose its links and paths, so they must not make this node publish other files of its machine. */
+/**
+ * Maps bundle paths to a tool's files. Rejects files that resolve outside `boundary`, so that a wrapper's links cannot
+ * make this node publish other local files.
+ */
 async function codeFiles(
   name: string,
   files: readonly string[],
@@ -115,7 +130,7 @@ async function codeFiles(
   const real = await realpath(boundary);
   for (const file of files) {
     if (outside(real, await realpath(file))) {
-      throw bundleErrors('unpublishable', { name, reason: `${file} leads out of its tool folder` });
+      throw bundleErrors('unpublishable', { name, reason: `${file} resolves to a path outside its tool folder` });
     }
   }
   return new Map(files.map((file) => [relative(base, file), file]));
@@ -133,10 +148,10 @@ function dataSource({ capabilities }: LocalTools, table: DataTable, key: string,
       const fields = line.map((field, column) => {
         if (!isAbsolute(field)) return field;
         const own = found.filter((file) => file.column === column).map(({ path }) => path);
-        if (own.length === 0) throw refuse(`this node finds no file at ${field}`);
+        if (own.length === 0) throw refuse(`no file exists at ${field}`);
         // Each field gets its own folder, so that the files of two fields cannot collide.
         const inBundle = (path: string) => join(`${index}-${column}`, relative(dirname(field), path));
-        for (const path of [...own, ...companionsOf(field)]) files.set(inBundle(path), path);
+        for (const path of [...own, ...findFastaIndexes(field)]) files.set(inBundle(path), path);
         return { path: inBundle(field), endsWithSlash: field.endsWith('/') };
       });
       lines.push(fields);
@@ -151,8 +166,8 @@ function dataSource({ capabilities }: LocalTools, table: DataTable, key: string,
   return { name, aliases: [], dependencies: [], draft };
 }
 
-/** Tools expect these small indexes beside a FASTA file, and cannot create them in a read-only folder. */
-function companionsOf(path: string): string[] {
+/** Returns the index files next to a FASTA file. Tools expect them and cannot create them in a read-only folder. */
+function findFastaIndexes(path: string): string[] {
   const dictionary = join(dirname(path), `${parse(path.replace(/\.gz$/, '')).name}.dict`);
   return [`${path}.fai`, `${path}.gzi`, dictionary].filter((file) => existsSync(file));
 }

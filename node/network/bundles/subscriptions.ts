@@ -1,7 +1,6 @@
 /**
- * Installs the bundles of the institutions to which the administrator has subscribed, one at a time. Publishers offer new bundles
- * at once. An offer can be missed, so members are also asked when they come up, and every ten minutes. Without a subscription
- * nothing runs.
+ * Installs the bundles of subscribed institutions, one at a time. Publishers offer new bundles immediately. Offers can
+ * be missed, so members are also queried when they come online and every ten minutes. Idle if there is no subscription.
  */
 import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -21,10 +20,10 @@ import { type BundleInstaller, type Installation, isRefusal, type OnProgress } f
 import { refusalsOf, type Subscription, subscriptionSchema } from './selection.js';
 
 const SEARCH_MS = 10 * 60_000;
-/** A drain can be cancelled, and nothing announces that. */
+/** Polling interval while this node drains. A drain can be cancelled, and no event reports that. */
 const DRAINING_MS = 30_000;
 const RETRY = { firstMs: 500, mostMs: SEARCH_MS };
-/** After so many failures in a row nobody waits for a bundle, although it is still tried again. */
+/** Number of consecutive failures after which a bundle is reported as skipped. It is still retried. */
 const FAILURES_MAX = 5;
 
 interface Candidate {
@@ -33,7 +32,7 @@ interface Candidate {
   error?: string;
   isRefused?: boolean;
   failures: number;
-  /** Monotonic. */
+  /** Monotonic time of the next installation attempt. */
   retryAt: number;
 }
 
@@ -56,22 +55,22 @@ export interface SubscriptionsDeps {
   installer: Pick<BundleInstaller, 'install' | 'abandon' | 'problemOf'>;
   discovery: Pick<Discovery, 'search' | 'isRevoked'>;
   peers: Pick<BundlePeers, 'list' | 'onChange'>;
-  /** False while this node drains. */
+  /** Whether this node is serving, as opposed to draining. */
   isServing(): boolean;
   clock: Clock;
   log: Logger;
 }
 
-interface Followed {
+interface ActiveSubscription {
   subscription: Subscription;
   candidates: Map<string, Candidate>;
-  /** Ends its download when the administrator changes or ends the subscription. */
+  /** Aborts the current download when the administrator changes or removes the subscription. */
   cancel: AbortController;
 }
 
 export class Subscriptions implements Part {
   readonly progress = new Listeners<Parameters<OnProgress>[0]>();
-  private readonly followed = new Map<string, Followed>();
+  private readonly followed = new Map<string, ActiveSubscription>();
   private readonly changes = new Listeners();
   private readonly background: Background;
   private readonly installing: Wakeup;
@@ -90,8 +89,8 @@ export class Subscriptions implements Part {
       this.follow(subscriptionSchema.parse(readJson(value)));
     }
     this.release = this.deps.peers.onChange(() => this.searching.wake());
-    this.background.run('looking for subscribed bundles', (signal) => this.keepSearching(signal));
-    this.background.run('installing subscribed bundles', (signal) => this.keepInstalling(signal));
+    this.background.run('looking for subscribed bundles', (signal) => this.runSearchLoop(signal));
+    this.background.run('installing subscribed bundles', (signal) => this.runInstallLoop(signal));
   }
 
   async stop(): Promise<void> {
@@ -100,16 +99,19 @@ export class Subscriptions implements Part {
     await this.background.stop();
   }
 
-  /** Replaces an earlier subscription to the same institution. `found` are the bundles that members have now. */
+  /**
+   * Saves a subscription, replacing any earlier one to the institution. `found` lists the bundles that members have
+   * now.
+   */
   async subscribe(terms: Omit<Subscription, 'removed'>, found: readonly AvailableBundle[]): Promise<void> {
     const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
     await this.save(subscription);
     this.follow(subscription);
-    this.consider(found);
+    this.addCandidates(found);
     this.searching.wake();
   }
 
-  /** Installed bundles stay. Returns false if there was no such subscription. */
+  /** Removes a subscription and retains its installed bundles. Returns false if there was no such subscription. */
   async unsubscribe(institution: string): Promise<boolean> {
     const followed = this.followed.get(institution);
     if (followed === undefined) return false;
@@ -121,7 +123,7 @@ export class Subscriptions implements Part {
     return true;
   }
 
-  /** Keeps every subscription from installing again a bundle that the administrator removes. */
+  /** Prevents all subscriptions from reinstalling a bundle that the administrator removes. */
   async exclude({ id }: HeldBundle): Promise<void> {
     for (const followed of this.followed.values()) {
       const removed = [...new Set([...followed.subscription.removed, id])].slice(-BUNDLES_MAX);
@@ -130,10 +132,10 @@ export class Subscriptions implements Part {
     }
   }
 
-  /** A removal frees budget, and may end a conflict. */
+  /** Re-evaluates all candidate bundles after a removal, which frees budget and may resolve a conflict. */
   reconsider(): void {
     for (const { candidates } of this.followed.values()) {
-      this.consider(
+      this.addCandidates(
         [...candidates.values()].map(({ bundle }) => bundle),
         true,
       );
@@ -141,13 +143,13 @@ export class Subscriptions implements Part {
   }
 
   statuses(): SubscriptionStatus[] {
-    return [...this.followed.values()].map((followed) => this.statusOf(followed));
+    return [...this.followed.values()].map((followed) => this.getStatus(followed));
   }
 
-  /** Resolves when no bundle of the institution waits any more. */
+  /** Resolves when none of the institution's bundles is waiting to be installed. */
   async settled(institution: string, signal: AbortSignal): Promise<void> {
-    const isWaiting = (followed?: Followed) =>
-      followed && this.statusOf(followed).bundles.some(({ state }) => state === 'waiting');
+    const isWaiting = (followed?: ActiveSubscription) =>
+      followed && this.getStatus(followed).bundles.some(({ state }) => state === 'waiting');
     while (isWaiting(this.followed.get(institution))) await this.changes.next(signal);
   }
 
@@ -156,15 +158,15 @@ export class Subscriptions implements Part {
     const { held, installer, isServing } = this.deps;
     if (!isServing()) return { bundles: [], receivedBytes: 0 };
     const available = offered.map((one) => ({ ...one, holders: new Set([peer]) }));
-    if (mode !== 'preview') this.consider(available, mode === 'offer');
-    const known = [...this.followed.values()].flatMap((followed) => this.statusOf(followed, available).bundles);
+    if (mode !== 'preview') this.addCandidates(available, mode === 'offer');
+    const known = [...this.followed.values()].flatMap((followed) => this.getStatus(followed, available).bundles);
     const bundles: OfferResponse['bundles'] = [];
     for (const id of new Set(offered.map((one) => one.id))) {
       const own = known.filter((one) => one.id === id);
       const record = held.get(id);
       if (own.some(({ state }) => state === 'waiting')) bundles.push({ id, state: 'wanted' });
       else if (record && (await installer.problemOf(record)))
-        bundles.push({ id, state: 'refused', reason: 'Its copy has changed.' });
+        bundles.push({ id, state: 'refused', reason: "The member's copy of the bundle has been modified." });
       else if (record || own.some(({ state }) => state === 'present')) bundles.push({ id, state: 'held' });
       else if (own[0]) bundles.push({ id, state: 'refused', reason: own[0].notes.join(' ').slice(0, 500) });
     }
@@ -181,22 +183,25 @@ export class Subscriptions implements Part {
     return this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: subscription.institution, value }]);
   }
 
-  /** Small bundles go first, so that tools do not wait behind a genome. `isAnew` forgets the outcome of earlier attempts. */
-  private consider(bundles: readonly AvailableBundle[], isAnew = false): void {
+  /**
+   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `isAnew` resets earlier
+   * attempts.
+   */
+  private addCandidates(bundles: readonly AvailableBundle[], resetAttempts = false): void {
     for (const bundle of smallestFirst(bundles)) {
       const candidates = this.followed.get(bundle.institution)?.candidates;
       const known = candidates?.get(bundle.id);
       if (candidates === undefined || (known === undefined && candidates.size >= BUNDLES_MAX)) continue;
       const merged = { ...bundle, holders: new Set([...bundle.holders, ...(known?.bundle.holders ?? [])]) };
-      const keepsOutcome = !isAnew || this.current?.id === bundle.id || this.deps.held.get(bundle.id);
+      const keepsOutcome = !resetAttempts || this.current?.id === bundle.id || this.deps.held.get(bundle.id);
       if (known && keepsOutcome) known.bundle = merged;
       else candidates.set(bundle.id, { bundle: merged, failures: 0, retryAt: 0 });
     }
     this.installing.wake();
   }
 
-  /** The candidates that remain to be installed, and why the others are not. */
-  private select({ subscription, candidates }: Followed, more: readonly AvailableBundle[] = []) {
+  /** Returns the candidate bundles that remain to be installed, and the reasons why the others are skipped. */
+  private select({ subscription, candidates }: ActiveSubscription, more: readonly AvailableBundle[] = []) {
     const { held, discovery } = this.deps;
     const { institution } = subscription;
     const added = smallestFirst(more).filter((one) => one.institution === institution && !candidates.has(one.id));
@@ -205,7 +210,7 @@ export class Subscriptions implements Part {
       ...added.map((bundle): Candidate => ({ bundle, failures: 0, retryAt: 0 })),
     ].filter(({ bundle }) => !discovery.isRevoked(bundle));
     const open = all.filter(({ bundle, done, isRefused }) => !done && !isRefused && !held.get(bundle.id));
-    // A bundle that cannot be fetched must not keep the budget from the others.
+    // Sort failing bundles last, so that they do not use up the budget of the others.
     open.sort((a, b) => Number(a.failures >= FAILURES_MAX) - Number(b.failures >= FAILURES_MAX));
     const paid = held.all().filter(({ installed }) => installed?.subscription === institution);
     const usedBytes = paid.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -217,7 +222,7 @@ export class Subscriptions implements Part {
     return { all, usedBytes, refusals, wanted: open.filter(({ bundle }) => !refusals.has(bundle.id)) };
   }
 
-  private statusOf(followed: Followed, more?: readonly AvailableBundle[]): SubscriptionStatus {
+  private getStatus(followed: ActiveSubscription, more?: readonly AvailableBundle[]): SubscriptionStatus {
     const { removed: _, ...terms } = followed.subscription;
     const { all, usedBytes, refusals } = this.select(followed, more);
     const draining = this.deps.isServing() ? undefined : 'This node is draining.';
@@ -242,18 +247,18 @@ export class Subscriptions implements Part {
     return { ...terms, usedBytes, bundles };
   }
 
-  private async keepSearching(signal: AbortSignal): Promise<void> {
+  private async runSearchLoop(signal: AbortSignal): Promise<void> {
     const { peers, clock } = this.deps;
-    let asked = new Map<string, { nextAt: number; failures: number }>();
-    const nextAt = ({ peer }: BundlePeer) => asked.get(peer)?.nextAt ?? 0;
+    let queried = new Map<string, { nextAt: number; failures: number }>();
+    const nextAt = ({ peer }: BundlePeer) => queried.get(peer)?.nextAt ?? 0;
     while (!signal.aborted) {
       const members = this.followed.size > 0 ? peers.list() : [];
-      // A member that went down is forgotten, so it is asked as soon as it is back.
+      // Forget members that went offline, so that they are queried as soon as they return.
       const up = new Set(members.map(({ peer }) => peer));
-      asked = new Map([...asked].filter(([peer]) => up.has(peer)));
-      // In a large network, only contacts and the publishers are asked again.
+      queried = new Map([...queried].filter(([peer]) => up.has(peer)));
+      // To limit traffic in a large network, only connected peers and the publishers are queried repeatedly.
       const watched = members.filter(
-        (one) => !asked.has(one.peer) || one.isConnected || this.followed.has(one.institution),
+        (one) => !queried.has(one.peer) || one.isConnected || this.followed.has(one.institution),
       );
       const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
       const silent: BundlePeer[] = [];
@@ -261,22 +266,25 @@ export class Subscriptions implements Part {
         silent.push(...(await this.search(followed, due, signal)));
       }
       for (const member of due) {
-        const failures = silent.includes(member) ? (asked.get(member.peer)?.failures ?? 0) + 1 : 0;
+        const failures = silent.includes(member) ? (queried.get(member.peer)?.failures ?? 0) + 1 : 0;
         const pauseMs = failures > 0 ? pauseAfter(failures, RETRY) : SEARCH_MS;
-        asked.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
+        queried.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
       }
       const waitMs = Math.max(0, Math.min(...watched.map(nextAt)) - clock.monotonic());
       await this.searching.wait(signal, watched.length > 0 ? waitMs : undefined);
     }
   }
 
-  /** Returns the members that did not respond. A withdrawn bundle is dropped, so that it no longer claims budget. */
-  private async search({ subscription, candidates }: Followed, members: BundlePeer[], signal: AbortSignal) {
+  /**
+   * Updates a subscription's candidates from `members`, and returns those that did not respond. Withdrawn bundles are
+   * dropped to free their budget.
+   */
+  private async search({ subscription, candidates }: ActiveSubscription, members: BundlePeer[], signal: AbortSignal) {
     const before = new Set([...candidates.values()].map(({ bundle }) => bundle));
     const { bundles, silent } = await this.deps.discovery.search(subscription.institution, signal, members);
     const responded = members.filter((member) => !silent.includes(member));
     for (const { holders } of before) for (const { peer } of responded) holders.delete(peer);
-    this.consider(bundles);
+    this.addCandidates(bundles);
     for (const candidate of bundles.flatMap(({ id }) => candidates.get(id) ?? [])) candidate.retryAt = 0;
     for (const [id, { bundle }] of candidates) {
       if (bundle.holders.size > 0 || this.current?.id === id) continue;
@@ -286,7 +294,7 @@ export class Subscriptions implements Part {
     return silent;
   }
 
-  private async keepInstalling(signal: AbortSignal): Promise<void> {
+  private async runInstallLoop(signal: AbortSignal): Promise<void> {
     const { clock, isServing } = this.deps;
     while (!signal.aborted) {
       this.changes.tell();
@@ -300,7 +308,7 @@ export class Subscriptions implements Part {
     }
   }
 
-  private async install(followed: Followed, candidate: Candidate): Promise<void> {
+  private async install(followed: ActiveSubscription, candidate: Candidate): Promise<void> {
     const { subscription, cancel } = followed;
     const { installer, peers, clock, log } = this.deps;
     const { bundle } = candidate;
@@ -329,7 +337,7 @@ export class Subscriptions implements Part {
       candidate.isRefused = isRefusal(error);
       candidate.failures += 1;
       candidate.retryAt = clock.monotonic() + pauseAfter(candidate.failures, RETRY);
-      log.warn({ bundle: bundle.id, reason: candidate.error }, 'a subscribed bundle was not installed');
+      log.warn({ bundle: bundle.id, reason: candidate.error }, 'failed to install a subscribed bundle');
     } finally {
       this.current = undefined;
     }

@@ -1,6 +1,7 @@
 /**
- * Whether a blob of this node may be deleted. Accounts at home here are asked about in the own index; in a network the
- * coordinator is asked about all others, and whether every member has reported.
+ * This folder is the node's side of blob deletion. This file decides whether a blob may be deleted. The local index
+ * covers the accounts whose home is this node; on a member, the coordinator covers all other accounts and checks that
+ * every member has reported.
  */
 import type { KeptBlob } from '../../../protocol/blobs/blob.js';
 import type { Judges } from '../../../protocol/deletion/deletion.js';
@@ -14,22 +15,25 @@ import {
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Ledger } from '../replication/ledger.js';
 
-/** Blobs that the ledger looks at in one go, while nothing else is noted there. */
-const RELEASED_AT_ONCE = 200;
+/** Number of blobs released from the ledger in one batch, during which other ledger updates wait. */
+const RELEASE_BATCH_SIZE = 200;
 
 export interface NodeJudgesDeps {
   log: Pick<AccountLog, 'needs'>;
   leases: LeaseSource;
-  /** The repository does not know what a local-only account needs, so each node of its institution judges by its own log. */
+  /**
+   * Whether an account is local-only. The repository lacks its log, so each node of its institution decides from its
+   * own copy.
+   */
   isLocalOnly?: (account: string) => boolean;
   ledger: Pick<Ledger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
   clock: JudgeClock;
-  /** What the rest of the network says. Errors: it cannot be asked. */
+  /** Asks the rest of the network whether blobs may be deleted. Throws if the network is unreachable. */
   others: OtherJudge;
 }
 
-/** Nothing for those to which nobody else has a say. */
+/** Returns the network's deletion decision for each blob, or an empty list if no other node is involved. */
 export type OtherJudge = (
   blobs: readonly KeptBlob[],
   holder: Pick<Circumstances, 'graceMs' | 'busySince'>,
@@ -37,9 +41,11 @@ export type OtherJudge = (
 ) => Promise<Verdict[]>;
 
 export class NodeJudges implements Judges {
-  /** Since when this node counts on nobody's copy of what no account here needed then. Undefined: not since the start. */
+  /**
+   * Start time of the last completed pass that released unneeded blobs from the ledger. Undefined until the first one.
+   */
   releasedAt: number | undefined;
-  /** What `prepare` found needed, and `judge` need not look up again in this pass. */
+  /** Blobs that `prepare` found to be needed, cached so that `judge` need not look them up in the same pass. */
   private readonly needed = new Set<string>();
 
   constructor(
@@ -47,7 +53,10 @@ export class NodeJudges implements Judges {
     private readonly options: { graceMs: number },
   ) {}
 
-  /** This node counts on nobody's copy any more of what its accounts do not need. */
+  /**
+   * Releases from the ledger all blobs that this node's accounts no longer need, so that it stops relying on their
+   * copies.
+   */
   async prepare(signal: AbortSignal): Promise<void> {
     const at = this.deps.clock.now();
     const isNeeded = async (blob: string) => {
@@ -56,13 +65,13 @@ export class NodeJudges implements Judges {
       return needed;
     };
     this.needed.clear();
-    let some: string[] = [];
+    let batch: string[] = [];
     const release = async () => {
       signal.throwIfAborted();
-      await this.deps.ledger.release(some, isNeeded);
-      some = [];
+      await this.deps.ledger.release(batch, isNeeded);
+      batch = [];
     };
-    for await (const [blob] of this.deps.ledger.tracked()) if (some.push(blob) >= RELEASED_AT_ONCE) await release();
+    for await (const [blob] of this.deps.ledger.tracked()) if (batch.push(blob) >= RELEASE_BATCH_SIZE) await release();
     await release();
     this.releasedAt = at;
   }
@@ -71,25 +80,25 @@ export class NodeJudges implements Judges {
     const { log, jobs, clock, others } = this.deps;
     const busySince = jobs.busySince();
     const circumstances = { now: clock.now(), graceMs: this.options.graceMs, busySince, reports: [] };
-    const verdicts: Verdict[] = [];
+    const decisions: Verdict[] = [];
     for (const { blob, keptAt } of blobs) {
       if (this.needed.delete(blob)) {
-        verdicts.push({ may: 'stay', because: 'needed' });
+        decisions.push({ may: 'stay', because: 'needed' });
         continue;
       }
       const { neededBy, endedAt } = await log.needs.of(blob);
-      verdicts.push(judge(withPastTimes({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, clock), circumstances));
+      decisions.push(judge(withPastTimes({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, clock), circumstances));
     }
-    const free = blobs.filter((_, index) => verdicts[index]?.may === 'go').map((kept) => withPastTimes(kept, clock));
-    const said = free.length === 0 ? [] : await others(free, circumstances, signal);
-    return verdicts.map((verdict) => (verdict.may === 'go' ? (said.shift() ?? verdict) : verdict));
+    const free = blobs.filter((_, index) => decisions[index]?.may === 'go').map((kept) => withPastTimes(kept, clock));
+    const remoteDecisions = free.length === 0 ? [] : await others(free, circumstances, signal);
+    return decisions.map((decision) => (decision.may === 'go' ? (remoteDecisions.shift() ?? decision) : decision));
   }
 
   async mayGo({ blob }: KeptBlob): Promise<boolean> {
     return !(await this.isNeeded(blob));
   }
 
-  /** Stops tracking the copies of those blobs that no account here needs. */
+  /** Stops tracking the copies of the given blobs, except those that an account on this node needs. */
   async release(blobs: readonly string[]): Promise<void> {
     await this.deps.ledger.release(blobs, (blob) => this.isNeeded(blob));
   }
@@ -98,7 +107,10 @@ export class NodeJudges implements Judges {
     return this.isHome((await this.deps.log.needs.of(blob)).neededBy);
   }
 
-  /** The log of an account at home elsewhere may be an old copy here, so its word does not count. */
+  /**
+   * Whether any of the accounts is served by this node or is local-only. The local log of any other account may be
+   * stale.
+   */
   private isHome(accounts: ReadonlySet<string>): boolean {
     return [...accounts].some(
       (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly?.(account),

@@ -1,8 +1,11 @@
-/** When a node must not delete blobs. */
+/** Decides when a node must pause the deletion of blobs. */
 
 import type { DrainState } from '../drain/drain.js';
 
-/** A member whose network client has not started cannot ask its peers, and must not decide as if it were standalone. */
+/**
+ * Whether blob deletion must pause: during a drain, or on a member whose network client has not started and cannot
+ * query peers.
+ */
 export function isDeletionPaused(node: { drain: DrainState; isMember: boolean; isAlone: boolean }): boolean {
   return node.drain !== 'serving' || (node.isMember && node.isAlone);
 }

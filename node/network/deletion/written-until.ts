@@ -1,8 +1,8 @@
 /**
- * Up to when this node has reported its log: everything that it wrote until then is in the repository, and what others wrote
- * for accounts at home here; and it has let go of all copies elsewhere that no account here needed then. The coordinator lets
- * nobody delete what was needed later than that. Looked at from time to time: a node that always writes is never quite done,
- * so what it had written at one moment is waited for, and then that moment is told.
+ * Tracks this node's log watermark: the time up to which the repository has all entries that this node wrote, and that
+ * other nodes wrote for its accounts, and at which the node had released all unneeded blobs. The coordinator allows no
+ * deletion of a blob that was needed after the watermark. A busy node is never fully replicated, so the tracker
+ * periodically notes the journal positions, waits until they are confirmed, and then reports that time.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -10,16 +10,19 @@ import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Ledger } from '../replication/ledger.js';
 
-const LOOK_MS = 30_000;
+const POLL_MS = 30_000;
 
 export interface WrittenUntilDeps {
   log: Pick<AccountLog, 'writers'>;
   ledger: Pick<Ledger, 'logConfirmation'>;
-  /** The coordinator's word at the last welcome; undefined before it, and of one of an older version. */
+  /**
+   * Returns the repository's ids from the last registration. Undefined before the first one, or if the coordinator is
+   * too old.
+   */
   repository: () => { peer: string; storeId: string } | undefined;
-  /** Whether a peer has all that other nodes wrote for accounts at home here. */
+  /** Whether the peer has all entries that other nodes wrote for accounts whose home is this node. */
   hasForeign: (peer: string) => boolean;
-  /** Since when nothing is counted on that no account here needed then. */
+  /** Returns when the ledger last released the blobs that no account on this node needs. */
   releasedAt: () => number | undefined;
   clock: Clock;
   logger: Logger;
@@ -36,8 +39,8 @@ export class WrittenUntil implements Part {
   }
 
   async start(): Promise<void> {
-    const look = () => this.background.run('see what the repository has', () => this.look());
-    this.cancel = this.deps.clock.every(LOOK_MS, look);
+    const look = () => this.background.run('update the log watermark', () => this.look());
+    this.cancel = this.deps.clock.every(POLL_MS, look);
     look();
   }
 
@@ -46,19 +49,20 @@ export class WrittenUntil implements Part {
     await this.background.stop();
   }
 
-  /** For the next digest. */
+  /** The time up to which the repository has this node's log, sent to the coordinator with the next heartbeat. */
   get written(): { until: number; storeId: string } | undefined {
     const releasedAt = this.deps.releasedAt();
     if (this.reached === undefined || releasedAt === undefined) return undefined;
     return { ...this.reached, until: Math.min(this.reached.until, releasedAt) };
   }
 
-  /** The repository's store, if it has everything that this process had written by `time`. */
+  /** Returns the repository's store id, if the repository has everything that this process had written by `time`. */
   async storeWithLogUntil(time: number): Promise<string | undefined> {
     await this.look();
     return this.reached !== undefined && this.reached.until >= time ? this.reached.storeId : undefined;
   }
 
+  /** Advances the watermark if the repository has confirmed the awaited journal positions. */
   async look(): Promise<void> {
     const { log, ledger, clock, hasForeign } = this.deps;
     const at = clock.now();
@@ -67,11 +71,11 @@ export class WrittenUntil implements Part {
     if (repository === undefined) return;
     const { peer, storeId } = repository;
     if (this.reached?.storeId !== storeId) this.reached = undefined;
-    const isThere = this.awaited.writers.every(({ writer, last }) => {
+    const isConfirmed = this.awaited.writers.every(({ writer, last }) => {
       const confirmed = ledger.logConfirmation(writer, peer);
       return last === 0 || (confirmed?.storeId === storeId && confirmed.position >= last);
     });
-    if (!isThere || !hasForeign(peer)) return;
+    if (!isConfirmed || !hasForeign(peer)) return;
     this.reached = { until: this.awaited.at, storeId };
     this.awaited = undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * Third step: accounts go to their new homes, one by one (homes/hand-over.ts). One that could not go is opened again at
- * once: its user goes on here until it is tried again.
+ * The drain step that hands accounts over to their new homes, one at a time (homes/hand-over.ts). If a handover fails,
+ * the account is reopened immediately, so its user can work on this node until the next attempt.
  */
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -17,9 +17,9 @@ export interface AccountsDeps {
   homes: LeavingHomes;
   uploads: AccountUploads;
   handover: Pick<Handover, 'rehome' | 'reachable'>;
-  /** Accounts that the directory has at home here, whether or not this node knows of it. */
+  /** Lists the accounts that the directory assigns to this node, including any that this node does not know of. */
   assigned: () => AsyncIterable<string>;
-  /** Ends the stays of accounts for whose home this node stands in. */
+  /** Closes the failed-over accounts that this node serves as a temporary home. */
   closeGuests?: (signal: AbortSignal) => Promise<void>;
   logger: Logger;
 }
@@ -27,7 +27,10 @@ export interface AccountsDeps {
 export class AccountsStep implements Drainable {
   readonly name = 'accounts';
   readonly say = 'handing accounts over to their new homes';
-  /** Accounts of this node alone, which the directory does not know: made before joining, their name taken elsewhere. */
+  /**
+   * Accounts that are not in the directory: they were created before joining, and their name was already taken in the
+   * network.
+   */
   private readonly locals = new Set<string>();
 
   constructor(private readonly deps: AccountsDeps) {}
@@ -44,15 +47,18 @@ export class AccountsStep implements Drainable {
     this.locals.clear();
   }
 
-  /** Accounts that cannot have another home; their data is copied like everything else. */
+  /** Returns the accounts that cannot move because they are not in the directory. Their data is still replicated. */
   local(): readonly string[] {
     return [...this.locals];
   }
 
-  /** Errors: `drain/away`, `drain/accounts-stay` when some could not go. */
+  /**
+   * Hands every account over to a new home.
+   * @throws `drain/away`, or `drain/accounts-stay` if some handovers failed
+   */
   async handOver({ signal, report }: StepContext): Promise<void> {
     await this.deps.closeGuests?.(signal);
-    const waiting = await this.here();
+    const waiting = await this.listHomedAccounts();
     let left = waiting.length;
     report({ objects: left });
     let failed = 0;
@@ -68,7 +74,7 @@ export class AccountsStep implements Drainable {
         if (isDomainError(error, 'drain/away') || isDomainError(error, 'handover/not-draining')) throw error;
         failed += 1;
         failure ??= error;
-        this.deps.logger.warn({ account, reason: describeError(error) }, 'an account could not be handed over yet');
+        this.deps.logger.warn({ account, reason: describeError(error) }, 'failed to hand over an account; will retry');
       }
     }
     if (failed > 0) {
@@ -76,8 +82,8 @@ export class AccountsStep implements Drainable {
     }
   }
 
-  /** At home here by the word of either side. */
-  private async here(): Promise<string[]> {
+  /** Returns the accounts whose home is this node, according to either its leases or the directory. */
+  private async listHomedAccounts(): Promise<string[]> {
     const accounts = new Set(this.deps.leases.accounts());
     for await (const account of this.deps.log.accounts()) {
       if (this.deps.leases.current(account) !== undefined) accounts.add(account);
@@ -86,7 +92,10 @@ export class AccountsStep implements Drainable {
     return [...accounts].filter((account) => !this.locals.has(account)).sort();
   }
 
-  /** A sign-up that was cut off leaves a lease and no entry, so a directory that forgot it cannot be reminded of it. */
+  /**
+   * Whether the account cannot be registered in the directory: it has epoch 0, or an interrupted sign-up left a lease
+   * and no entries.
+   */
   private async isLocal(account: string): Promise<boolean> {
     const { leases, log } = this.deps;
     return leases.current(account)?.epoch === 0 || Object.keys(await log.vector(account)).length === 0;
@@ -94,7 +103,7 @@ export class AccountsStep implements Drainable {
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<void> {
     const { handover, logger } = this.deps;
-    // Asked before the seal: an account is not closed to its user for a call that cannot be made.
+    // Check before sealing the segment, so that the user is not locked out for a call that cannot succeed.
     if (!handover.reachable()) throw drainErrors('away');
     try {
       const rehome = (id: string, limit: AbortSignal) => handover.rehome(id, limit);
@@ -103,7 +112,7 @@ export class AccountsStep implements Drainable {
     } catch (error) {
       if (isDomainError(error, 'directory/not-found') && (await this.isLocal(account))) {
         this.locals.add(account);
-        logger.warn({ account }, 'an account of this node alone stays: the directory does not know it');
+        logger.warn({ account }, 'account is not in the directory and stays on this node');
         return;
       }
       stay(this.deps, account);

@@ -1,4 +1,7 @@
-/** First step: the coordinator knows that this node leaves; it counts as holder for nobody and gets no users. */
+/**
+ * The first drain step: notifies the coordinator, after which this node no longer counts as a holder and gets no new
+ * users.
+ */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { DrainGate } from './gate.js';
 import type { Handover } from './handover.js';
@@ -6,13 +9,15 @@ import type { Drainable, StepContext, StepResult } from './part.js';
 
 export class AnnounceStep implements Drainable {
   readonly name = 'announce';
-  readonly say = 'telling the coordinator that this node leaves';
+  readonly say = 'notifying the coordinator that this node is draining';
 
   constructor(
     private readonly deps: {
       handover: Pick<Handover, 'announce'>;
       gate: DrainGate;
-      /** Copying begins with the announcement, and to as many as the coordinator will insist on. */
+      /**
+       * Starts the drain's replication at the announcement, with the number of copies that the coordinator requires.
+       */
       copying: { open(copies?: number, now?: boolean): Promise<void> };
     },
   ) {}
@@ -22,7 +27,10 @@ export class AnnounceStep implements Drainable {
     await this.deps.copying.open(undefined, context?.now);
   }
 
-  /** Errors: `handover/too-few-domains`, `handover/not-registered`, `drain/away`. */
+  /**
+   * Announces the drain and starts replication.
+   * @throws `handover/too-few-domains`, `handover/not-registered`, `drain/away`
+   */
   async run({ acceptCopies, now, signal }: StepContext): Promise<StepResult> {
     const { copies } = await this.deps.handover.announce(acceptCopies, signal);
     await this.deps.copying.open(copies, now);
@@ -38,7 +46,7 @@ export class AnnounceStep implements Drainable {
   }
 }
 
-/** A coordinator that was started anew has forgotten the announcement: it is made again, and what follows it. */
+/** Runs a drain step's work. If a restarted coordinator has forgotten the drain, returns to the announce step. */
 export async function whileAnnounced(work: () => Promise<StepResult>): Promise<StepResult> {
   try {
     return await work();

@@ -1,7 +1,8 @@
 /**
- * The step that offers this node's bundles to the members that stay. It comes before the accounts leave, so that the choice of
- * their new homes sees who took which tools and genomes, and before jobs stop, so that users work on while it waits.
- * A bundle that nobody takes is reported and does not hold up the drain: it is not users' data.
+ * The drain step that offers this node's bundles to the remaining members. It runs before the accounts move, so that
+ * their new homes are chosen knowing which nodes installed which tools and genomes, and before jobs stop, so that users
+ * can work while it waits. A bundle that no member installs is reported but does not block the drain, because it is not
+ * user data.
  */
 import type { OfferResponse } from '../../../protocol/calls/bundles.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -13,11 +14,14 @@ import type { HeldBundle, HeldBundles } from '../bundles/held.js';
 import { type Drainable, endOfStep, type StepContext, type StepResult } from './part.js';
 
 const POLL_MS = 1000;
-/** A member that does not respond is asked for this long, which covers a restart. */
+/** How long to keep polling a member that does not respond. Long enough to cover a restart. */
 const SILENCE_MS = 30_000;
-/** A subscriber reports no progress while it hashes a genome or creates an environment. */
+/**
+ * How long to wait for a subscriber without progress. It reports none while it hashes a genome or creates an
+ * environment.
+ */
 const STALL_MS = 20 * 60_000;
-const NAMED_MAX = 20;
+const LISTED_MAX = 20;
 
 export interface LeavingBundles {
   held: Pick<HeldBundles, 'all'>;
@@ -30,7 +34,7 @@ export interface UniqueBundle {
   id: string;
   name: string;
   bytes: number;
-  /** The institutions that would take it, or were still fetching it. */
+  /** The institutions that would install the bundle, or were still fetching it. */
   wantedBy: string[];
   refusals: { institution: string; reason: string }[];
 }
@@ -50,7 +54,7 @@ export class BundlesStep implements Drainable {
 
   async preview(signal: AbortSignal = new AbortController().signal): Promise<UniqueBundle[]> {
     const [bundles, members] = [this.bundles(), this.members()];
-    return uniqueOf(bundles, members, await this.deps.discovery.offer(bundles, 'preview', members, signal));
+    return findUnreplicated(bundles, members, await this.deps.discovery.offer(bundles, 'preview', members, signal));
   }
 
   async run({ since, signal, report }: StepContext): Promise<StepResult> {
@@ -58,7 +62,7 @@ export class BundlesStep implements Drainable {
     this.endMs ??= endOfStep(clock, since, this.options.bundlesMs);
     const [all, members] = [this.bundles(), this.members()];
     const responses = await discovery.offer(all, 'offer', members, signal);
-    const unique = new Set(uniqueOf(all, members, responses).map(({ id }) => id));
+    const unique = new Set(findUnreplicated(all, members, responses).map(({ id }) => id));
     const offered = all.filter(({ id }) => unique.has(id));
     const times = new Map(
       members.map(({ peer }) => [peer, { heardAt: clock.monotonic(), movedAt: clock.monotonic() }]),
@@ -71,8 +75,8 @@ export class BundlesStep implements Drainable {
     };
     while (offered.length > 0 && members.some(isAwaited) && clock.monotonic() < this.endMs) {
       const awaited = members.filter(isAwaited);
-      const names = [...new Set(awaited.map(({ institution }) => institution))].slice(0, NAMED_MAX).join(', ');
-      report({ objects: offered.length, say: `waiting for ${names} to take ${counted(offered.length, 'bundle')}` });
+      const names = [...new Set(awaited.map(({ institution }) => institution))].slice(0, LISTED_MAX).join(', ');
+      report({ objects: offered.length, say: `waiting for ${names} to install ${counted(offered.length, 'bundle')}` });
       await sleep(clock, POLL_MS, signal);
       for (const [peer, response] of await discovery.offer(offered, 'poll', awaited, signal)) {
         const isSame = JSON.stringify(response) === JSON.stringify(responses.get(peer));
@@ -81,9 +85,9 @@ export class BundlesStep implements Drainable {
         responses.set(peer, response);
       }
     }
-    this.notTaken = uniqueOf(offered, members, responses);
+    this.notTaken = findUnreplicated(offered, members, responses);
     if (this.notTaken.length > 0)
-      logger.warn({ bundles: this.notTaken.slice(0, 100) }, 'no other node took these bundles');
+      logger.warn({ bundles: this.notTaken.slice(0, 100) }, 'no other node installed these bundles during the drain');
     return undefined;
   }
 
@@ -101,7 +105,7 @@ export class BundlesStep implements Drainable {
   }
 }
 
-function uniqueOf(
+function findUnreplicated(
   bundles: readonly HeldBundle[],
   members: readonly BundlePeer[],
   responses: Responses,
@@ -122,10 +126,10 @@ function uniqueOf(
 export function bundlesText(bundles: readonly UniqueBundle[], when: 'before' | 'after'): string[] {
   if (bundles.length === 0) return [];
   const count = counted(bundles.length, 'bundle');
-  const lines = bundles.slice(0, NAMED_MAX).map(({ name, bytes, wantedBy, refusals }) => {
+  const lines = bundles.slice(0, LISTED_MAX).map(({ name, bytes, wantedBy, refusals }) => {
     const responses = [
       ...wantedBy.map(
-        (institution) => `${institution} ${when === 'before' ? 'would take it' : 'had not finished fetching it'}.`,
+        (institution) => `${institution} ${when === 'before' ? 'would install it' : 'had not finished fetching it'}.`,
       ),
       ...refusals.map(({ institution, reason }) => `${institution}: ${reason}`),
     ];
@@ -134,8 +138,8 @@ export function bundlesText(bundles: readonly UniqueBundle[], when: 'before' | '
   return [
     when === 'before'
       ? `Only this node has ${count}:`
-      : `No other node took ${count}. Keep the files if they are still needed:`,
+      : `${count} could not be transferred to any other node. Keep the files if they are still needed:`,
     ...lines,
-    ...(bundles.length > NAMED_MAX ? [`  … and ${bundles.length - NAMED_MAX} more (--json lists all)`] : []),
+    ...(bundles.length > LISTED_MAX ? [`  … and ${bundles.length - LISTED_MAX} more (--json lists all)`] : []),
   ];
 }

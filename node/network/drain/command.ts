@@ -1,4 +1,7 @@
-/** The control command `drain`: begins one or joins in, reports, and answers how it ended. */
+/**
+ * The control command `drain`: starts a drain or attaches to the one in progress, reports progress, and returns the
+ * result.
+ */
 
 import { z } from 'zod';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
@@ -13,11 +16,11 @@ import { unsafeText } from './report.js';
 
 export interface DrainAnswer extends Record<string, unknown> {
   text: string[];
-  /** The exit code follows it. */
+  /** Whether the drain command succeeded without leaving data at risk. Determines the exit code. */
   safe: boolean;
 }
 
-const argumentsShape = z.object({
+const argumentsSchema = z.object({
   dryRun: z.boolean().default(false),
   acceptCopies: z.number().int().min(1).max(10).nullish(),
   abandon: z.boolean().optional(),
@@ -33,17 +36,19 @@ export interface DrainCommandDeps {
 
 export function drainCommand({ drain, leaving: current, receiptPath }: DrainCommandDeps): ControlHandler {
   return async (args, progress, signal): Promise<DrainAnswer> => {
-    const { data, problem } = check(argumentsShape, args);
+    const { data, problem } = check(argumentsSchema, args);
     if (problem !== undefined) throw drainErrors('bad-arguments', { reason: sentenceOf(problem) });
     const { dryRun, abandon, now, cancel } = data;
-    if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel exclude each other' });
+    if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel cannot be used together' });
     const acceptCopies = data.acceptCopies ?? undefined;
     const leaving = current();
     if (leaving === undefined) {
       if (cancel) throw drainErrors('not-draining');
       if (!dryRun) drain.endAlone();
       return {
-        text: ['This node belongs to no network: there is nobody to hand anything over to, and its data stays here.'],
+        text: [
+          'This node is not in a network, so there is no node to hand its data over to. The data stays on its disk.',
+        ],
         safe: true,
       };
     }
@@ -51,7 +56,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
       await drain.cancel();
       return {
         text: [
-          'The drain was called off and the node serves. Accounts that have left and prefer it come back when their users are idle.',
+          'The drain was cancelled and the node is serving again. Moved accounts that prefer this node return when their users are idle.',
         ],
         safe: true,
       };
@@ -71,25 +76,27 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
         ...(abandon === undefined ? {} : { abandon }),
         ...(acceptCopies === undefined ? {} : { acceptCopies }),
       });
-      return await answerTo(await outcome, leaving, receiptPath);
+      return await toResponse(await outcome, leaving, receiptPath);
     } finally {
       release();
     }
   };
 }
 
-/** A refusal is thrown as it came: it says what is missing and what can be done. */
-async function answerTo(outcome: DrainOutcome, leaving: Leaving, receiptPath: string): Promise<DrainAnswer> {
+/**
+ * Converts a drain's outcome to the command's response. A rejection is rethrown unchanged, because it has its own hint.
+ */
+async function toResponse(outcome: DrainOutcome, leaving: Leaving, receiptPath: string): Promise<DrainAnswer> {
   const bundlesNotTaken = leaving.bundles?.notTaken ?? [];
   switch (outcome.is) {
     case 'drained':
       return {
         text: [
-          'Everything is handed over and verified.',
-          // The drain has succeeded, whatever happens to its summary.
+          'All data has been handed over and verified.',
+          // A failure to build the summary must not fail a drain that has succeeded.
           ...(await leaving
             .explain(outcome.receipt)
-            .catch((error) => [`The summary is missing: ${describeError(error)}`])),
+            .catch((error) => [`Could not build the drain summary: ${describeError(error)}`])),
           ...bundlesText(bundlesNotTaken, 'after'),
           `The receipt is in ${receiptPath}:`,
           outcome.receipt,
@@ -101,23 +108,23 @@ async function answerTo(outcome: DrainOutcome, leaving: Leaving, receiptPath: st
     case 'unsafe':
       return {
         text: [
-          'The deadline has passed before everything was safe.',
+          'The drain deadline passed before all data was safe on other nodes.',
           ...(outcome.unsafe === undefined
-            ? ['The coordinator has not compared anything yet, so nothing here counts as safe.']
+            ? ["The coordinator has not verified any copies yet, so none of this node's data counts as safe."]
             : unsafeText(outcome.unsafe)),
           `The node is ${outcome.doing}.`,
           ...(outcome.waiting === undefined ? [] : [`Waiting: ${outcome.waiting}`]),
           outcome.abandoned
-            ? 'Abandoned, as asked: the node ends. Keep its data folder; starting it again goes on with the drain.'
-            : 'The node stays and goes on draining; `galaxy-node status` shows how far it is.',
+            ? 'The drain was abandoned (--abandon) and the node is exiting. Keep its data folder; the drain resumes at the next start.'
+            : 'The node keeps running and the drain continues. Run `galaxy-node status` to see its progress.',
         ],
         safe: false,
         ...(outcome.unsafe === undefined ? {} : { unsafe: outcome.unsafe }),
       };
     case 'called-off':
-      return { text: ['The drain was called off.'], safe: false };
+      return { text: ['The drain was cancelled.'], safe: false };
     case 'stopped':
-      return { text: ['The node was stopped. The drain goes on at its next start.'], safe: false };
+      return { text: ['The node was stopped. The drain resumes at the next start.'], safe: false };
     case 'refused':
       throw outcome.error;
   }

@@ -1,15 +1,13 @@
 /**
- * Sixth step: every byte here is elsewhere too. The rule: **a leaver is answerable for everything it holds**, not only for
- * what its users made. Copies held for others are re-placed by their homes too, from the moment of the announcement on;
- * but a home may be dead or slow, and a file that no entry names (a losing output, a run that was given up) has no home.
- * So holders are asked first what they have, and only what then lacks copies is pushed: what others have placed
- * meanwhile costs one question. What is unique to this node goes first (BlobReplicator).
- *
- * A confirmation in the ledger is enough to pass here; whether it is true is the coordinator's to find out, and what it
- * does not find comes back as `distrust`.
- *
- * What was moved aside as damaged cannot be sent by this node, but it is named in the inventory. When the coordinator finds
- * too few whole copies of it, this step waits until others have it, and says so: the drain is not safe without it.
+ * The drain step that replicates all of this node's data. A draining node is responsible for every blob that it holds,
+ * not only for its own users' blobs. Home nodes also re-replicate their blobs after the announcement, but a home may be
+ * dead or slow, and a file that no entry names (the output of a losing or abandoned attempt) has no home. The step
+ * first queries the holders, then pushes only the blobs that still lack copies, starting with those that only this node
+ * has (`BlobReplicator`).
+ * A confirmation in the ledger satisfies this step. The coordinator verifies the copies later, and missing ones come
+ * back through `distrust`.
+ * Quarantined blobs cannot be sent, but are listed in the inventory. If the coordinator finds too few intact copies of
+ * one, this step reports that and waits until other nodes have enough.
  */
 import type { BlobId, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
@@ -37,9 +35,9 @@ import type { Unsafe, UnsafeItem } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 import { whyTooFewHolders } from './restrictions.js';
 
-/** The replicator, as far as a drain moves it. */
+/** The operations of the blob replicator that a drain uses. */
 export interface LeavingCopies {
-  /** `isUrgent`: no cap and no hours hold. */
+  /** Sets the target number of copies. `isUrgent` ignores the bandwidth limits and the replication hours. */
   setCopies(copies: number, isUrgent?: boolean, isLeaving?: boolean): void;
   setPaused(paused: boolean): void;
   isPaused(): boolean;
@@ -51,7 +49,7 @@ export interface DataDeps {
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
   ledger: Pick<Ledger, 'track' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
   lane: Pick<BlobLane, 'have'>;
-  /** Brings a holder what it lacks of an account. */
+  /** Sends a holder the entries of an account's log that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: Holders;
   copies: LeavingCopies;
@@ -65,18 +63,18 @@ export interface DataOptions {
   limits?: CopyLimits;
 }
 
-const ASKED_AT_ONCE = 4096;
-const ASK_MS = 60_000;
-const OFFER_MS = 60_000;
-/** What still lacks copies is asked for again: others place what is theirs. */
-const ASK_AGAIN_MS = 60_000;
-const LOOK_MS = 1000;
-/** Above this many, the list is gone through once a second and not at each confirmation. */
-const MANY = 10_000;
-/** Ids in one line of the log. */
-const TOLD_MAX = 100;
+const QUERY_BATCH_SIZE = 4096;
+const QUERY_TIMEOUT_MS = 60_000;
+const OFFER_TIMEOUT_MS = 60_000;
+/** Interval between queries about under-replicated blobs, which their home nodes may have replicated meanwhile. */
+const REQUERY_MS = 60_000;
+const POLL_MS = 1000;
+/** Above this many under-replicated blobs, the list is checked once a second instead of at each confirmation. */
+const LARGE_BACKLOG = 10_000;
+/** Maximum number of blob ids in one log line. */
+const LOGGED_IDS_MAX = 100;
 
-interface HolderAnswer {
+interface HolderResponse {
   peer: string;
   storeId: string;
   asked: readonly BlobId[];
@@ -89,11 +87,11 @@ export class DataStep implements Drainable {
   readonly bar = 'copying';
   private readonly wakeup: Wakeup;
   private readonly suspects = new Map<string, UnsafeItem>();
-  /** How placement rules hinder the blobs that were last found lacking. */
+  /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
   private restriction: string | undefined;
-  /** More was not safe than was named. */
+  /** Whether the coordinator found more unsafe items than it listed, so that all blobs must be rechecked. */
   private suspectsAll = false;
-  /** The drain under way was asked for with `--now`. */
+  /** Whether the current drain was started with `--now`. */
   isUrgent = false;
   private wanted: number;
   private pausedBefore: boolean | undefined;
@@ -106,7 +104,10 @@ export class DataStep implements Drainable {
     this.wanted = options.copies;
   }
 
-  /** The operator asked for a drain: a pause of replication ends, and it is to as many copies as the coordinator wants. */
+  /**
+   * Starts the drain's replication: resumes it if paused, and targets the number of copies that the coordinator
+   * requires.
+   */
   async open(copies: number = this.wanted, now = false): Promise<void> {
     this.isUrgent = now;
     this.wanted = copies;
@@ -117,7 +118,10 @@ export class DataStep implements Drainable {
     replicator.recount();
   }
 
-  /** What the coordinator did not find enough of, whatever the ledger says; where it could not name all, every blob. */
+  /**
+   * Marks the items that the coordinator found unsafe for a recheck, overriding the ledger. Marks all blobs if the list
+   * is truncated.
+   */
   distrust({ objects, first }: Pick<Unsafe, 'objects' | 'first'>): void {
     for (const item of first) this.suspects.set(`${item.kind} ${item.id}`, item);
     this.suspectsAll = objects > first.length;
@@ -126,44 +130,44 @@ export class DataStep implements Drainable {
   async run(context: StepContext): Promise<StepResult> {
     const named = new Set([...this.suspects.values()].filter(({ kind }) => kind === 'blob').map(({ id }) => id));
     await this.copyAll(context);
-    return this.untilOthersHave(named, context);
+    return this.waitForDamagedBlobs(named, context);
   }
 
   private async copyAll({ signal, report }: StepContext): Promise<void> {
     const { blobs, ledger, holders, clock, copies: replicator } = this.deps;
-    await this.lookAgain(signal);
-    const lacking = await this.takeOver(signal);
+    await this.recheckSuspects(signal);
+    const lacking = await this.trackAllBlobs(signal);
     let bytesTotal = 0;
     for (const size of lacking.values()) bytesTotal += size;
-    /** Looked up again: those about which the ledger has news, and all when others count as holders. */
-    const news = new Set<BlobId>();
-    const lookAtAll = () => {
-      for (const blob of lacking.keys()) news.add(blob);
+    /** Blobs to recheck: those that changed in the ledger, or all of them when the set of holders changes. */
+    const dirty = new Set<BlobId>();
+    const markAllDirty = () => {
+      for (const blob of lacking.keys()) dirty.add(blob);
     };
     let serving = this.serving();
     const releases = [
       ledger.onChange((change) => {
-        for (const blob of change.blobs) if (lacking.has(blob)) news.add(blob);
-        if (change.holder !== undefined) lookAtAll();
+        for (const blob of change.blobs) if (lacking.has(blob)) dirty.add(blob);
+        if (change.holder !== undefined) markAllDirty();
         this.wakeup.wake();
       }),
-      // The replicator has forgotten refusals then, and who serves has changed.
+      // When holders change, the replicator clears its rejections and different copies may count.
       holders.onChange(() => this.wakeup.wake()),
     ];
     try {
       let askedAt = clock.monotonic();
       replicator.recount();
-      lookAtAll();
+      markAllDirty();
       for (;;) {
-        if (serving !== this.serving()) lookAtAll();
+        if (serving !== this.serving()) markAllDirty();
         serving = this.serving();
-        const looked = [...news];
-        news.clear();
+        const looked = [...dirty];
+        dirty.clear();
         const lacks = await this.lacking(looked);
         for (const blob of looked) if (!lacks.has(blob)) lacking.delete(blob);
         let bytes = 0;
         for (const [blob, size] of lacking) {
-          // One that was moved aside as damaged cannot be sent; see `untilOthersHave`.
+          // A quarantined blob cannot be sent; `waitForDamagedBlobs` handles it.
           if (blobs.has(blob)) bytes += size;
           else lacking.delete(blob);
         }
@@ -172,15 +176,15 @@ export class DataStep implements Drainable {
           bytes,
           bytesDone: bytesTotal - bytes,
           bytesTotal,
-          ...(lacking.size > 0 ? { say: this.why(lacking) } : {}),
+          ...(lacking.size > 0 ? { say: this.describeBacklog(lacking) } : {}),
         });
         if (lacking.size === 0) return;
-        await this.wakeup.wait(signal, LOOK_MS);
+        await this.wakeup.wait(signal, POLL_MS);
         signal.throwIfAborted();
-        if (lacking.size > MANY) await sleep(clock, LOOK_MS, signal);
-        if (clock.monotonic() - askedAt >= ASK_AGAIN_MS) {
+        if (lacking.size > LARGE_BACKLOG) await sleep(clock, POLL_MS, signal);
+        if (clock.monotonic() - askedAt >= REQUERY_MS) {
           askedAt = clock.monotonic();
-          await this.ask(lacking.keys(), signal);
+          await this.refreshConfirmations(lacking.keys(), signal);
         }
       }
     } finally {
@@ -188,8 +192,8 @@ export class DataStep implements Drainable {
     }
   }
 
-  /** Waits for what the coordinator named: what is damaged here has its copies by the holders' word. */
-  private async untilOthersHave(named: ReadonlySet<BlobId>, { signal, report }: StepContext): Promise<StepResult> {
+  /** Waits until other holders report enough copies of the `named` blobs that are damaged on this node. */
+  private async waitForDamagedBlobs(named: ReadonlySet<BlobId>, { signal, report }: StepContext): Promise<StepResult> {
     const { blobs, holders, clock } = this.deps;
     for (;;) {
       const gone = blobs.damaged().filter(({ id }) => named.has(id));
@@ -197,7 +201,7 @@ export class DataStep implements Drainable {
       const domainOf = servingDomains(this.deps.holders);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
       const asked = gone.map(({ id }) => id);
-      for (const { peer, held } of await this.question(asked, signal)) {
+      for (const { peer, held } of await this.queryHolders(asked, signal)) {
         const domain = domainOf(peer);
         if (domain !== undefined) for (const blob of held) found.get(blob)?.add(domain);
       }
@@ -207,15 +211,18 @@ export class DataStep implements Drainable {
       report({
         objects: lacking.length,
         bytes: lacking.reduce((sum, { size }) => sum + size, 0),
-        say: `${counted(lacking.length, 'object')} damaged on this node and held by too few others, ${lost} by nobody; see the log`,
+        say: `${counted(lacking.length, 'object')} damaged on this node with too few copies elsewhere (${lost} with none); see the log`,
       });
-      const ids = lacking.slice(0, TOLD_MAX).map(({ id }) => id);
-      this.deps.logger.error({ blobs: ids }, 'a drain cannot end: damaged here, and too few others hold it');
+      const ids = lacking.slice(0, LOGGED_IDS_MAX).map(({ id }) => id);
+      this.deps.logger.error(
+        { blobs: ids },
+        'drain is blocked: blobs are damaged on this node and have too few copies elsewhere',
+      );
       const release = holders.onChange(() => this.wakeup.wake());
       try {
-        const until = clock.monotonic() + ASK_AGAIN_MS;
-        // Holders come and go often; each question goes to all of them.
-        await sleep(clock, LOOK_MS, signal);
+        const until = clock.monotonic() + REQUERY_MS;
+        // Limit the query rate, because holders change often and each query goes to all of them.
+        await sleep(clock, POLL_MS, signal);
         await this.wakeup.wait(signal, Math.max(0, until - clock.monotonic()));
       } finally {
         release();
@@ -234,12 +241,12 @@ export class DataStep implements Drainable {
     this.pausedBefore = undefined;
   }
 
-  /** Answerable for everything here; what lacks copies, with its size. */
-  private async takeOver(signal: AbortSignal): Promise<Map<BlobId, number>> {
+  /** Tracks every local blob in the ledger, and returns the under-replicated ones with their sizes. */
+  private async trackAllBlobs(signal: AbortSignal): Promise<Map<BlobId, number>> {
     const lacking = new Map<BlobId, number>();
     let batch: BlobRef[] = [];
     const take = async () => {
-      await this.takeOverSome(batch, signal);
+      await this.trackBatch(batch, signal);
       const lacks = await this.lacking(batch.map(({ blob }) => blob));
       for (const { blob, size } of batch) if (lacks.has(blob)) lacking.set(blob, size);
       batch = [];
@@ -247,49 +254,54 @@ export class DataStep implements Drainable {
     for await (const ref of this.deps.blobs.list()) {
       signal.throwIfAborted();
       batch.push(ref);
-      if (batch.length >= ASKED_AT_ONCE) await take();
+      if (batch.length >= QUERY_BATCH_SIZE) await take();
     }
     await take();
     return lacking;
   }
 
-  private async takeOverSome(some: readonly BlobRef[], signal: AbortSignal): Promise<void> {
+  private async trackBatch(some: readonly BlobRef[], signal: AbortSignal): Promise<void> {
     const { ledger, copies: replicator } = this.deps;
     const unsure = await this.lacking(some.map(({ blob }) => blob));
-    const answers = await this.question([...unsure], signal);
-    // Not between becoming answerable and knowing who has it: everything would be sent to somebody once more.
+    const responses = await this.queryHolders([...unsure], signal);
+    // Pause replication until the existing copies are recorded, or every newly tracked blob would be sent again.
     replicator.setPaused(true);
     try {
       await ledger.track(some);
-      for (const { peer, storeId, held } of answers) await ledger.confirmBlobs(peer, storeId, held);
+      for (const { peer, storeId, held } of responses) await ledger.confirmBlobs(peer, storeId, held);
     } finally {
       replicator.setPaused(false);
     }
   }
 
-  /** What each holder says it has of them; one that does not answer says nothing. */
-  private async question(ids: readonly BlobId[], signal: AbortSignal): Promise<HolderAnswer[]> {
+  /** Asks each reachable holder which of the blobs it has. Holders that do not respond are skipped. */
+  private async queryHolders(ids: readonly BlobId[], signal: AbortSignal): Promise<HolderResponse[]> {
     const { clock, lane } = this.deps;
-    const answers: HolderAnswer[] = [];
-    if (ids.length === 0) return answers;
+    const responses: HolderResponse[] = [];
+    if (ids.length === 0) return responses;
     for (const { peer } of reachableHolders(this.deps.holders)) {
       try {
-        for (let first = 0; first < ids.length; first += ASKED_AT_ONCE) {
-          const asked = ids.slice(first, first + ASKED_AT_ONCE);
-          const { storeId, held } = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, asked, limit));
-          answers.push({ peer, storeId, asked, held });
+        for (let first = 0; first < ids.length; first += QUERY_BATCH_SIZE) {
+          const asked = ids.slice(first, first + QUERY_BATCH_SIZE);
+          const { storeId, held } = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
+            lane.have(peer, asked, limit),
+          );
+          responses.push({ peer, storeId, asked, held });
         }
       } catch (error) {
         signal.throwIfAborted();
-        this.deps.logger.info({ peer, reason: describeError(error) }, 'a holder could not be asked what it has');
+        this.deps.logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
       }
     }
-    return answers;
+    return responses;
   }
 
-  /** What a holder says it has counts as confirmed; for suspects, what it does not say counts no more. */
-  private async ask(ids: Iterable<BlobId>, signal: AbortSignal, isSuspect = false): Promise<void> {
-    for (const { peer, storeId, asked, held } of await this.question([...ids], signal)) {
+  /**
+   * Queries the holders and confirms the copies that they report. With `isSuspect`, also drops confirmations of missing
+   * copies.
+   */
+  private async refreshConfirmations(ids: Iterable<BlobId>, signal: AbortSignal, isSuspect = false): Promise<void> {
+    for (const { peer, storeId, asked, held } of await this.queryHolders([...ids], signal)) {
       await this.deps.ledger.confirmBlobs(peer, storeId, held);
       if (!isSuspect) continue;
       const has = new Set(held);
@@ -297,12 +309,12 @@ export class DataStep implements Drainable {
     }
   }
 
-  private async lookAgain(signal: AbortSignal): Promise<void> {
+  private async recheckSuspects(signal: AbortSignal): Promise<void> {
     const items = [...this.suspects.values()];
     if (items.length === 0) return;
-    if (this.suspectsAll) await this.askAll(signal);
+    if (this.suspectsAll) await this.recheckAllBlobs(signal);
     else
-      await this.ask(
+      await this.refreshConfirmations(
         items.filter(({ kind }) => kind === 'blob').map(({ id }) => id),
         signal,
         true,
@@ -312,17 +324,20 @@ export class DataStep implements Drainable {
     this.suspectsAll = false;
   }
 
-  private async askAll(signal: AbortSignal): Promise<void> {
+  private async recheckAllBlobs(signal: AbortSignal): Promise<void> {
     let ids: BlobId[] = [];
     for await (const { blob } of this.deps.blobs.list()) {
-      if (ids.push(blob) < ASKED_AT_ONCE) continue;
-      await this.ask(ids, signal, true);
+      if (ids.push(blob) < QUERY_BATCH_SIZE) continue;
+      await this.refreshConfirmations(ids, signal, true);
       ids = [];
     }
-    await this.ask(ids, signal, true);
+    await this.refreshConfirmations(ids, signal, true);
   }
 
-  /** To as many institutions as there must be copies; a holder that has it all already costs one question. */
+  /**
+   * Sends an account's log to as many failure domains as copies are required. An up-to-date holder costs only one
+   * query.
+   */
   private async offer(account: string, signal: AbortSignal): Promise<void> {
     const { clock, offerAccount } = this.deps;
     const domains = new Set<string>();
@@ -335,25 +350,28 @@ export class DataStep implements Drainable {
       if (domains.size >= this.wanted) return;
       if (domains.has(domain)) continue;
       try {
-        await within(clock, OFFER_MS, signal, (limit) => offerAccount(peer, account, limit));
+        await within(clock, OFFER_TIMEOUT_MS, signal, (limit) => offerAccount(peer, account, limit));
         domains.add(domain);
       } catch (error) {
         signal.throwIfAborted();
-        this.deps.logger.info({ peer, account, reason: describeError(error) }, 'a holder did not take an account log');
+        this.deps.logger.info(
+          { peer, account, reason: describeError(error) },
+          'failed to send an account log to a holder',
+        );
       }
     }
   }
 
-  /** Who counts, as a text to compare. */
+  /** Returns the set of serving holders as a string, to detect changes. */
   private serving(): string {
-    // Siblings are included, because they count for local-only data.
+    // Nodes of the same institution are included, because they count for local-only data.
     return servingHolders({ list: () => this.deps.holders.list() })
       .map(({ peer, domain }) => JSON.stringify([peer, domain]))
       .sort()
       .join();
   }
 
-  /** Those of them that too few have by the ledger. */
+  /** Returns the given blobs that have too few confirmed copies in the ledger. */
   private async lacking(blobs: readonly BlobId[]): Promise<Set<BlobId>> {
     const tracked = await this.deps.ledger.find(blobs);
     const { holders, blobRules } = this.deps;
@@ -368,13 +386,13 @@ export class DataStep implements Drainable {
     });
     if (rules?.size && lacking.length > 0)
       this.restriction = lacking
-        .slice(0, TOLD_MAX)
+        .slice(0, LOGGED_IDS_MAX)
         .map((blob) => whyTooFewHolders(rules.get(blob), holders, this.wanted))
         .find(Boolean);
     return new Set(lacking);
   }
 
-  private why(lacking: ReadonlyMap<BlobId, number>): string {
+  private describeBacklog(lacking: ReadonlyMap<BlobId, number>): string {
     const reasons = new Map<string, number>();
     for (const { blob, reason } of this.deps.copies.refusals()) {
       if (lacking.has(blob)) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
@@ -383,14 +401,15 @@ export class DataStep implements Drainable {
     const parts = [`${counted(lacking.size, 'object')} to copy`];
     if (this.restriction !== undefined) parts.push(this.restriction);
     if (serving < this.wanted) {
-      parts.push(`${counted(serving, 'institution')} can be reached, ${this.wanted} are needed`);
+      parts.push(`${counted(serving, 'institution')} reachable, ${this.wanted} required`);
     }
     const { hours, maxBytesPerSecond } = this.isUrgent ? {} : (this.options.limits ?? {});
     if (hours && !isWithin(hours, new Date(this.deps.clock.now()))) {
-      parts.push(`further copies wait for the hours ${hours} (\`drain --now\` does not)`);
-    } else if (maxBytesPerSecond) parts.push(`capped at ${inBytes(maxBytesPerSecond)}/s (\`drain --now\` is not)`);
+      parts.push(`additional copies are sent only during ${hours} (override with \`drain --now\`)`);
+    } else if (maxBytesPerSecond)
+      parts.push(`limited to ${inBytes(maxBytesPerSecond)}/s (override with \`drain --now\`)`);
     const most = [...reasons].sort((a, b) => b[1] - a[1]).slice(0, 3);
-    for (const [reason, count] of most) parts.push(`refused ${counted(count, 'time')}: ${reason}`);
+    for (const [reason, count] of most) parts.push(`rejected ${counted(count, 'time')}: ${reason}`);
     return parts.join('; ');
   }
 }

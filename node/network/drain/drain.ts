@@ -1,17 +1,14 @@
 /**
- * A node leaves its network:
- *
- *   serving → draining (the steps of drain/leaving.ts, in order) → drained (redirects only, until no page polls) → the end
- *   draining → serving: called off while no receipt can have been issued, or refused at its very beginning
- *
- * Knows its steps through `Drainable` alone. Each step is journalled before the next begins. After a restart the doors of
- * the steps that were done are shut at once, and then every step is run again from the first: a step is a statement that
- * must hold, finding that it holds is cheap, and so nothing depends on where exactly the process died. Rejected: going
- * on at the step after the last journalled one, because what held before a crash need not hold after it (leases that came
- * back, a coordinator that forgot).
- *
- * What cannot go on now (coordinator away, peers full) waits and says why; at the deadline it says what is not safe, and
- * goes on. Only `--abandon` ends the process then, with a failure.
+ * This folder drains a node: it hands all accounts and data over so that the node can leave its network permanently.
+ * This file is the state machine:
+ * serving → draining (the steps in procedure.ts) → drained (only redirects, until no page polls) → exit
+ * draining → serving (cancelled before a receipt can have been issued, or rejected at the start)
+ * Steps are known only through `Drainable`, and each is journalled before the next begins. After a restart, the
+ * restrictions of completed steps are reapplied immediately and all steps run again from the first. Steps are
+ * idempotent and cheap when already satisfied, so the exact point of a crash does not matter. Resuming after the last
+ * journalled step would be unsafe: leases may have returned, or the coordinator may have forgotten the drain.
+ * A blocked step (coordinator down, peers full) waits and reports why. At the deadline the drain reports the unsafe
+ * data and continues, unless `--abandon` makes the process exit with a failure.
  */
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -38,20 +35,23 @@ export type DrainState = 'serving' | 'draining' | 'drained';
 export interface DrainRequest {
   acceptCopies?: number;
   abandon?: boolean;
-  /** Sets caps and hours aside, until the drain ends or is called off. */
+  /** Whether to ignore bandwidth limits and replication hours until the drain finishes or is cancelled. */
   now?: boolean;
 }
 
-/** What whoever asked for a drain is told in the end, once. */
+/** The final result of a drain, reported once to each waiting caller. */
 export type DrainOutcome =
   | { is: 'drained'; receipt: string }
-  /** The deadline has passed. `unsafe` by the coordinator's word; undefined: it has not compared anything. */
+  /**
+   * The deadline has passed. `unsafe` is the coordinator's list of unsafe data, or undefined if it has verified nothing
+   * yet.
+   */
   | { is: 'unsafe'; unsafe: Unsafe | undefined; doing: string; waiting: string | undefined; abandoned: boolean }
   | { is: 'called-off' }
   | { is: 'stopped' }
   | { is: 'refused'; error: unknown };
 
-/** Not safe: the drain was abandoned, and the process ends with a failure. */
+/** How the process should exit after a drain. `safe` is false if the drain was abandoned, which is a failure. */
 export interface DrainEnd {
   safe: boolean;
   unsafe?: Unsafe;
@@ -59,14 +59,14 @@ export interface DrainEnd {
 
 export interface DrainDeps {
   store: Pick<Store, 'get' | 'commit'>;
-  /** Undefined while the node belongs to no network. */
+  /** Returns the drain's steps and planner, or undefined on a standalone node. */
   leaving: () => Leaving | undefined;
   receipts: ReceiptKeeper;
-  /** This node had left, and starts again. Awaited before that is forgotten. */
+  /** Called when a drained node starts again. Awaited before the drain journal is cleared. */
   onReturn?: () => Promise<void>;
-  /** Resolves when no session polls any more; never waited for longer than a minute. */
+  /** Resolves when no browser session polls this node any more. The drain waits at most a minute for it. */
   quiet: (signal: AbortSignal) => Promise<void>;
-  /** The state changed: the coordinator hears of it with the next digest. */
+  /** Called when the drain state changes. The coordinator learns the state from the next heartbeat. */
   onState?: (state: DrainState) => void;
   clock: Clock;
   random: Random;
@@ -77,13 +77,13 @@ export interface DrainOptions {
   deadlineMs: number;
 }
 
-const LEGAL: Record<DrainState, readonly DrainState[]> = {
+const ALLOWED_TRANSITIONS: Record<DrainState, readonly DrainState[]> = {
   serving: ['draining'],
   draining: ['serving', 'drained'],
   drained: [],
 };
 const CANCEL_MS = 10_000;
-/** The longest that a timer takes. */
+/** Maximum delay of a single timer. Longer waits re-arm the timer. */
 const TIMER_MAX_MS = 2 ** 30;
 const WAITERS_MAX = 1000;
 
@@ -94,15 +94,17 @@ export class Drain implements Part {
   private readonly outcomes = new Listeners<DrainOutcome>();
   private current: DrainState = 'serving';
   private run: { controller: AbortController; ended: Promise<void> } | undefined;
-  /** Begin, cancel and stop happen one after the other. */
-  private readonly turns = new Limit(1);
+  /** Serialises `begin`, `cancel` and `stop`. */
+  private readonly mutex = new Limit(1);
   private isRefusing = false;
   private cancelDeadline: Cancel | undefined;
   private finish: (end: DrainEnd) => void = () => {};
-  /** Resolves when the process should end: drained and quiet, abandoned, or nothing to hand over. */
+  /**
+   * Resolves when the process should exit: it is drained and idle, the drain was abandoned, or the node is standalone.
+   */
   readonly done: Promise<DrainEnd>;
 
-  /** Reads the journal, so that the state is right before anybody is told it. */
+  /** Creates the drain and loads its journal, so that `state` is correct from the first read. */
   static async open(deps: DrainDeps, options: DrainOptions): Promise<Drain> {
     const drain = new Drain(deps, options);
     await drain.load();
@@ -125,12 +127,12 @@ export class Drain implements Part {
     return this.current;
   }
 
-  /** Goes on with a drain that an earlier start did not end. Before the node lets anybody in. */
+  /** Resumes a drain that a previous run left unfinished. Must be called before the node accepts connections. */
   async start(): Promise<void> {
     const { record } = this.journal;
     if (record === undefined || this.current !== 'draining' || this.run !== undefined) return;
     if (this.deps.leaving() === undefined) {
-      this.deps.logger.warn({}, 'a drain is noted, but this node belongs to no network: it serves');
+      this.deps.logger.warn({}, 'discarding the journalled drain because this node is not in a network');
       await this.journal.clear();
       this.transition('serving');
       return;
@@ -140,26 +142,26 @@ export class Drain implements Part {
       const deadlineAt = now + this.options.deadlineMs;
       await this.journal.update(() => ({ ...record, deadlineAt, abandon: false }));
     }
-    this.deps.logger.info({ done: record.done }, 'a drain goes on');
+    this.deps.logger.info({ done: record.done }, 'resuming an unfinished drain');
     await shutDoors(this.walkDeps());
     this.launch();
   }
 
   async stop(): Promise<void> {
-    await this.turns.run(async () => {
+    await this.mutex.run(async () => {
       await this.halt();
       this.outcomes.tell({ is: 'stopped' });
     });
   }
 
-  /** Begins a drain, or changes those terms of the one under way that are given; its deadline begins anew. */
+  /** Starts a drain, or updates the given settings of the drain in progress. Resets the deadline in both cases. */
   async begin(request: DrainRequest = {}): Promise<void> {
-    await this.turns.run(() => this.beginNow(request));
+    await this.mutex.run(() => this.beginNow(request));
   }
 
-  /** Begins a drain unless one is under way, whose terms and deadline stand as they are: SIGTERM. */
+  /** Starts a drain unless one is in progress, whose settings and deadline then stay unchanged. Used on SIGTERM. */
   async ensure(): Promise<void> {
-    await this.turns.run(async () => {
+    await this.mutex.run(async () => {
       if (this.journal.record === undefined || this.run === undefined) await this.beginNow({});
     });
   }
@@ -195,14 +197,17 @@ export class Drain implements Part {
     else this.launch();
   }
 
-  /** Errors: `drain/not-draining`, `drain/receipt-issued`, `drain/receipt-pending`. */
+  /**
+   * Cancels the drain and returns the node to serving.
+   * @throws `drain/not-draining`, `drain/receipt-issued`, `drain/receipt-pending`
+   */
   async cancel(): Promise<void> {
-    await this.turns.run(async () => {
+    await this.mutex.run(async () => {
       if (this.current === 'serving') throw drainErrors('not-draining');
       if (this.current === 'drained') throw drainErrors('receipt-issued');
       const leaving = this.leaving();
       await this.halt();
-      // It may have got its receipt at the last moment, or been refused.
+      // The drain may have received its receipt, or been rejected, just before it was halted.
       if (this.journal.record?.phase === 'drained') {
         this.lingerAgain();
         throw drainErrors('receipt-issued');
@@ -210,7 +215,7 @@ export class Drain implements Part {
       if (this.journal.record === undefined) return;
       try {
         if (leaving.steps.some((step) => step.binding?.() === true)) throw drainErrors('receipt-pending');
-        await this.tellCancelled(leaving);
+        await this.notifyCancelled(leaving);
         await this.reopen();
       } catch (error) {
         this.launch();
@@ -220,19 +225,22 @@ export class Drain implements Part {
     });
   }
 
-  /** Nobody to hand anything over to: the process may end. */
+  /** Lets a standalone node exit successfully, since it has no peers to hand data over to. */
   endAlone(): void {
     this.finish({ safe: true });
   }
 
-  /** Something changed that a drain may wait for: the coordinator is back. */
+  /** Makes a waiting drain retry now, for example because the coordinator is reachable again. */
   wake(): void {
     this.wakeup.wake();
   }
 
-  /** How the drain under way, or about to begin, ends. Rejects when the signal aborts; the drain goes on. */
+  /**
+   * Waits for the outcome of the current or next drain. Aborting `signal` rejects the promise but does not stop the
+   * drain.
+   */
   outcome(signal: AbortSignal): Promise<DrainOutcome> {
-    if (this.outcomes.size >= WAITERS_MAX) throw new Error('too many wait for the drain');
+    if (this.outcomes.size >= WAITERS_MAX) throw new Error('too many callers are waiting for the drain outcome');
     return this.outcomes.next(signal);
   }
 
@@ -240,7 +248,7 @@ export class Drain implements Part {
     return this.view.onChange(listener);
   }
 
-  /** Now, in one line. */
+  /** Returns the drain's current progress, for one line of command output. */
   progress(): DrainProgress {
     return this.view.progress();
   }
@@ -253,7 +261,7 @@ export class Drain implements Part {
     await this.journal.load();
     const { record } = this.journal;
     if (record === undefined) return;
-    // Saved and not journalled, or of an earlier start: it does not speak of what is here from now on.
+    // Any saved receipt belongs to a previous run, and does not cover data that is written from now on.
     this.deps.receipts.retire();
     if (record.phase === 'drained') {
       await this.deps.onReturn?.();
@@ -264,8 +272,8 @@ export class Drain implements Part {
   private launch(): void {
     const controller = new AbortController();
     this.armDeadline();
-    const ended = this.go(controller.signal).catch((error: unknown) => {
-      if (!controller.signal.aborted) this.deps.logger.error({ err: error }, 'a drain ended by a fault of its own');
+    const ended = this.runToCompletion(controller.signal).catch((error: unknown) => {
+      if (!controller.signal.aborted) this.deps.logger.error({ err: error }, 'drain failed with an internal error');
     });
     this.run = { controller, ended };
   }
@@ -278,10 +286,10 @@ export class Drain implements Part {
     await run?.ended;
   }
 
-  private async go(signal: AbortSignal): Promise<void> {
+  private async runToCompletion(signal: AbortSignal): Promise<void> {
     const end = await walk(this.walkDeps(), signal);
     if ('receipt' in end) {
-      await this.logEnd(end.receipt);
+      await this.logSummary(end.receipt);
       return this.linger(end.receipt, signal);
     }
     this.cancelDeadline?.();
@@ -289,13 +297,18 @@ export class Drain implements Part {
     this.outcomes.tell({ is: 'refused', error: end.refused });
   }
 
-  /** As the command says it, for who asked by a signal: also what stays here. */
-  private async logEnd(receipt: string): Promise<void> {
+  /**
+   * Logs the drain's summary, including the files left on this node, for operators who started the drain with a signal.
+   */
+  private async logSummary(receipt: string): Promise<void> {
     const { logger } = this.deps;
     try {
-      logger.info({ said: await this.leaving().explain(receipt) }, 'everything is handed over and verified');
+      logger.info(
+        { said: await this.leaving().explain(receipt) },
+        'drain completed: all data is handed over and verified',
+      );
     } catch (error) {
-      logger.warn({ err: error }, 'everything is handed over; what stays here could not be listed');
+      logger.warn({ err: error }, 'drain completed, but the files left on this node could not be listed');
     }
   }
 
@@ -308,7 +321,7 @@ export class Drain implements Part {
       view,
       wakeup,
       complete: async (receipt) => {
-        // Beside the data before the journal says so: a crash in between asks for it once more.
+        // Save the receipt before journalling it. After a crash in between, the receipt is requested again.
         this.deps.receipts.save(receipt);
         await journal.update(() => ({ ...this.record, phase: 'drained', receipt }));
       },
@@ -333,64 +346,71 @@ export class Drain implements Part {
     await this.deps
       .quiet(limit.signal)
       .catch((error: unknown) => {
-        if (!limit.signal.aborted) this.deps.logger.warn({ err: error }, 'open pages were not waited for');
+        if (!limit.signal.aborted)
+          this.deps.logger.warn({ err: error }, 'failed to wait for open browser pages to be redirected');
       })
       .finally(() => limit.cancel());
     if (!signal.aborted) this.finish({ safe: true });
   }
 
-  /** Halted for a wish that came too late: what was issued stands. */
+  /** Resumes the wait for open pages after a request halted a drain whose receipt was already issued. */
   private lingerAgain(): void {
     const controller = new AbortController();
     const ended = this.linger(this.record.receipt ?? '', controller.signal);
     this.run = { controller, ended };
   }
 
-  private async tellCancelled(leaving: Leaving): Promise<void> {
+  private async notifyCancelled(leaving: Leaving): Promise<void> {
     try {
       await within(this.deps.clock, CANCEL_MS, undefined, (limit) => leaving.cancel(limit));
     } catch (error) {
-      // The next digest says that this node serves, which is as good.
-      this.deps.logger.warn({ reason: describeError(error) }, 'the coordinator was not told that the drain is off');
+      // The next heartbeat reports that this node is serving, which has the same effect.
+      this.deps.logger.warn(
+        { reason: describeError(error) },
+        'failed to notify the coordinator that the drain was cancelled',
+      );
     }
   }
 
-  /** Back to serving. Once the journal has forgotten, doors open in reverse order; a crash in between opens them too. */
+  /**
+   * Returns to serving: clears the journal, then undoes the steps in reverse order. A crash in between has the same
+   * result.
+   */
   private async reopen(): Promise<void> {
     await this.journal.clear();
     for (const step of [...this.leaving().steps].reverse()) {
       await step.undo?.().catch((error: unknown) => {
-        this.deps.logger.error({ step: step.name, err: error }, 'a step of the drain could not be undone');
+        this.deps.logger.error({ step: step.name, err: error }, 'failed to undo a drain step');
       });
     }
     this.view.clear();
     this.transition('serving');
   }
 
-  /** `endMs`: the same on the clock that nobody can set. */
+  /** Starts the timer for the drain's deadline. `endMs` is the deadline on the monotonic clock. */
   private armDeadline(endMs = this.deps.clock.monotonic() + this.record.deadlineAt - this.deps.clock.now()): void {
     this.cancelDeadline?.();
     const { clock } = this.deps;
     const remaining = endMs - clock.monotonic();
     this.cancelDeadline = clock.after(Math.max(0, Math.min(remaining, TIMER_MAX_MS)), () => {
       if (clock.monotonic() < endMs) this.armDeadline(endMs);
-      else this.late();
+      else this.onDeadline();
     });
   }
 
-  private late(): void {
+  private onDeadline(): void {
     const { record } = this.journal;
     if (this.current !== 'draining' || record?.phase !== 'draining') return;
     const unsafe = this.view.notSafe;
     this.view.late(true);
     this.deps.logger.warn(
       { objects: unsafe?.objects, bytes: unsafe?.bytes, doing: this.view.doing() },
-      'the deadline of the drain has passed',
+      'drain deadline has passed',
     );
     const { doing, waiting } = { doing: this.view.doing(), waiting: this.view.waiting };
     this.outcomes.tell({ is: 'unsafe', unsafe, doing, waiting, abandoned: record.abandon });
     if (!record.abandon) return;
-    void this.turns.run(async () => {
+    void this.mutex.run(async () => {
       await this.halt();
       if (this.journal.record?.phase === 'drained') this.lingerAgain();
       else this.finish({ safe: false, ...(unsafe === undefined ? {} : { unsafe }) });
@@ -398,22 +418,23 @@ export class Drain implements Part {
   }
 
   private transition(next: DrainState): void {
-    if (!LEGAL[this.current].includes(next)) throw new Error(`a drain cannot go from ${this.current} to ${next}`);
+    if (!ALLOWED_TRANSITIONS[this.current].includes(next))
+      throw new Error(`invalid drain state transition from ${this.current} to ${next}`);
     this.current = next;
-    this.deps.logger.info({ state: next }, 'the state of this node changed');
+    this.deps.logger.info({ state: next }, 'drain state changed');
     this.deps.onState?.(next);
     this.view.tell();
   }
 
   private leaving(): Leaving {
     const leaving = this.deps.leaving();
-    if (leaving === undefined) throw new Error('a node in no network does not drain');
+    if (leaving === undefined) throw new Error('cannot drain a node that is not in a network');
     return leaving;
   }
 
   private get record(): Readonly<JournalRecord> {
     const { record } = this.journal;
-    if (record === undefined) throw new Error('no drain is journalled');
+    if (record === undefined) throw new Error('the drain journal has no record');
     return record;
   }
 }

@@ -1,50 +1,50 @@
-/** What a drain refuses, and why it waits. */
+/** The errors that reject a drain request or make a drain wait. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const drainErrors = defineErrors('drain', {
   away: {
     kind: 'unavailable',
-    say: 'The coordinator cannot be reached, so nothing can be handed over now.',
-    mend: 'The node keeps serving and copying; the drain goes on by itself when the coordinator is back.',
+    say: 'The drain cannot proceed, because the coordinator is unreachable.',
+    mend: 'The node keeps serving and replicating. The drain resumes automatically when the coordinator is back.',
   },
   'not-draining': {
     kind: 'conflict',
-    say: 'No drain is under way.',
+    say: 'No drain is in progress.',
     mend: 'Start one with `galaxy-node drain`.',
   },
   'receipt-issued': {
     kind: 'conflict',
-    say: 'The receipt was issued; this drain can no longer be called off.',
-    mend: 'Let the node end, and start it again to serve.',
+    say: 'Cannot cancel the drain, because its receipt has already been issued.',
+    mend: 'Let the node exit, then start it again to resume serving.',
   },
   'receipt-pending': {
     kind: 'conflict',
-    say: 'The receipt was asked for and the answer has not come, so it may have been issued.',
-    mend: 'Wait until the coordinator answers; or stop the node and start it again.',
+    say: 'Cannot cancel the drain, because its receipt has been requested and may already have been issued.',
+    mend: 'Wait until the coordinator responds, or stop the node and start it again.',
   },
   'accounts-stay': {
     kind: 'unavailable',
-    say: '{count} account(s) could not be handed over yet; the first because: {reason}',
-    mend: 'It is tried again by itself.',
+    say: '{count} account(s) could not be handed over to another node yet. First error: {reason}',
+    mend: 'The drain retries automatically.',
   },
   'still-writing': {
     kind: 'conflict',
-    say: 'The account {account} can still be written to on this node.',
-    mend: 'It is sealed and tried again by itself.',
+    say: 'The drain cannot proceed, because the account {account} is still writable on this node.',
+    mend: 'The drain makes the account read-only and retries automatically.',
   },
   'bad-arguments': {
     kind: 'bad-request',
-    say: 'The drain was asked for in a way that is not understood: {reason}.',
+    say: 'Invalid arguments for `galaxy-node drain`: {reason}.',
     mend: 'See `galaxy-node drain --help`.',
   },
   interrupted: {
     kind: 'conflict',
-    say: 'The node was stopped before its drain had ended: there is no receipt, and not everything here is safe elsewhere.',
-    mend: 'Keep the data folder. Starting the node again goes on with the drain.',
+    say: 'The node was stopped before its drain finished. There is no receipt, and some of its data may not be safe elsewhere.',
+    mend: 'Keep the data folder. Start the node again to resume the drain.',
   },
   abandoned: {
     kind: 'conflict',
     say: 'The drain was abandoned at its deadline. Not safe elsewhere: {objects} object(s), {bytes} bytes.',
-    mend: 'Keep the data folder. Starting the node again goes on with the drain.',
+    mend: 'Keep the data folder. Start the node again to resume the drain.',
   },
 });

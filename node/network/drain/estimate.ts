@@ -1,36 +1,44 @@
-/** How long copying takes under the operator's cap and hours, and how far that figure can be trusted. Pure. */
+/** Estimates how long a drain's replication takes under the configured bandwidth limit and hours. */
 import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { CopyLimits } from '../replication/allowance.js';
 import { stretchedMs } from '../replication/hours.js';
 
 export interface LimitsNow extends CopyLimits {
-  /** Ms since 1970. */
+  /** The time at which copying would start, in ms since the Unix epoch. */
   at: number;
-  /** By `--now`. */
+  /** Whether `drain --now` overrides the bandwidth limit and the replication hours. */
   isLifted: boolean;
 }
 
-/** Bytes to send, each copy counted: first copies go at any hour. */
+/**
+ * Bytes to send, counting every copy. First copies are sent at any time, further ones only during the replication
+ * hours.
+ */
 export interface ToSend {
   first: number;
   further: number;
 }
 
 export interface Estimate {
-  /** Null: no rate is known. */
+  /** The estimated total duration, or null if no transfer rate is known. */
   ms: number | null;
-  /** Until everything has one copy elsewhere. New homes pass that on by themselves, which may end a drain sooner. */
+  /**
+   * Estimated time until every blob has one copy elsewhere. New homes then replicate too, which may shorten the drain.
+   */
   firstMs: number | null;
   bytesPerSecond: number | null;
-  /** `capped-before`: measured under a cap that is lifted, so the line may be faster. */
+  /**
+   * Where the transfer rate comes from. `capped-before`: measured under a limit that is now lifted, so it may be too
+   * low.
+   */
   basis: 'measured' | 'cap' | 'capped-before' | 'unknown';
-  /** The part of the time that is spent outside the hours; it is known without a rate, too. */
+  /** The time spent waiting outside the replication hours. Known even without a transfer rate. */
   waitMs: number;
   hours: string | null;
 }
 
 export function estimate({ first, further }: ToSend, measured: number | undefined, limits: LimitsNow): Estimate {
-  const { bytesPerSecond, basis } = rateOf(measured, limits);
+  const { bytesPerSecond, basis } = chooseRate(measured, limits);
   const hours = limits.isLifted ? null : (limits.hours ?? null);
   const msOf = (bytes: number) => (bytesPerSecond ? Math.ceil((bytes * 1000) / bytesPerSecond) : Math.min(1, bytes));
   const [firstMs, furtherMs] = [msOf(first), msOf(further)];
@@ -40,10 +48,10 @@ export function estimate({ first, further }: ToSend, measured: number | undefine
   return { ...times, bytesPerSecond, basis, waitMs, hours };
 }
 
-/** A rate that was measured so near the cap is the cap's doing. */
+/** Fraction of the bandwidth limit above which a measured rate is assumed to be caused by the limit. */
 const NEAR_CAP = 0.9;
 
-function rateOf(
+function chooseRate(
   measured: number | undefined,
   { maxBytesPerSecond: cap, isLifted }: LimitsNow,
 ): Pick<Estimate, 'bytesPerSecond' | 'basis'> {
@@ -52,18 +60,22 @@ function rateOf(
   return { bytesPerSecond: measured, basis: cap && isLifted ? 'capped-before' : 'measured' };
 }
 
-/** What an operator should know beside the figure: nothing, where no cap and no hours bear on it. */
+/** Returns notes for the operator on how the bandwidth limit and hours affect an estimate. Empty if they do not. */
 export function limitsText({ ms, firstMs, bytesPerSecond, basis, waitMs, hours }: Estimate): string[] {
   if (ms === 0) return [];
   if (basis === 'capped-before')
-    return ['The rate was measured under the cap; without it, copying may be much faster.'];
+    return ['The transfer rate was measured under the bandwidth limit; without the limit, copying may be much faster.'];
   const lines: string[] = [];
-  if (basis === 'cap') lines.push(`Copies keep to ${inBytes(bytesPerSecond ?? 0)}/s (replication.maxBytesPerSecond).`);
-  if (waitMs > 0) lines.push(`Further copies wait ${inTime(waitMs)} for the hours ${hours} (replication.hours).`);
+  if (basis === 'cap')
+    lines.push(`Copying is limited to ${inBytes(bytesPerSecond ?? 0)}/s (replication.maxBytesPerSecond).`);
+  if (waitMs > 0)
+    lines.push(`Additional copies are sent only during ${hours} (replication.hours), which adds ${inTime(waitMs)}.`);
   if (lines.length === 0) return lines;
   if (ms === null || firstMs !== ms) {
     const first = firstMs ? `; the first copies take ${inTime(firstMs)}` : '';
-    lines.push(`A drain ends sooner where new homes get further copies from other holders${first}.`);
+    lines.push(
+      `The drain may finish sooner, because the accounts' new home nodes also arrange additional copies${first}.`,
+    );
   }
-  return [...lines, '`galaxy-node drain --now` sets caps and hours aside.'];
+  return [...lines, '`galaxy-node drain --now` ignores the bandwidth limits and the replication hours.'];
 }

@@ -1,6 +1,6 @@
 /**
- * Fifth step: from here on nothing may write, so that the inventory is one of everything. Accounts that came in spite of
- * the announcement go first; those of this node alone are sealed.
+ * The drain step that stops all writes, so that the inventory is complete. It first hands over accounts that arrived
+ * despite the announcement, and seals those that are not in the directory.
  */
 import type { LeavingHomes } from '../homes/hand-over.js';
 import type { AccountsStep } from './accounts.js';
@@ -15,14 +15,14 @@ export interface FreezeDeps {
   gate: DrainGate;
   accounts: Pick<AccountsStep, 'handOver' | 'local'>;
   homes: Pick<LeavingHomes, 'seal'>;
-  /** Accounts that an append would still be accepted for. */
+  /** Lists the accounts whose logs this node can still append to. */
   writable: () => AsyncIterable<string>;
   jobs: Pick<LeavingJobs, 'running' | 'uploadsLeft' | 'undelivered'>;
 }
 
 export class FreezeStep implements Drainable {
   readonly name = 'freeze';
-  readonly say = 'closing this node to every change';
+  readonly say = 'making this node read-only';
 
   constructor(private readonly deps: FreezeDeps) {}
 
@@ -40,7 +40,7 @@ export class FreezeStep implements Drainable {
 
   private async close(context: StepContext): Promise<StepResult> {
     const { accounts, homes, jobs, writable } = this.deps;
-    // A seal is not on disk: after a restart they are sealed anew.
+    // Seals are not persisted, so the accounts must be sealed again after a restart.
     for (const account of accounts.local()) await homes.seal(account, context.signal);
     await accounts.handOver(context);
     if (leftOf(jobs).objects > 0) return { backTo: 'jobs' };

@@ -1,7 +1,7 @@
 /**
- * What a node that leaves still takes, asked synchronously by whoever would let something in.
- *
- *   open → closing (no new accounts, uploads, replicas) → frozen (no entries either) ; each → open when called off
+ * Decides synchronously which incoming data a draining node still accepts.
+ * open → closing (no new accounts, uploads or replicas) → frozen (no log entries either). Cancelling the drain reopens
+ * the gate.
  */
 export type Taken = 'accounts' | 'replicas' | 'entries';
 
@@ -24,10 +24,10 @@ export class DrainGate {
     return this.level === 'frozen';
   }
 
-  /** Why it is refused; undefined: it is taken. */
+  /** Returns the reason why this kind of incoming data is rejected, or undefined if it is accepted. */
   refusal(what: Taken): string | undefined {
     if (this.level === 'open') return undefined;
     if (what === 'entries' && this.level !== 'frozen') return undefined;
-    return 'this node is leaving the network and takes nothing new';
+    return 'this node is leaving the network and accepts no new data';
   }
 }

@@ -1,4 +1,7 @@
-/** The coordinator's side of a drain as core sees it; the door is peers/handover-client.ts. Every call may be repeated. */
+/**
+ * The interface through which a drain calls the coordinator, implemented in peers/handover-client.ts. Every call can be
+ * retried.
+ */
 import type { CompareAnswer, InventoryItem } from '../../../protocol/calls/handover.js';
 import type { NewHome } from '../homes/hand-over.js';
 
@@ -11,15 +14,18 @@ export interface UnsafeItem {
 export interface Unsafe {
   objects: number;
   bytes: number;
-  /** The first of them. */
+  /** The first unsafe items. The list may be shorter than `objects`. */
   first: UnsafeItem[];
 }
 
-/** Errors of all: `drain/away` when the coordinator cannot be asked, and what it refuses (`handover/…`, `directory/…`). */
+/**
+ * The coordinator's drain operations. Each throws `drain/away` if the coordinator is unreachable, and `handover/…` or
+ * `directory/…` if it rejects the call.
+ */
 export interface Handover {
-  /** Whether a call has a chance now. */
+  /** Whether the coordinator is currently reachable. */
   reachable(): boolean;
-  /** What an announcement would meet now: holders wanted, institutions that serve besides this one. */
+  /** Returns the number of copies that a drain would require now, and the number of other serving failure domains. */
   terms(signal: AbortSignal): Promise<{ copies: number; domains: number }>;
   announce(
     acceptCopies: number | undefined,
@@ -27,9 +33,15 @@ export interface Handover {
   ): Promise<{ copies: number; domains: number; accounts: number }>;
   rehome(account: string, signal: AbortSignal): Promise<NewHome>;
   inventory(page: number, items: readonly InventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
-  /** Begins the comparison of what was sent, and says how far it is; a higher round looks again at what lacked copies. */
+  /**
+   * Starts verifying the inventory against the holders, and returns the progress. A higher `round` rechecks items that
+   * lacked copies.
+   */
   compare(root: string, round: number, signal: AbortSignal): Promise<CompareAnswer>;
-  /** Error: `handover/not-compared`. */
+  /**
+   * Requests the signed receipt for a verified inventory.
+   * @throws `handover/not-compared`
+   */
   receipt(root: string, signal: AbortSignal): Promise<string>;
   cancel(signal: AbortSignal): Promise<void>;
 }

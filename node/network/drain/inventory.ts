@@ -1,8 +1,8 @@
 /**
- * Seventh step: what is here, whole and frozen, told to the coordinator: every account with how far its segments go,
- * every blob with its size, in order, in pages. What was moved aside as damaged is named too: it was entrusted to this
- * node, so it must be whole elsewhere before the folder goes. Pages are bounded in items and in bytes, and only one is in
- * memory at a time.
+ * The drain step that sends the frozen node's inventory to the coordinator: every account with its version vector and
+ * every blob with its size, sorted and in pages. Quarantined blobs are included, because they must exist intact
+ * elsewhere before the data folder is deleted. Pages are limited in items and bytes, and only one is in memory at a
+ * time.
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { MerkleTree } from '../../../protocol/blobs/inventory.js';
@@ -21,7 +21,7 @@ import { drainErrors } from './errors.js';
 import type { Handover } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 
-/** A page as JSON is half a message, so that its frame fits. */
+/** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
 const PAGE_BYTES_MAX = LIMITS.handover.messageBytesMax / 2;
 
 export interface InventorySource {
@@ -29,7 +29,7 @@ export interface InventorySource {
   blobs: Pick<BlobStore, 'list' | 'damaged'>;
 }
 
-/** Accounts, then blobs, each in order of id. */
+/** Yields the node's inventory: all accounts, then all blobs, each sorted by id. */
 export async function* takeInventory(
   { log, blobs }: InventorySource,
   signal?: AbortSignal,
@@ -41,42 +41,49 @@ export async function* takeInventory(
     const vector = Object.entries(await log.vector(id)).map(([segment, { seq }]) => [segment, seq] as const);
     yield { kind: 'account', id, bytes: 0, vector: Object.fromEntries(vector) };
   }
-  // Few, and merged into the list, which is in order.
+  // Merge the few quarantined blobs into the sorted blob list.
   const damaged = [...blobs.damaged()].sort((a, b) => (a.id < b.id ? -1 : 1));
   let next = 0;
   for await (const { blob, size } of blobs.list()) {
     signal?.throwIfAborted();
-    for (let aside = damaged[next]; aside !== undefined && aside.id <= blob; aside = damaged[++next]) {
-      if (aside.id < blob) yield { kind: 'blob', id: aside.id, bytes: aside.size };
+    for (
+      let quarantined = damaged[next];
+      quarantined !== undefined && quarantined.id <= blob;
+      quarantined = damaged[++next]
+    ) {
+      if (quarantined.id < blob) yield { kind: 'blob', id: quarantined.id, bytes: quarantined.size };
     }
     yield { kind: 'blob', id: blob, bytes: size };
   }
   for (const { id, size } of damaged.slice(next)) yield { kind: 'blob', id, bytes: size };
 }
 
-/** At least one page, also of nothing: the last one says that it is the last. */
+/** Splits inventory items into pages. Always yields a final page with `last` set, even for an empty inventory. */
 export async function* pagesOf(
   items: AsyncIterable<InventoryItem> | Iterable<InventoryItem>,
   { itemsMax = INVENTORY_PAGE_MAX, bytesMax = PAGE_BYTES_MAX }: { itemsMax?: number; bytesMax?: number } = {},
 ): AsyncGenerator<{ page: number; items: InventoryItem[]; last: boolean }, void, undefined> {
   let page = 0;
-  let some: InventoryItem[] = [];
+  let pageItems: InventoryItem[] = [];
   let bytes = 0;
   for await (const item of items) {
     const size = JSON.stringify(item).length + 1;
-    if (some.length > 0 && (some.length >= itemsMax || bytes + size > bytesMax)) {
-      yield { page, items: some, last: false };
+    if (pageItems.length > 0 && (pageItems.length >= itemsMax || bytes + size > bytesMax)) {
+      yield { page, items: pageItems, last: false };
       page += 1;
-      some = [];
+      pageItems = [];
       bytes = 0;
     }
-    some.push(item);
+    pageItems.push(item);
     bytes += size;
   }
-  yield { page, items: some, last: true };
+  yield { page, items: pageItems, last: true };
 }
 
-/** Marks the local-only items, of which the repository knows nothing. Error: `drain/away`. */
+/**
+ * Marks the local-only inventory items, which the repository does not know.
+ * @throws `drain/away`
+ */
 async function* withPlacement(
   all: AsyncIterable<InventoryItem>,
   blobRules: BlobRules | undefined,
@@ -94,7 +101,7 @@ async function* withPlacement(
 
 export class InventoryStep implements Drainable {
   readonly name = 'inventory';
-  readonly say = 'telling the coordinator everything that is here';
+  readonly say = "sending this node's data inventory to the coordinator";
   private sent: string | undefined;
 
   constructor(
@@ -105,31 +112,36 @@ export class InventoryStep implements Drainable {
     private readonly options: { itemsMax: number } = { itemsMax: INVENTORY_ITEMS_MAX },
   ) {}
 
-  /** The root of what the coordinator has; undefined: it has not all of it. */
+  /**
+   * The Merkle root of the inventory that the coordinator has received. Undefined until it has been sent completely.
+   */
   get root(): string | undefined {
     return this.sent;
   }
 
-  /** It has to be sent again. */
+  /** Marks the inventory as unsent, so that the next run sends it again. */
   forget(): void {
     this.sent = undefined;
   }
 
-  /** Error: `handover/inventory-too-large`. */
+  /**
+   * Sends the inventory, unless the coordinator already has it.
+   * @throws `handover/inventory-too-large`
+   */
   async run({ signal, report }: StepContext): Promise<StepResult> {
-    const { root, objects } = await this.survey(signal);
-    // The coordinator keeps what it got until it is sent anew.
+    const { root, objects } = await this.computeRoot(signal);
+    // The coordinator retains an inventory until a new one is sent.
     if (this.sent === root) return undefined;
     this.sent = undefined;
     report({ objects });
-    let told = 0;
+    let sentCount = 0;
     return whileAnnounced(async () => {
       for await (const { page, items, last } of pagesOf(
         withPlacement(takeInventory(this.deps, signal), this.deps.blobRules),
       )) {
         await this.deps.handover.inventory(page, items, last, signal);
-        told += items.length;
-        report({ objects: objects - told });
+        sentCount += items.length;
+        report({ objects: objects - sentCount });
       }
       this.sent = root;
       return undefined;
@@ -140,8 +152,8 @@ export class InventoryStep implements Drainable {
     this.forget();
   }
 
-  /** Gone through once before a page is sent: nothing is sent for nothing. */
-  private async survey(signal: AbortSignal): Promise<{ root: string; objects: number }> {
+  /** Computes the inventory's Merkle root and size in advance, to avoid sending an unchanged or oversized inventory. */
+  private async computeRoot(signal: AbortSignal): Promise<{ root: string; objects: number }> {
     const tree = new MerkleTree();
     let objects = 0;
     for await (const item of takeInventory(this.deps, signal)) {

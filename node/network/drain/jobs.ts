@@ -1,7 +1,7 @@
 /**
- * Fourth step: what runs here ends here and is reported to the accounts' new homes. Jobs that only waited went with their
- * accounts. At the deadline runs are given up, and their homes start them again; never an upload, whose bytes are only
- * here, and never an outcome that no home has acknowledged.
+ * The drain step that waits until running jobs finish and their outcomes reach the accounts' new homes. Queued jobs
+ * have already moved with their accounts. At the step's deadline, running jobs are abandoned and restarted by their
+ * homes. Uploads, whose content exists only on this node, and unacknowledged outcomes are never abandoned.
  */
 
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -11,9 +11,9 @@ import { type LeavingJobs, type LeavingUploads, LOOK_MS } from './uploads.js';
 
 export class JobsStep implements Drainable {
   readonly name = 'jobs';
-  readonly say = 'waiting for running jobs to end';
+  readonly say = 'waiting for running jobs to finish';
   private endMs: number | undefined;
-  private readonly givenUp = new Set<string>();
+  private readonly abandoned = new Set<string>();
 
   constructor(
     private readonly deps: { uploads: Pick<LeavingUploads, 'close'>; jobs: LeavingJobs; clock: Clock },
@@ -21,7 +21,7 @@ export class JobsStep implements Drainable {
   ) {}
 
   async begin(): Promise<void> {
-    this.deps.uploads.close('this node is leaving the network; try again in a minute, on your new home');
+    this.deps.uploads.close('this node is leaving the network; try again in a minute, on your new home node');
     this.deps.jobs.stopTaking({ keepUploads: true });
   }
 
@@ -34,9 +34,9 @@ export class JobsStep implements Drainable {
       if (left.objects === 0) return undefined;
       if (clock.monotonic() >= this.endMs) {
         for (const { job, isUpload } of jobs.running()) {
-          if (isUpload || this.givenUp.has(job)) continue;
+          if (isUpload || this.abandoned.has(job)) continue;
           await jobs.abandon(job);
-          this.givenUp.add(job);
+          this.abandoned.add(job);
         }
       }
       await sleep(clock, LOOK_MS, signal);
@@ -45,18 +45,21 @@ export class JobsStep implements Drainable {
 
   async undo(): Promise<void> {
     this.endMs = undefined;
-    this.givenUp.clear();
+    this.abandoned.clear();
   }
 }
 
-/** Nothing of this may be left when the inventory is taken: it is neither in the log nor in a blob yet. */
+/**
+ * Counts the running jobs, uploads and undelivered outcomes. They must finish before the inventory, which covers only
+ * logs and blobs.
+ */
 export function leftOf(jobs: Pick<LeavingJobs, 'running' | 'uploadsLeft' | 'undelivered'>): Left {
   const running = jobs.running().filter(({ isUpload }) => !isUpload).length;
   const { uploadsLeft, undelivered } = jobs;
   const parts: string[] = [];
-  if (running > 0) parts.push(`${counted(running, 'job')} ${running === 1 ? 'runs' : 'run'}`);
-  if (uploadsLeft > 0) parts.push(`${counted(uploadsLeft, 'upload')} ${uploadsLeft === 1 ? 'is' : 'are'} taken in`);
-  if (undelivered > 0) parts.push(`${counted(undelivered, 'outcome')} not yet acknowledged by the new homes`);
+  if (running > 0) parts.push(`${counted(running, 'job')} running`);
+  if (uploadsLeft > 0) parts.push(`${counted(uploadsLeft, 'upload')} being processed`);
+  if (undelivered > 0) parts.push(`${counted(undelivered, 'job result')} not yet acknowledged by the new home nodes`);
   return {
     objects: running + uploadsLeft + undelivered,
     ...(parts.length > 0 ? { say: parts.join(', ') } : {}),

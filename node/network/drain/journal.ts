@@ -1,4 +1,6 @@
-/** A drain under way, on disk: each step is written down before the next begins, so that a killed one goes on. */
+/**
+ * Persists the state of a drain. Each step is recorded before the next begins, so that the drain resumes after a crash.
+ */
 import { z } from 'zod';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
@@ -6,25 +8,25 @@ import { NODE_NAMESPACE } from '../../namespaces.js';
 
 const KEY = 'state';
 
-const shape = z.object({
+const recordSchema = z.object({
   phase: z.enum(['draining', 'drained']),
   startedAt: z.number(),
   deadlineAt: z.number(),
   acceptCopies: z.number().int().positive().optional(),
   abandon: z.boolean(),
-  /** The operator's `--now`. */
+  /** Whether the drain was started with `--now`, which ignores bandwidth limits and replication hours. */
   now: z.boolean().optional(),
-  /** Steps that held, in the order in which they first did. */
+  /** The names of the completed drain steps, in order of first completion. */
   done: z.array(z.string().max(64)).max(64),
-  /** Step → when it was first begun. */
+  /** The time at which each drain step first started, by step name. */
   begun: z.record(z.string().max(64), z.number()),
   receipt: z.string().optional(),
 });
-export type JournalRecord = z.output<typeof shape>;
+export type JournalRecord = z.output<typeof recordSchema>;
 
 export class DrainJournal {
   private current: JournalRecord | undefined;
-  private readonly turns = new Limit(1);
+  private readonly mutex = new Limit(1);
 
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'commit'> }) {}
 
@@ -34,20 +36,20 @@ export class DrainJournal {
 
   async load(): Promise<void> {
     const bytes = await this.deps.store.get(NODE_NAMESPACE.drain, KEY);
-    this.current = bytes === undefined ? undefined : shape.parse(readJson(bytes));
+    this.current = bytes === undefined ? undefined : recordSchema.parse(readJson(bytes));
   }
 
-  /** In memory only once it is on disk; one change after the other, so that none is lost. */
+  /** Applies a change to the record, on disk first and then in memory. Updates are serialised, so that none is lost. */
   update(change: (record: Readonly<JournalRecord> | undefined) => JournalRecord): Promise<void> {
-    return this.turns.run(async () => {
-      const next = shape.parse(change(this.current));
+    return this.mutex.run(async () => {
+      const next = recordSchema.parse(change(this.current));
       await this.deps.store.commit([{ ns: NODE_NAMESPACE.drain, key: KEY, value: JSON.stringify(next) }]);
       this.current = next;
     });
   }
 
   clear(): Promise<void> {
-    return this.turns.run(async () => {
+    return this.mutex.run(async () => {
       await this.deps.store.commit([{ ns: NODE_NAMESPACE.drain, key: KEY, delete: true }]);
       this.current = undefined;
     });

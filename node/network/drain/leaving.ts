@@ -1,7 +1,7 @@
 /**
- * A drain's steps in their order, built from the parts of a node that belongs to a network. The order is the promise:
- * accounts leave before jobs are waited for (their outcomes go to the new homes), everything that writes has ended before
- * the freeze, and the inventory is one of a node that no longer changes.
+ * Builds the ordered steps of a drain from a member's services. The order matters: accounts move before jobs are
+ * awaited, because outcomes go to the new homes; all writers finish before the freeze; and the inventory is taken after
+ * the freeze.
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -39,7 +39,7 @@ export interface LeavingDeps {
   homes: LeavingHomes;
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: LeaseSource & { accounts(): string[] };
-  /** Accounts that the directory has at home here. */
+  /** Lists the accounts that the directory assigns to this node. */
   assigned: () => AsyncIterable<string>;
   closeGuests?: (signal: AbortSignal) => Promise<void>;
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
@@ -48,7 +48,7 @@ export interface LeavingDeps {
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: Holders;
   blobRules?: BlobRules;
-  /** Linked files of this node, which nobody gets. */
+  /** Lists this node's linked files, which are never copied to other nodes. */
   staying: (signal?: AbortSignal) => Promise<Staying>;
   unserved?: Leaving['unserved'];
   copies: LeavingCopies & { bytesPerSecond(): number | undefined };
@@ -59,31 +59,31 @@ export interface LeavingDeps {
 type DataDepsLedger = Pick<Ledger, 'track' | 'blob' | 'find' | 'confirmBlobs' | 'lapse' | 'onChange'>;
 
 export interface LeavingOptions {
-  /** PeerIds. */
+  /** This node's PeerId. `coordinator` is a PeerId too. */
   node: string;
   coordinator: string;
-  /** The number of this start. */
+  /** The node's boot number, which increases at every start. */
   boot: number;
   copies: number;
   limits?: CopyLimits;
-  /** How long the whole may take; steps that wait for users and jobs take a part of it. */
+  /** Time limit of the whole drain. Steps that wait for users or jobs get a fraction of it. */
   deadlineMs: number;
 }
 
-/** What drain.ts needs of a node in a network. */
+/** The steps and operations that `Drain` needs from a member node. */
 export interface Leaving {
   readonly steps: readonly Drainable[];
   readonly bundles?: Pick<BundlesStep, 'preview' | 'notTaken'> | undefined;
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
   readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
-  /** What a receipt says, and what the operator should know beside it. */
+  /** Returns a readable summary of a receipt, with notes on the files and accounts that were not handed over. */
   explain(receipt: string): Promise<string[]>;
 }
 
 const UPLOADS_MS = 10 * 60_000;
 const JOBS_MS = 60 * 60_000;
-const TERMS_MS = 10_000;
+const REQUIREMENTS_TIMEOUT_MS = 10_000;
 
 export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leaving {
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
@@ -137,7 +137,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
           jobs,
           staying: deps.staying,
           blobRules: deps.blobRules,
-          terms: () => within(clock, TERMS_MS, signal, (limit) => termsOf(handover, limit)),
+          terms: () => within(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
           bytesPerSecond: () => deps.copies.bytesPerSecond(),
         },
         {
@@ -149,21 +149,21 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
         signal,
       ),
     explain: async (receipt) => {
-      const said = receiptText(readReceipt(receipt, { coordinator, node, root: inventory.root, boot }));
-      const lines = [...said, ...stayingText(await deps.staying())];
+      const summary = receiptText(readReceipt(receipt, { coordinator, node, root: inventory.root, boot }));
+      const lines = [...summary, ...stayingText(await deps.staying())];
       const local = accounts.local();
       if (local.length === 0) return lines;
-      logger.warn({ accounts: local.slice(0, 100) }, 'accounts of this node alone have no new home');
+      logger.warn({ accounts: local.slice(0, 100) }, 'accounts that are not in the directory have no new home');
       return [
         ...lines,
-        `${local.length} account(s) of this node alone have no new home: their e-mail address belongs to another account of the network. Their data is held by other nodes; nobody can sign in to them until this node is back.`,
+        `${local.length} local account(s) could not move to another node, because another account in the network has the same e-mail address. Other nodes hold their data, but nobody can sign in to them until this node is back.`,
       ];
     },
   };
 }
 
-/** Undefined: the coordinator cannot be asked now. */
-async function termsOf(handover: Pick<Handover, 'terms'>, signal: AbortSignal) {
+/** Fetches the coordinator's requirements for a drain, or returns undefined if the coordinator is unreachable. */
+async function fetchRequirements(handover: Pick<Handover, 'terms'>, signal: AbortSignal) {
   try {
     return await handover.terms(signal);
   } catch (error) {

@@ -1,62 +1,62 @@
-/** One step of a drain, as drain.ts knows it: something that must hold before the next may begin. */
+/** Defines a drain step: a condition that must be established before the next step can begin. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Unsafe } from './handover.js';
 
 export interface Left {
   objects: number;
   bytes?: number;
-  /** How far the step's own work is; for a bar. */
+  /** Number of bytes that the step has processed, for the progress bar. */
   bytesDone?: number;
   bytesTotal?: number;
-  /** What is waited for, in plain words. */
+  /** A readable description of what the step is waiting for. */
   say?: string;
 }
 
 export interface StepContext {
-  /** Ends when the node stops or the drain is called off. */
+  /** Aborts when the node stops or the drain is cancelled. */
   readonly signal: AbortSignal;
-  /** The operator's `--accept-copies`. */
+  /** The lower number of copies that the operator accepts with `--accept-copies`. */
   readonly acceptCopies: number | undefined;
-  /** The operator's `--now`: no cap and no hours hold. */
+  /** Whether the drain was started with `--now`, which ignores bandwidth limits and replication hours. */
   readonly now?: boolean | undefined;
-  /** When this step was begun for the first time, ms since 1970; a restart does not move it. */
+  /** When this step first started, in ms since the Unix epoch. Preserved across restarts. */
   readonly since: number;
   report(left: Left): void;
-  /** What the coordinator says is not safe; undefined: it has not been asked, or all is. */
+  /** Reports the data that the coordinator found unsafe. Undefined means that none is known. */
   unsafe(unsafe: Unsafe | undefined): void;
 }
 
 export type StepResult =
   | undefined
-  /** An earlier step does not hold (any more). */
+  /** Returns to the named earlier step, whose condition is no longer met. */
   | { backTo: string }
-  /** The last step: all is done. */
+  /** Completes the drain with its receipt. Only the last step returns this. */
   | { receipt: string };
 
 export interface Drainable {
   readonly name: string;
-  /** For people: what is done now. */
+  /** A readable description of what the step does, shown as progress. */
   readonly say: string;
-  /** The same in a word, before a bar of its bytes. */
+  /** A one-word label for the step's progress bar. */
   readonly bar?: string;
   /**
-   * Closes what has to be closed for this step. Called before `run`, and again at each start for steps that were done:
-   * a door that was shut stays shut. Cheap, idempotent.
+   * Applies the step's restrictions, such as rejecting new uploads. Called before `run`, and at startup for completed
+   * steps. Must be cheap and idempotent.
    */
   begin?(context: StepContext): Promise<void>;
-  /** Resolves when the step's statement holds. Idempotent: after a restart every step is run again, and finds it holds. */
+  /** Resolves when the step's condition is met. Must be idempotent, because every step runs again after a restart. */
   run(context: StepContext): Promise<StepResult>;
-  /** Whether an error at the very beginning means that no drain is begun at all, rather than one that waits. */
+  /** Whether this error, before any step has completed, rejects the drain instead of being retried. */
   refuses?(error: unknown): boolean;
-  /** The drain cannot be called off now. */
+  /** Whether the step currently prevents the drain from being cancelled. */
   binding?(): boolean;
-  /** Called off: opens again what `begin` closed. Called for every step, the last first. */
+  /** Reverts `begin` when the drain is cancelled. Called for every step, in reverse order. */
   undo?(): Promise<void>;
 }
 
 /**
- * When a step that was begun at `since` has used up its time, monotonic: the wall clock tells only what passed before this
- * start of the node. A step asks once, and keeps the answer.
+ * Returns the monotonic deadline of a drain step that first started at wall-clock time `since`. Call it once and cache
+ * the result, so that later changes of the wall clock have no effect.
  */
 export function endOfStep(clock: Pick<Clock, 'now' | 'monotonic'>, since: number, limitMs: number): number {
   const leftMs = since + limitMs - clock.now();

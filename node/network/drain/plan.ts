@@ -1,4 +1,6 @@
-/** `drain --dry-run`: what a drain would hand over and whether it could; asked before anybody starts one. Changes nothing. */
+/**
+ * Implements `drain --dry-run`: reports what a drain would hand over and whether it could complete. Changes nothing.
+ */
 
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
@@ -19,28 +21,31 @@ export interface Amount {
 }
 
 export interface DrainPlan {
-  /** Whether a drain begun now would find enough holders. */
+  /** Whether a drain started now could complete. */
   possible: boolean;
-  /** Why not, and what else should be known before. */
+  /** The obstacles to a drain, and other warnings for the operator. */
   reasons: string[];
   accounts: { home: number; held: number };
   total: Amount;
-  /** Per the ledger no other holder that serves has it. */
+  /** The blobs that no other serving holder has, according to the ledger. */
   unique: Amount;
-  /** Too few copies by the ledger: what would be copied. */
+  /** The blobs that have too few copies in the ledger, which the drain would replicate. */
   lacking: Amount;
-  /** Held for other nodes, or named by no entry; who else has it is asked in the drain. */
+  /**
+   * The blobs that the ledger does not track: held for other nodes, or unreferenced. The drain itself looks for their
+   * copies.
+   */
   unknown: Amount;
   jobs: { running: number; queued: number };
-  /** Linked files, which nobody gets. */
+  /** The linked files, which are never copied to other nodes. */
   staying: Staying;
-  /** The tools, genomes and users that no other node can serve. Null when the coordinator cannot say. */
+  /** The tools, genomes and users that no other node can serve. Null if the coordinator could not be queried. */
   unserved?: Unserved | null | undefined;
   copies: number;
   domains: number;
   bytesPerSecond: number | null;
   estimateMs: number | null;
-  /** What the two figures above rest on. */
+  /** The details behind `bytesPerSecond` and `estimateMs`. */
   estimate?: Estimate;
   /** The bundles that no serving member has. */
   bundles?: UniqueBundle[];
@@ -55,9 +60,9 @@ export interface PlanDeps {
   blobRules?: BlobRules | undefined;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<Staying>;
-  /** What the coordinator would ask for now; undefined while it cannot be asked. */
+  /** Returns the required copies and the available failure domains, or undefined if the coordinator is unreachable. */
   terms: () => Promise<{ copies: number; domains: number } | undefined>;
-  /** What the replicator has measured since the start. */
+  /** Returns the replication rate measured since startup, if any. */
   bytesPerSecond: () => number | undefined;
 }
 
@@ -84,7 +89,7 @@ export async function planDrain(
     if (deps.leases.current(account) === undefined) accounts.held += 1;
     else accounts.home += 1;
   }
-  const [total, unique, lacking, unknown] = [nothing(), nothing(), nothing(), nothing()];
+  const [total, unique, lacking, unknown] = [emptyTotals(), emptyTotals(), emptyTotals(), emptyTotals()];
   let toSend = 0;
   for await (const { blob, size } of deps.blobs.list()) {
     signal?.throwIfAborted();
@@ -104,29 +109,31 @@ export async function planDrain(
   const reasons: string[] = [];
   if (domains < copies) {
     reasons.push(
-      `${counted(domains, 'other institution or repository', 'other institutions or repositories')} ${domains === 1 ? 'serves' : 'serve'} now, ${copies} are needed`,
+      `${counted(domains, 'other institution or repository', 'other institutions or repositories')} ${domains === 1 ? 'is' : 'are'} available to hold copies, but the drain needs ${copies}`,
     );
   }
   if (terms === undefined) reasons.push('the coordinator cannot be reached now; a drain would wait for it');
-  const roomy = new Set(serving.filter(({ freeBytes }) => freeBytes >= lacking.bytes).map((holder) => holder.domain));
-  if (domains >= copies && roomy.size < copies) {
+  const withSpace = new Set(
+    serving.filter(({ freeBytes }) => freeBytes >= lacking.bytes).map((holder) => holder.domain),
+  );
+  if (domains >= copies && withSpace.size < copies) {
     reasons.push(
-      `only ${roomy.size} of ${domains} have room for the ${inBytes(lacking.bytes)} to copy; a drain may take longer or wait`,
+      `only ${withSpace.size} of ${domains} institutions and repositories have free space for the ${inBytes(lacking.bytes)} to copy; a drain may take longer or stall`,
     );
   }
   const isHome = (account: string) => deps.leases.current(account) !== undefined;
   const obstacles = await placementObstacles(deps, { all: deps.log.accounts(), isHome }, copies);
   reasons.push(...obstacles);
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
-  if (needsHome) reasons.push('no other node serves that could be the new home of the accounts');
+  if (needsHome) reasons.push("no other node is available as the new home of this node's accounts");
   const isTooMuch = accounts.home + accounts.held + total.blobs > INVENTORY_ITEMS_MAX;
   if (isTooMuch) {
     reasons.push(
-      `more than ${INVENTORY_ITEMS_MAX} objects and accounts are here: the coordinator compares no more at once`,
+      `this node has more than ${INVENTORY_ITEMS_MAX} objects and accounts, the most that the coordinator can verify in one drain`,
     );
   }
   if (deadlineMs !== undefined && (time.ms ?? time.waitMs) > deadlineMs) {
-    reasons.push(`copying may outlast the deadline of ${inTime(deadlineMs)} (drain.deadlineMinutes)`);
+    reasons.push(`copying may exceed the deadline of ${inTime(deadlineMs)} (drain.deadlineMinutes)`);
   }
   return {
     possible: domains >= copies && obstacles.length === 0 && !needsHome && !isTooMuch && terms !== undefined,
@@ -150,13 +157,13 @@ export function planText(plan: DrainPlan): string[] {
   const amount = ({ blobs, bytes }: Amount) => `${counted(blobs, 'object')}, ${inBytes(bytes)}`;
   const { accounts, total, unique, lacking, unknown, jobs, copies, domains, bytesPerSecond, estimateMs } = plan;
   const lines = [
-    `Accounts at home here: ${accounts.home} (and the ${accounts.held === 1 ? 'log' : 'logs'} of ${counted(accounts.held, 'other')})`,
+    `Accounts hosted on this node: ${accounts.home} (plus the ${accounts.held === 1 ? 'log' : 'logs'} of ${counted(accounts.held, 'other')})`,
     `Data: ${amount(total)}`,
     `  only on this node: ${amount(unique)}`,
     `  to copy: ${amount(lacking)}`,
-    ...(unknown.blobs > 0 ? [`  held for other nodes, asked about in the drain: ${amount(unknown)}`] : []),
+    ...(unknown.blobs > 0 ? [`  held for other nodes (copies are checked during the drain): ${amount(unknown)}`] : []),
     `Jobs: ${jobs.running} running, ${jobs.queued} waiting`,
-    `Copies wanted: ${copies}; other institutions and repositories that serve: ${domains}`,
+    `Copies required: ${copies}; other institutions and repositories available: ${domains}`,
   ];
   lines.push(...stayingText(plan.staying));
   if (plan.unserved !== undefined) lines.push(...unservedText(plan.unserved));
@@ -165,19 +172,21 @@ export function planText(plan: DrainPlan): string[] {
   else if (estimateMs !== null && bytesPerSecond !== null) {
     const basis =
       plan.estimate?.basis === 'cap'
-        ? 'if the line is as fast as the cap'
-        : `at the ${inBytes(bytesPerSecond)}/s measured until now`;
+        ? 'if the connection reaches the bandwidth limit'
+        : `at the measured rate of ${inBytes(bytesPerSecond)}/s`;
     lines.push(`Copying takes about ${inTime(estimateMs)}, ${basis}.`);
-  } else lines.push('How long copying takes is not known: no rate was measured since the start.');
+  } else lines.push('The copying time is unknown, because no transfer rate has been measured since startup.');
   if (plan.estimate) lines.push(...limitsText(plan.estimate));
   if (unknown.blobs > 0)
-    lines.push('Longer, if others lack what is held here for them: only the drain finds that out.');
+    lines.push(
+      'The drain takes longer if the data held for other nodes also needs copies. A dry run does not check this.',
+    );
   for (const reason of plan.reasons) lines.push(`Note: ${reason}.`);
-  lines.push(plan.possible ? 'A drain can begin now.' : 'A drain could not be completed now.');
+  lines.push(plan.possible ? 'A drain can begin now.' : 'A drain cannot complete at the moment.');
   return lines;
 }
 
-function nothing(): Amount {
+function emptyTotals(): Amount {
   return { blobs: 0, bytes: 0 };
 }
 

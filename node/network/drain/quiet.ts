@@ -1,14 +1,17 @@
 /**
- * After the receipt: open pages learn of their new home with their next poll, so the node stays until none polls. Pages
- * poll every few seconds: one that has not for a quarter of a minute is closed.
+ * Keeps a drained node running until no browser page polls it, because open pages learn their new home at their next
+ * poll. Pages poll every few seconds, so one that is silent for 15 s is assumed to be closed.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 
 export const QUIET_MS = 15_000;
 export const QUIET_AT_MOST_MS = 60_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
-/** `lastPolledAt`: monotonic ms of the last request of a session; undefined: none came. */
+/**
+ * Waits until no session has sent a request for `quietMs`, but at most `atMostMs`. `lastPolledAt` uses the monotonic
+ * clock.
+ */
 export async function untilQuiet(
   deps: { clock: Clock; lastPolledAt: () => number | undefined },
   signal: AbortSignal,
@@ -19,6 +22,6 @@ export async function untilQuiet(
     const now = deps.clock.monotonic();
     const end = Math.min(begun + atMostMs, (deps.lastPolledAt() ?? Number.NEGATIVE_INFINITY) + quietMs);
     if (now >= end) return;
-    await sleep(deps.clock, Math.min(LOOK_MS, end - now), signal);
+    await sleep(deps.clock, Math.min(POLL_MS, end - now), signal);
   }
 }

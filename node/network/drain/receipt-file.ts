@@ -1,6 +1,6 @@
 /**
- * The receipt beside the data it speaks of. It says what was true when it was issued: at the next start it is moved
- * aside, so that nobody deletes a folder that holds something new on the word of an old receipt.
+ * Stores the drain receipt in the data folder. The file is renamed at the next start, so that an operator does not rely
+ * on an outdated receipt and delete a folder that has new data.
  */
 import { renameSync } from 'node:fs';
 import { type DataFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
@@ -11,7 +11,7 @@ export const FORMER_RECEIPT_FILE = 'receipt-no-longer-valid.txt';
 export interface ReceiptKeeper {
   save(receipt: string): void;
   retire(): void;
-  /** Where people find it. */
+  /** The path of the receipt file, as shown to the operator. */
   readonly path: string;
 }
 

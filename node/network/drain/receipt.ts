@@ -1,8 +1,8 @@
 /**
- * Last step: the coordinator compares the inventory with holders that serve now, and signs that everything is safe. The
- * comparison is its own job and may take hours; this step begins it and asks how far it is, over and over: a call that is
- * lost loses nothing. What is not safe is named in the end, and the drain goes back to copying; the next round compares
- * only that. A receipt that is not of this coordinator, for this node and this inventory, counts for nothing.
+ * The last drain step: the coordinator verifies the inventory against the serving holders and signs a receipt. The
+ * verification runs on the coordinator and may take hours; this step starts it and polls, so a lost call does no harm.
+ * If items are unsafe, the drain returns to copying and the next round checks only those. A receipt is accepted only if
+ * it is from this coordinator, for this node and this inventory.
  */
 import { z } from 'zod';
 import { type CompareAnswer, RECEIPT_KIND } from '../../../protocol/calls/handover.js';
@@ -18,8 +18,8 @@ import type { InventoryStep } from './inventory.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 
 const count = z.number().int().nonnegative();
-/** What this node has to know of it; the rest is for people and for `galaxy-coordinator receipt verify`. */
-const readShape = z.object({
+/** The receipt fields that the node uses. The others are for operators and `galaxy-coordinator receipt verify`. */
+const receiptFieldsSchema = z.object({
   number: count,
   node: z.string(),
   boot: count,
@@ -30,9 +30,12 @@ const readShape = z.object({
   copiesLeast: count,
   root: z.string(),
 });
-export type ReadReceipt = z.output<typeof readShape>;
+export type ReadReceipt = z.output<typeof receiptFieldsSchema>;
 
-/** Error: `handover/receipt-invalid`. */
+/**
+ * Verifies a receipt's signature and that it matches `expected`, and returns its fields.
+ * @throws `handover/receipt-invalid`
+ */
 export function readReceipt(
   text: string,
   expected: { coordinator: string; node: string; root: string | undefined; boot: number },
@@ -40,21 +43,21 @@ export function readReceipt(
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
   let read: { payload: ReadReceipt; signer: string };
   try {
-    read = openToken(text.trim(), RECEIPT_KIND, readShape);
+    read = openToken(text.trim(), RECEIPT_KIND, receiptFieldsSchema);
   } catch (cause) {
     throw invalid('it is incomplete, changed, or not a receipt', cause);
   }
   const { payload, signer } = read;
   if (signer !== expected.coordinator) throw invalid('it is not signed by the coordinator of this network');
   if (payload.node !== expected.node) throw invalid('it is for another node');
-  if (payload.boot !== expected.boot) throw invalid('it is for another start of this node');
+  if (payload.boot !== expected.boot) throw invalid('it was issued for a different run of this node');
   if (payload.root !== expected.root) throw invalid('it is for another inventory');
   return payload;
 }
 
 export function receiptText({ number, accounts, blobs, bytes, copiesAsked, copiesLeast, root }: ReadReceipt): string[] {
   return [
-    `Receipt ${number}: ${counted(blobs, 'object')} (${inBytes(bytes)}) and ${counted(accounts, 'account')}, each with at least ${counted(copiesLeast, 'other verified holder')} (${copiesAsked} asked for).`,
+    `Receipt ${number}: ${counted(blobs, 'object')} (${inBytes(bytes)}) and ${counted(accounts, 'account')}, each with at least ${counted(copiesLeast, 'other verified holder')} (${copiesAsked} required).`,
     `Merkle root of the inventory: ${root}`,
   ];
 }
@@ -63,21 +66,21 @@ export interface ReceiptDeps {
   handover: Pick<Handover, 'compare' | 'receipt'>;
   inventory: Pick<InventoryStep, 'root' | 'forget'>;
   data: Pick<DataStep, 'distrust'>;
-  /** Throws when it does not hold. */
+  /** Throws if the receipt is not valid for the inventory with this Merkle root. */
   check: (receipt: string, root: string) => unknown;
   clock: Clock;
 }
 
-/** How often it is asked how far it is: at once, then seldom, because a large one takes long. */
-const ASK = { firstMs: 100, mostMs: 2000 };
+/** Backoff for polling the verification's progress, which takes long for a large inventory. */
+const POLL_BACKOFF = { firstMs: 100, mostMs: 2000 };
 
 export class ReceiptStep implements Drainable {
   readonly name = 'receipt';
-  readonly say = 'waiting while the coordinator compares with other holders and signs the receipt';
+  readonly say = 'waiting for the coordinator to verify the copies on other nodes and sign the receipt';
   readonly bar = 'comparing';
-  /** Asked, and nobody knows what the answer was. */
+  /** Whether a receipt has been requested and may have been issued without the response arriving. */
   private isPending = false;
-  /** Rises when something was copied again. */
+  /** The number of the verification round. Incremented each time the drain returns to copying. */
   private round = 1;
 
   constructor(private readonly deps: ReceiptDeps) {}
@@ -87,7 +90,7 @@ export class ReceiptStep implements Drainable {
     const { root } = inventory;
     if (root === undefined) return { backTo: 'inventory' };
     try {
-      const { state, missing } = await this.compared(root, context);
+      const { state, missing } = await this.waitForVerification(root, context);
       context.unsafe(missing.objects === 0 ? undefined : missing);
       if (state === 'unsafe') {
         this.round += 1;
@@ -99,9 +102,9 @@ export class ReceiptStep implements Drainable {
       check(receipt, root);
       return { receipt };
     } catch (error) {
-      // Only a refusal is an answer; after anything else the receipt may be on its way.
+      // Only an explicit rejection proves that no receipt was issued.
       if (isDomainError(error) && /^handover\/(?!receipt-)/.test(error.code)) this.isPending = false;
-      // A holder that counted went away in between.
+      // A verified holder became unavailable before the receipt was signed, so verify again.
       if (isDomainError(error, 'handover/not-compared')) return { backTo: this.name };
       if (isDomainError(error, 'handover/not-draining')) return { backTo: 'announce' };
       if (isDomainError(error, 'handover/accounts-left')) return { backTo: 'accounts' };
@@ -113,22 +116,22 @@ export class ReceiptStep implements Drainable {
     }
   }
 
-  /** Asks until it is through. */
-  private async compared(root: string, { signal, report, unsafe }: StepContext): Promise<CompareAnswer> {
-    for (let asked = 0; ; asked++) {
-      const answer = await this.deps.handover.compare(root, this.round, signal);
-      const { state, checked, total, missing } = answer;
+  /** Polls the coordinator and reports progress until the verification has finished. */
+  private async waitForVerification(root: string, { signal, report, unsafe }: StepContext): Promise<CompareAnswer> {
+    for (let polls = 0; ; polls++) {
+      const response = await this.deps.handover.compare(root, this.round, signal);
+      const { state, checked, total, missing } = response;
       const lacking = missing.objects > 0 ? `, ${missing.objects} not safe so far` : '';
       report({
         objects: total.objects - checked.objects,
         bytes: total.bytes - checked.bytes,
         bytesDone: checked.bytes,
         bytesTotal: total.bytes,
-        say: `${checked.objects} of ${counted(total.objects, 'object')} compared${lacking}`,
+        say: `${checked.objects} of ${counted(total.objects, 'object')} checked${lacking}`,
       });
       if (missing.objects > 0) unsafe(missing);
-      if (state !== 'comparing') return answer;
-      await sleep(this.deps.clock, pauseAfter(asked, ASK), signal);
+      if (state !== 'comparing') return response;
+      await sleep(this.deps.clock, pauseAfter(polls, POLL_BACKOFF), signal);
     }
   }
 

@@ -1,4 +1,4 @@
-/** What a drain says of itself: to the command that waits for it, to `status` and to the operators' page. */
+/** A drain's status and progress, as shown by the `drain` and `status` commands and on the operator's page. */
 
 import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { Unsafe } from './handover.js';
@@ -9,7 +9,7 @@ export interface DrainStatus {
   step: string | null;
   say: string | null;
   steps: { name: string; done: boolean }[];
-  /** Ms since 1970. */
+  /** When the drain started, in ms since the Unix epoch. */
   startedAt: number | null;
   deadlineAt: number | null;
   overdue: boolean;
@@ -18,18 +18,21 @@ export interface DrainStatus {
   bytesTotal: number | null;
   bytesPerSecond: number | null;
   estimateMs: number | null;
-  /** Why it does not go on at the moment. */
+  /** The reason why the drain is currently blocked, if it is. */
   waiting: string | null;
   unsafe: Unsafe | null;
   receipt: string | null;
   text: string[];
 }
 
-/** One line of the control command; `step` changes with what is waited for, so that each is printed once. */
+/**
+ * One progress update of the `drain` command. `step` includes the reason for any wait, so that each reason is printed
+ * once.
+ */
 export interface DrainProgress extends Record<string, unknown> {
   step: string;
   say: string;
-  /** What the bytes of the bar are. */
+  /** The label of the progress bar. */
   bar?: string;
   objectsLeft?: number;
   bytesLeft?: number;
@@ -38,8 +41,8 @@ export interface DrainProgress extends Record<string, unknown> {
   bytesPerSecond?: number;
 }
 
-/** So much of what is not safe is named one by one for people. */
-const NAMED_MAX = 20;
+/** Maximum number of unsafe items that the readable output lists. */
+const LISTED_MAX = 20;
 
 export function describeLeft(left: Left | undefined, bytesPerSecond: number | undefined): string | undefined {
   if (left === undefined || left.objects === 0) return undefined;
@@ -54,22 +57,22 @@ export function describeLeft(left: Left | undefined, bytesPerSecond: number | un
 export function statusText(status: Omit<DrainStatus, 'text'>, left: Left | undefined): string[] {
   if (status.state === 'serving') return [];
   if (status.state === 'drained') {
-    return ['Drained: the receipt was issued; the node answers redirects only and ends soon.'];
+    return ['Drained: the receipt has been issued. The node only redirects requests and will exit soon.'];
   }
   const lines = [`Draining: ${status.say ?? 'beginning'}.`];
   const more = describeLeft(left, status.bytesPerSecond ?? undefined);
   if (more !== undefined) lines.push(`  ${more}.`);
   if (status.waiting !== null) lines.push(`  Waiting: ${status.waiting}`);
   if (status.unsafe !== null) lines.push(...unsafeText(status.unsafe));
-  if (status.overdue) lines.push('  The deadline has passed; it goes on all the same.');
+  if (status.overdue) lines.push('  The deadline has passed; the drain continues.');
   return lines;
 }
 
 export function unsafeText({ objects, bytes, first }: Unsafe): string[] {
   const lines = [`Not safe elsewhere yet: ${counted(objects, 'object')}, ${inBytes(bytes)}.`];
-  for (const { kind, id, reason } of first.slice(0, NAMED_MAX)) lines.push(`  ${kind} ${id}: ${reason}`);
-  if (objects > Math.min(first.length, NAMED_MAX)) {
-    lines.push(`  … and ${objects - Math.min(first.length, NAMED_MAX)} more`);
+  for (const { kind, id, reason } of first.slice(0, LISTED_MAX)) lines.push(`  ${kind} ${id}: ${reason}`);
+  if (objects > Math.min(first.length, LISTED_MAX)) {
+    lines.push(`  … and ${objects - Math.min(first.length, LISTED_MAX)} more`);
   }
   return lines;
 }

@@ -1,4 +1,4 @@
-/** Explains how placement rules keep a drain from ending. */
+/** Explains how placement rules prevent a drain from completing. */
 import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
 import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { type Holders, servingHolders } from '../replication/holders.js';
@@ -17,7 +17,9 @@ export function whyTooFewHolders(rule: BlobRule | undefined, holders: Holders, c
   return `placement rules allow ${allowed} of ${copies} copies, because ${rule.whyNot(refused.peer)}`;
 }
 
-/** For `drain --dry-run`: each obstacle, with the number of accounts that it concerns. */
+/**
+ * Lists the placement rules that would block a drain, each with the number of affected accounts. For `drain --dry-run`.
+ */
 export async function placementObstacles(
   { blobRules, holders }: { blobRules?: BlobRules | undefined; holders: Holders },
   accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },

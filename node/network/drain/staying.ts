@@ -1,4 +1,4 @@
-/** What a drain cannot hand over: files that datasets are links to. They were not to be copied, and stay on this machine. */
+/** Lists the linked files, which a drain cannot hand over. They must not be copied, so they stay on this machine. */
 import { linkedAt, mainFile } from '../../../protocol/account/entries.js';
 import { contentOf } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -8,14 +8,17 @@ export interface Staying {
   files: number;
   bytes: number;
   datasets: number;
-  /** Who loses something, and which files; a long list is cut. */
+  /** The users who lose access to linked files, with those files. Long lists are truncated. */
   owners: { name: string; files: { name: string; uri: string }[] }[];
 }
 
 const OWNERS_MAX = 50;
 const FILES_MAX = 20;
 
-/** Also of accounts that left earlier: theirs are readable as long as this node may become their home again. */
+/**
+ * Lists the linked files on this node. Includes accounts that moved away earlier, which could still return to read
+ * them.
+ */
 export async function filesThatStay(
   log: Pick<AccountLog, 'listedFor' | 'view'>,
   node: string,
@@ -26,7 +29,7 @@ export async function filesThatStay(
     for await (const { account } of log.listedFor(linkedAt(node), kind)) accounts.add(account);
   }
   const seen = new Set<string>();
-  const staying: Staying = { files: 0, bytes: 0, datasets: 0, owners: [] };
+  const summary: Staying = { files: 0, bytes: 0, datasets: 0, owners: [] };
   for (const account of accounts) {
     signal?.throwIfAborted();
     const view = await log.view(account);
@@ -34,24 +37,24 @@ export async function filesThatStay(
     for (const dataset of view.list('dataset')) {
       const file = dataset.purged ? undefined : mainFile(contentOf(view, dataset));
       if (file?.linked?.node !== node) continue;
-      staying.datasets += 1;
+      summary.datasets += 1;
       if (files.length < FILES_MAX) files.push({ name: dataset.name, uri: file.linked.uri });
       if (seen.has(file.id)) continue;
       seen.add(file.id);
-      staying.files += 1;
-      staying.bytes += file.size;
+      summary.files += 1;
+      summary.bytes += file.size;
     }
-    if (files.length === 0 || staying.owners.length >= OWNERS_MAX) continue;
-    staying.owners.push({ name: view.get('account', account)?.username ?? account, files });
+    if (files.length === 0 || summary.owners.length >= OWNERS_MAX) continue;
+    summary.owners.push({ name: view.get('account', account)?.username ?? account, files });
   }
-  return staying;
+  return summary;
 }
 
 export function stayingText({ files, bytes, datasets, owners }: Staying): string[] {
   if (files === 0) return [];
   const lines = [
-    `Not handed over: ${counted(files, 'linked file')}, ${inBytes(bytes)}, which ${files === 1 ? 'was' : 'were'} not to be copied.`,
-    `  ${counted(datasets, 'dataset')} will say "stays at" this node: nobody can read ${datasets === 1 ? 'it' : 'them'}, or run tools on ${datasets === 1 ? 'it' : 'them'}, elsewhere.`,
+    `Not handed over: ${counted(files, 'linked file')}, ${inBytes(bytes)}. Linked files are never copied.`,
+    `  ${counted(datasets, 'dataset')} will be unavailable on other nodes: users cannot read ${datasets === 1 ? 'it' : 'them'} or run tools on ${datasets === 1 ? 'it' : 'them'} there.`,
   ];
   for (const owner of owners) {
     for (const { name, uri } of owner.files) lines.push(`  ${owner.name}: ${JSON.stringify(name)}, ${uri}`);

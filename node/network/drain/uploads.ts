@@ -1,10 +1,10 @@
 /**
- * In this step, files on their way in arrive, and what a job has taken becomes datasets here, because its bytes are nowhere
- * else. Jobs that wait go with their accounts. Whoever begins an upload meanwhile is not refused for others who are slow:
- * it goes with her account like the rest, and the door closes when the accounts have gone (`jobs`). What is not finished at the deadline is not waited
- * for: an accepted upload goes on beside the next steps and is waited for in `jobs`; a transfer is broken off. What had come
- * of it, and what has come whole and is not used yet, goes to the new home with its account (`accounts`): there its sender
- * asks for the same upload and goes on.
+ * The drain step that waits until uploads in progress have arrived and become datasets, because their content exists
+ * only on this node. Queued jobs move with their accounts. New uploads are accepted until the accounts have moved (step
+ * `jobs`).
+ * At this step's deadline, upload jobs continue in the background and are awaited in `jobs`, and unfinished transfers
+ * are aborted. Partial and unused uploads move with their account (step `accounts`), and the client resumes them on the
+ * new home.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { AccountUploads } from '../homes/hand-over.js';
@@ -13,25 +13,28 @@ import { type Drainable, endOfStep, type StepContext, type StepResult } from './
 export interface LeavingUploads extends AccountUploads {
   close(reason: string): void;
   reopen(): void;
-  /** The requests that are sending bytes at this moment, and how many of them still are. */
+  /** Snapshots the upload requests in progress. `left` counts how many of those are still sending. */
   underWay(): { readonly left: number };
 }
 
 export interface LeavingJobs {
-  /** Nothing is started any more; with `keepUploads` only what turns uploaded files of this node into datasets. */
+  /** Stops starting jobs. With `keepUploads`, jobs that turn this node's uploaded files into datasets still start. */
   stopTaking(options: { keepUploads: boolean }): void;
   resumeTaking(): void;
   running(): { job: string; isUpload: boolean }[];
-  /** Accepted uploads without an outcome; their bytes are here and nowhere else. */
+  /** Number of accepted upload jobs without an outcome, whose content exists only on this node. */
   readonly uploadsLeft: number;
-  /** Outcomes that no home has acknowledged. */
+  /** Number of job outcomes that their account's home node has not acknowledged. */
   readonly undelivered: number;
-  /** Gives a run up without an outcome: the account's home starts the job again. */
+  /** Stops a running job without recording an outcome, so that the account's home node restarts it. */
   abandon(job: string): Promise<void>;
 }
 
 export interface LeavingReferences {
-  /** Work that leaves before its reference data is hashed could never run at another node. */
+  /**
+   * Number of reference data digests still being computed. Jobs that move without theirs could never run on another
+   * node.
+   */
   readonly digestsLeft: number;
 }
 
@@ -63,7 +66,10 @@ export class UploadsStep implements Drainable {
     for (;;) {
       const digests = references?.digestsLeft ?? 0;
       const left = sending.left + jobs.uploadsLeft + digests;
-      report({ objects: left, ...(digests > 0 && { say: 'hashing the reference data of accepted work' }) });
+      report({
+        objects: left,
+        ...(digests > 0 && { say: 'hashing the reference data that submitted jobs and workflows use' }),
+      });
       if (left === 0 || clock.monotonic() >= this.endMs) return undefined;
       await sleep(clock, LOOK_MS, signal);
     }

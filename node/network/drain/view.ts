@@ -1,4 +1,4 @@
-/** What a drain shows while it goes on: its step, what is left and how fast that shrinks, why it waits. Told to listeners. */
+/** Tracks a drain's progress (current step, remaining work, rate and reason for waiting) and notifies listeners. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Pace } from '../../../protocol/runtime/pace.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -7,7 +7,7 @@ import type { JournalRecord } from './journal.js';
 import type { Drainable, Left } from './part.js';
 import { type DrainProgress, type DrainStatus, describeLeft, statusText } from './report.js';
 
-const TELL_EACH_MS = 500;
+const NOTIFY_INTERVAL_MS = 500;
 const LISTENERS_MAX = 1000;
 
 export class DrainView {
@@ -18,12 +18,12 @@ export class DrainView {
   private problem: string | undefined;
   private unsafe: Unsafe | undefined;
   private overdue = false;
-  private toldAt = Number.NEGATIVE_INFINITY;
+  private notifiedAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: { clock: Clock }) {}
 
   onChange(listener: () => void): () => void {
-    if (this.listeners.size >= LISTENERS_MAX) throw new Error('too many follow the drain');
+    if (this.listeners.size >= LISTENERS_MAX) throw new Error('too many drain progress listeners');
     return this.listeners.add(listener);
   }
 
@@ -34,8 +34,8 @@ export class DrainView {
     this.problem = undefined;
     this.pace.clear();
     this.tell();
-    // What is left at first is told in any case.
-    this.toldAt = Number.NEGATIVE_INFINITY;
+    // Reset the throttle, so that the step's first progress report is always published.
+    this.notifiedAt = Number.NEGATIVE_INFINITY;
   }
 
   report(left: Left): void {
@@ -43,16 +43,17 @@ export class DrainView {
     this.problem = undefined;
     const at = this.deps.clock.monotonic();
     if (left.bytesDone !== undefined) this.pace.record(at, left.bytesDone);
-    if (at - this.toldAt >= TELL_EACH_MS) this.tell();
+    if (at - this.notifiedAt >= NOTIFY_INTERVAL_MS) this.tell();
   }
 
+  /** Records the reason why the drain is blocked. */
   waitsFor(problem: string): void {
     if (this.problem === problem) return;
     this.problem = problem;
     this.tell();
   }
 
-  /** What the coordinator did not find enough of. */
+  /** Records the items for which the coordinator found too few copies. */
   found(unsafe: Unsafe | undefined): void {
     this.unsafe = unsafe;
     this.tell();
@@ -72,7 +73,7 @@ export class DrainView {
     this.pace.clear();
   }
 
-  /** By the coordinator's word; undefined while it has not been asked, or found everything. */
+  /** The data that the coordinator found unsafe. Undefined before the verification, or if everything is safe. */
   get notSafe(): Unsafe | undefined {
     return this.unsafe;
   }
@@ -81,7 +82,7 @@ export class DrainView {
     return this.problem;
   }
 
-  /** "copying data to other nodes: 3 objects to copy, 2.0 MB" */
+  /** Describes the current step, for example "copying data to other nodes: 3 objects to copy, 2.0 MB". */
   doing(): string {
     const more = describeLeft(this.left, this.pace.perSecond());
     return `${this.step?.say ?? 'beginning'}${more === undefined ? '' : `: ${more}`}`;
@@ -134,8 +135,9 @@ export class DrainView {
     return { ...status, text: statusText(status, left) };
   }
 
+  /** Notifies the listeners of a change. */
   tell(): void {
-    this.toldAt = this.deps.clock.monotonic();
+    this.notifiedAt = this.deps.clock.monotonic();
     this.listeners.tell();
   }
 }

@@ -1,6 +1,6 @@
 /**
- * From the first step to the receipt: each step is begun, run and journalled in order; one that finds an earlier one
- * broken sends the walk back to it; one that cannot go on is tried again, with growing pauses, for as long as it takes.
+ * Runs and journals the drain steps in order until a receipt is issued. A step can send the drain back to an earlier
+ * one. A failing step is retried with backoff indefinitely.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -17,9 +17,9 @@ export interface WalkDeps {
   journal: DrainJournal;
   view: DrainView;
   wakeup: Wakeup;
-  /** Keeps the receipt; the walk is over when it resolves. */
+  /** Saves the receipt. The drain is complete when this resolves. */
   complete: (receipt: string) => Promise<void>;
-  /** Undoes everything; rejects when that is not possible now, and the drain waits like for anything else. */
+  /** Undoes a rejected drain. If this throws, the drain waits and retries as for any other error. */
   refuse: () => Promise<void>;
   clock: Clock;
   random: Random;
@@ -28,7 +28,7 @@ export interface WalkDeps {
 
 export type WalkEnd = { receipt: string } | { refused: unknown };
 
-/** Rejects only when the signal aborts. */
+/** Runs the drain steps until the drain completes or is rejected. Throws only if `signal` aborts. */
 export async function walk(deps: WalkDeps, signal: AbortSignal): Promise<WalkEnd> {
   const { steps, view, wakeup, random, logger } = deps;
   let index = 0;
@@ -36,13 +36,13 @@ export async function walk(deps: WalkDeps, signal: AbortSignal): Promise<WalkEnd
   for (;;) {
     signal.throwIfAborted();
     const step = steps[index];
-    if (step === undefined) throw new Error('the last step of a drain gave no receipt');
+    if (step === undefined) throw new Error('the last drain step did not return a receipt');
     let problem: unknown;
     try {
-      const result = await take(deps, step, signal);
+      const result = await runStep(deps, step, signal);
       if (result === undefined) {
         index += 1;
-        // A round of copying and comparing is no new beginning.
+        // Do not reset the backoff while the drain alternates between copying and verifying.
         if (view.notSafe === undefined) setbacks = 0;
         continue;
       }
@@ -54,7 +54,7 @@ export async function walk(deps: WalkDeps, signal: AbortSignal): Promise<WalkEnd
     } catch (error) {
       signal.throwIfAborted();
       problem = error;
-      if (recordOf(deps.journal).done.length === 0 && step.refuses?.(error)) {
+      if (getRecord(deps.journal).done.length === 0 && step.refuses?.(error)) {
         try {
           await deps.refuse();
           return { refused: error };
@@ -67,50 +67,56 @@ export async function walk(deps: WalkDeps, signal: AbortSignal): Promise<WalkEnd
     if (problem !== undefined) {
       const reason = describeError(problem);
       view.waitsFor(reason);
-      logger.warn({ step: step.name, reason, setbacks }, 'a drain waits');
+      logger.warn({ step: step.name, reason, setbacks }, 'drain step failed; will retry');
     }
     await wakeup.wait(signal, backoffMs(setbacks, random.float()));
   }
 }
 
-/** After a restart: what was closed is closed before anybody comes in. */
+/** Reapplies the restrictions of the completed drain steps after a restart, before the node accepts connections. */
 export async function shutDoors(deps: Omit<WalkDeps, 'complete' | 'refuse' | 'random' | 'wakeup'>) {
   for (const step of deps.steps) {
-    if (!recordOf(deps.journal).done.includes(step.name)) continue;
-    await step.begin?.(contextOf(deps, step, new AbortController().signal)).catch((error: unknown) => {
-      // It is run again in its turn, and tried until it can.
-      deps.logger.warn({ step: step.name, reason: describeError(error) }, 'a step of the drain did not resume');
+    if (!getRecord(deps.journal).done.includes(step.name)) continue;
+    await step.begin?.(createContext(deps, step, new AbortController().signal)).catch((error: unknown) => {
+      // The step runs again later, and is then retried until it succeeds.
+      deps.logger.warn(
+        { step: step.name, reason: describeError(error) },
+        'failed to restore a drain step after the restart',
+      );
     });
   }
 }
 
-async function take(deps: WalkDeps, step: Drainable, signal: AbortSignal): Promise<StepResult> {
+async function runStep(deps: WalkDeps, step: Drainable, signal: AbortSignal): Promise<StepResult> {
   const { journal, view, clock, logger } = deps;
   const { name } = step;
   view.enter(step);
-  if (recordOf(journal).begun[name] === undefined) {
+  if (getRecord(journal).begun[name] === undefined) {
     const now = clock.now();
-    await journal.update((record) => ({ ...known(record), begun: { ...known(record).begun, [name]: now } }));
+    await journal.update((record) => ({
+      ...requireRecord(record),
+      begun: { ...requireRecord(record).begun, [name]: now },
+    }));
   }
-  const context = contextOf(deps, step, signal);
+  const context = createContext(deps, step, signal);
   await step.begin?.(context);
   const result = await step.run(context);
-  // What was halted meanwhile is not written down: a later word may have undone it.
+  // Do not journal a step that was halted, because a later request may have undone it.
   signal.throwIfAborted();
   if (result !== undefined) return result;
-  if (!recordOf(journal).done.includes(name)) {
-    await journal.update((record) => ({ ...known(record), done: [...known(record).done, name] }));
+  if (!getRecord(journal).done.includes(name)) {
+    await journal.update((record) => ({ ...requireRecord(record), done: [...requireRecord(record).done, name] }));
   }
-  logger.info({ step: name }, 'a step of the drain holds');
+  logger.info({ step: name }, 'drain step completed');
   return undefined;
 }
 
-function contextOf(
+function createContext(
   { journal, view, clock }: Pick<WalkDeps, 'journal' | 'view' | 'clock'>,
   step: Drainable,
   signal: AbortSignal,
 ): StepContext {
-  const { acceptCopies, now, begun } = recordOf(journal);
+  const { acceptCopies, now, begun } = getRecord(journal);
   return {
     signal,
     acceptCopies,
@@ -125,17 +131,17 @@ function contextOf(
   };
 }
 
-function recordOf(journal: DrainJournal): Readonly<JournalRecord> {
-  return known(journal.record);
+function getRecord(journal: DrainJournal): Readonly<JournalRecord> {
+  return requireRecord(journal.record);
 }
 
-function known(record: Readonly<JournalRecord> | undefined): Readonly<JournalRecord> {
-  if (record === undefined) throw new Error('no drain is journalled');
+function requireRecord(record: Readonly<JournalRecord> | undefined): Readonly<JournalRecord> {
+  if (record === undefined) throw new Error('the drain journal has no record');
   return record;
 }
 
 function indexOf(steps: readonly Drainable[], name: string): number {
   const index = steps.findIndex((step) => step.name === name);
-  if (index < 0) throw new Error(`a drain has no step ${name}`);
+  if (index < 0) throw new Error(`unknown drain step ${name}`);
   return index;
 }

@@ -1,4 +1,7 @@
-/** The authority for erasures: the coordinator in a network (peers/erasure-client.ts), and otherwise the node itself. */
+/**
+ * This folder is the node's side of erasing an account. This file defines the authority that orders erasures: the
+ * coordinator for a member (peers/erasure-client.ts), and otherwise the node itself.
+ */
 import type { HolderStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedFiles } from '../../../protocol/erasure/erased-files.js';
 import type { ErasureHolder } from '../../../protocol/erasure/eraser.js';
@@ -6,9 +9,12 @@ import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 
 export interface ErasureAuthority extends Pick<ErasureHolder, 'unsharedFiles'> {
-  /** Throws if this node may not erase the account. Counts the libraries and log entries that the repository has of it. */
+  /**
+   * Throws if this node may not erase the account. Otherwise counts the account's libraries and log entries in the
+   * repository.
+   */
   check(account: string): Promise<{ libraries: number; entries: number }>;
-  /** Resolves when the tombstone is on this node's disk. */
+  /** Orders the account's erasure, and resolves when the tombstone is on this node's disk. */
   order(account: string): Promise<void>;
   holders(account: string): Promise<HolderStatus[]>;
 }

@@ -1,7 +1,7 @@
 import { SHOWN_KINDS } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 
-/** Takes an erased account off the items that users at home here had shared with it. */
+/** Removes an erased account from the sharing lists of the items that this node's users own. */
 export async function removeFromShares(
   { log, leases }: { log: Pick<AccountLog, 'listedFor' | 'append'>; leases: LeaseSource },
   erased: string,

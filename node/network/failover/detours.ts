@@ -1,9 +1,10 @@
 /**
- * How users are served while the coordinator is away. Whichever node they ask finds out who serves their account (search.ts,
- * way.ts): its home, or a stand-in when the members say that the home is gone (stand-in.ts). Guests go back by themselves
- * when their home returns, or when the coordinator does and names one.
- *
- * The doors ask this whether an account is served here. For all but guests the answer is that of `Homes`.
+ * This folder proxies requests to other nodes and keeps users served while the coordinator is down. This file
+ * implements fallback routing: the node that receives a request finds the node that serves the account (search.ts,
+ * choose-route.ts). That is its home, or a temporary home if the members report the home as dead (temporary-home.ts). Failed-over
+ * accounts are handed back automatically when their home returns or the coordinator assigns a new one.
+ * The adapters also ask this class whether an account is served on this node. Except for failed-over accounts, `Homes`
+ * decides that.
  */
 
 import type { Whereabouts, Whom } from '../../../protocol/calls/detour.js';
@@ -28,74 +29,81 @@ import { type SearchDeps, search } from './search.js';
 import { StandIn, type StandInDeps } from './stand-in.js';
 import { chooseWay, type Destination, type Heard, servingHome, type Way, type WayFacts } from './way.js';
 
-/** What the API's door needs to pass requests on. */
+/** The services that the HTTP server needs to proxy requests to other nodes. */
 export interface DetourLine {
   guide: DetourGuide;
-  /** Without it, requests are proxied only while the coordinator is away. */
+  /** Chooses proxy routes in normal operation. If absent, requests are proxied only while the coordinator is down. */
   routes?: ProxyRoutes;
   tunnel: ProxyDeps;
   nameOf(peer: string): string;
-  /** Public URLs of other nodes, where an open page can go on when its own address and the network's are both gone. */
+  /**
+   * Returns public URLs of other nodes, which an open page can use if both this node and the network's address are
+   * down.
+   */
   entrances(): string[];
-  /** The name of the home for which this node stands in, when the account is a guest here. */
+  /** Returns the name of the account's real home node, if this node is serving as its temporary home. */
   standsInFor(account: string): string | undefined;
 }
 
 export interface DetourGuide {
-  /** Whether the coordinator is away, so that this node has to find the way itself. */
+  /** Whether the coordinator is unreachable, so that this node must use fallback routing. */
   readonly isNeeded: boolean;
   /**
-   * The other node that serves the account; undefined when the request is this node's to answer. `client` is the address
-   * that asks. Errors: `detour/no-way`, `detour/busy`.
+   * Returns the other node that serves the account, or undefined if this node should handle the request. `client` is
+   * the caller's IP address.
+   * @throws `detour/no-way`, `detour/busy`
    */
-  wayTo(whom: Whom, client: string): Promise<string | undefined>;
-  /** The node that was named did not take a request. */
-  forget(whom: Whom): void;
+  wayTo(target: Whom, client: string): Promise<string | undefined>;
+  /** Invalidates the cached route for an account, after the chosen node failed to accept a request. */
+  forget(target: Whom): void;
 }
 
 export interface DetoursDeps extends SearchDeps, StandInDeps {
   homes: HomeGate & Pick<Homes, 'leave'>;
   leases: Pick<HeldLeases, 'current' | 'movedTo' | 'onChange'>;
-  /** Among the logs that are here. */
+  /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
   registration: { readonly registered: boolean; readonly refusal: unknown };
-  /** Asks the coordinator, which gives the account another home if it needs one. */
+  /** Asks the coordinator for the account's home node. The coordinator assigns a new one if necessary. */
   locate(account: string): Promise<{ home: string; serves: boolean }>;
   livenessOf: WayFacts['livenessOf'];
   allReadGuests(): boolean;
-  /** Why placement rules do not let this node serve the account. */
+  /** Returns the reason why placement rules forbid this node to serve the account, if they do. */
   whyNotHosted?(account: string): Promise<string | undefined>;
 }
 
-type FoundWay = Way & { destination?: Destination };
+type ResolvedRoute = Way & { destination?: Destination };
 
-interface Finding {
-  found: Promise<FoundWay>;
-  /** On the monotonic clock. */
+interface CachedRoute {
+  found: Promise<ResolvedRoute>;
+  /** When the cached route expires, on the monotonic clock. */
   until: number;
 }
 
-const WAY_KEPT_MS = 60_000;
-/** A request waits no longer for its way, even in the middle of a search; that goes on for the next request. */
-const WAY_WAIT_MS = ARRIVAL_WAIT_MS + 5000;
-const WAYS_MAX = 10_000;
-const LOOK_MS = 1000;
-/** While a home stays dead, its guests are asked about at every so many looks: the account may have a newer one. */
-const LOOKS_PER_SEARCH = 60;
-const SEARCHES_AT_ONCE = 16;
+const ROUTE_CACHE_MS = 60_000;
+/** Maximum time that a request waits for a route. The search continues afterwards, for the next request. */
+const ROUTE_WAIT_MS = ARRIVAL_WAIT_MS + 5000;
+const CACHED_ROUTES_MAX = 10_000;
+const POLL_MS = 1000;
+/** Number of polls between searches for a failed-over account whose home is still dead, in case it has a newer home. */
+const POLLS_PER_SEARCH = 60;
+const CONCURRENT_SEARCHES_MAX = 16;
 const SEARCHES_WAITING_MAX = 1000;
-/** A class that sits behind one address gets through; a flood of made-up names does not reach the members. */
+/**
+ * Rate limit of searches per IP address. Allows a classroom behind one address, but shields the members from a flood of
+ * invented names.
+ */
 const SEARCHES_PER_CLIENT_MINUTE = 600;
-/** Pages that were opened on a detour have this long to find back after the coordinator's return. */
-const AFTERMATH_MS = 10 * 60_000;
+/** How long fallback routing stays valid after the coordinator returns, so that open pages can switch back. */
+const FALLBACK_GRACE_MS = 10 * 60_000;
 
 export class Detours implements DetourGuide, HomeGate, Part {
   readonly standIn: StandIn;
   readonly ownLeases: OwnLeases;
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  private readonly findings = new Recent<string, Finding>(WAYS_MAX);
-  private readonly searches = new Limit(SEARCHES_AT_ONCE, {
+  private readonly routeCache = new Recent<string, CachedRoute>(CACHED_ROUTES_MAX);
+  private readonly searches = new Limit(CONCURRENT_SEARCHES_MAX, {
     max: SEARCHES_WAITING_MAX,
     full: () => detourErrors('busy'),
   });
@@ -110,27 +118,30 @@ export class Detours implements DetourGuide, HomeGate, Part {
   }
 
   async start(): Promise<void> {
-    this.background.run('hand guests back', (signal) => this.watchGuests(signal));
+    this.background.run('hand back failed-over accounts', (signal) => this.runHandBackLoop(signal));
   }
 
   stop(): Promise<void> {
     return this.background.stop();
   }
 
-  /** A try to register has found no coordinator. */
+  /** Records that a registration attempt could not reach the coordinator. */
   missCoordinator(): void {
     this.missedAt = this.deps.clock.monotonic();
   }
 
-  /** A coordinator that refuses this node is not away. */
+  /** Whether the coordinator is unreachable. False if it is reachable but rejects this node. */
   get isNeeded(): boolean {
     const { registered, refusal } = this.deps.registration;
     return !registered && refusal === undefined;
   }
 
-  /** Only then do members speak for users: by passing their requests on, and by sign-ins at a stand-in. */
+  /**
+   * Whether the coordinator is or recently was down. Only then may any member proxy requests, or sign users in as a
+   * temporary home.
+   */
   get isRecent(): boolean {
-    return this.isNeeded || this.deps.clock.monotonic() - this.missedAt < AFTERMATH_MS;
+    return this.isNeeded || this.deps.clock.monotonic() - this.missedAt < FALLBACK_GRACE_MS;
   }
 
   status(account: string): HomeStatus {
@@ -146,54 +157,58 @@ export class Detours implements DetourGuide, HomeGate, Part {
     if (!guests.isOpen(account)) throw homeErrors('moved');
   }
 
-  async wayTo(whom: Whom, client: string): Promise<string | undefined> {
-    const destination = await this.destinationOf(whom, client);
+  async wayTo(target: Whom, client: string): Promise<string | undefined> {
+    const destination = await this.destinationOf(target, client);
     return destination?.isCoordinatorHeard ? undefined : destination?.peer;
   }
 
-  /** Opens a connection to a home in the background, by asking it about an account. */
+  /** Opens a connection to a home node in the background, by querying it about an account. */
   connectTo(home: string, account: string): void {
     this.background.run('connect to a home', async (signal) => {
       await this.deps.ask(home, { account }, signal).catch((error: unknown) => {
-        this.deps.logger.debug({ peer: home, err: error }, 'a home cannot be reached directly');
+        this.deps.logger.debug({ peer: home, err: error }, 'failed to connect directly to a home node');
       });
     });
   }
 
-  destinationOf(whom: Whom, client: string): Promise<Destination | undefined> {
-    const late = () => detourErrors('no-way', { reason: 'it is still being looked for, or brought to another node' });
-    return within(this.deps.clock, WAY_WAIT_MS, undefined, (limit) => orAborted(this.seek(whom, client), limit, late));
+  destinationOf(target: Whom, client: string): Promise<Destination | undefined> {
+    const late = () =>
+      detourErrors('no-way', { reason: 'the account is still being located or moved to another node' });
+    return within(this.deps.clock, ROUTE_WAIT_MS, undefined, (limit) =>
+      orAborted(this.seek(target, client), limit, late),
+    );
   }
 
-  private async seek(whom: Whom, client: string): Promise<Destination | undefined> {
+  private async seek(target: Whom, client: string): Promise<Destination | undefined> {
     const { clock } = this.deps;
     const end = clock.monotonic() + ARRIVAL_WAIT_MS;
     for (;;) {
-      if (!this.isNeeded || (await this.isServedHere(whom))) return undefined;
-      const way = await this.find(whom, client);
-      if (way.to === 'network' || 'peer' in way) return way.destination;
-      const rule = way.to === 'nobody' && 'account' in whom && (await this.deps.whyNotHosted?.(whom.account));
-      if (rule) throw detourErrors('no-way', { reason: `no allowed node answers, and ${rule}` });
-      if (way.to === 'nobody' || clock.monotonic() >= end) throw detourErrors('no-way', { reason: way.reason });
-      await sleep(clock, LOOK_MS, this.background.signal);
+      if (!this.isNeeded || (await this.isServedHere(target))) return undefined;
+      const route = await this.find(target, client);
+      if (route.to === 'network' || 'peer' in route) return route.destination;
+      const rule = route.to === 'nobody' && 'account' in target && (await this.deps.whyNotHosted?.(target.account));
+      if (rule)
+        throw detourErrors('no-way', { reason: `no node that may host the account is responding, and ${rule}` });
+      if (route.to === 'nobody' || clock.monotonic() >= end) throw detourErrors('no-way', { reason: route.reason });
+      await sleep(clock, POLL_MS, this.background.signal);
     }
   }
 
-  forget(whom: Whom): void {
-    const finding = this.findings.get(JSON.stringify(whom));
-    if (finding !== undefined) finding.until = 0;
+  forget(target: Whom): void {
+    const cached = this.routeCache.get(JSON.stringify(target));
+    if (cached !== undefined) cached.until = 0;
   }
 
-  /** The home that serves the account, by what the members say. */
+  /** Queries the members for the home node that currently serves the account. */
   async homeOf(account: string): Promise<string | undefined> {
     return servingHome((await this.search({ account })).words);
   }
 
-  /** This node's response to a member that searches. */
-  async whereabouts(whom: Whom): Promise<Whereabouts> {
+  /** Returns what this node knows about an account's location, in response to a member's search. */
+  async whereabouts(target: Whom): Promise<Whereabouts> {
     const { leases, guests, log, coordinator, registration } = this.deps;
     const hearsCoordinator = registration.registered;
-    const account = await this.accountOf(whom);
+    const account = await this.accountOf(target);
     if (account === undefined) return { hearsCoordinator };
     const held = leases.current(account);
     if (held !== undefined) return { hearsCoordinator, known: { role: 'home', lease: held.token } };
@@ -205,57 +220,60 @@ export class Detours implements DetourGuide, HomeGate, Part {
     return { hearsCoordinator, known: { role, lease, movedTo: leases.movedTo(account) } };
   }
 
-  private async accountOf(whom: Whom): Promise<string | undefined> {
-    return 'account' in whom ? whom.account : this.deps.accountNamed(whom.login);
+  private async accountOf(target: Whom): Promise<string | undefined> {
+    return 'account' in target ? target.account : this.deps.accountNamed(target.login);
   }
 
-  private async isServedHere(whom: Whom): Promise<boolean> {
+  private async isServedHere(target: Whom): Promise<boolean> {
     const { guests, clock } = this.deps;
-    const account = await this.accountOf(whom);
+    const account = await this.accountOf(target);
     if (account === undefined) return false;
     await this.ownLeases.check(account);
     if (guests.owed.has(account)) await waitAtMost(clock, ARRIVAL_WAIT_MS, this.standIn.settled(account));
     return this.status(account).at !== 'elsewhere';
   }
 
-  /** Requests for one account share a search, and its result for a while. */
-  private async find(whom: Whom, client: string): Promise<FoundWay> {
+  /** Finds the route for an account. Concurrent requests share one search, and the result is cached. */
+  private async find(target: Whom, client: string): Promise<ResolvedRoute> {
     const { clock, self } = this.deps;
-    const key = JSON.stringify(whom);
-    const known = this.findings.get(key);
+    const key = JSON.stringify(target);
+    const known = this.routeCache.get(key);
     if (known !== undefined && clock.monotonic() < known.until) {
-      const way = await known.found;
-      if (!('peer' in way) || !this.isGone(way.peer)) return way;
+      const route = await known.found;
+      if (!('peer' in route) || !this.isGone(route.peer)) return route;
     }
     if (!this.quota.take(client, clock.monotonic())) throw detourErrors('busy');
-    const finding = { found: this.search(whom).then((heard) => this.follow(heard)), until: Number.POSITIVE_INFINITY };
-    this.findings.set(key, finding);
-    let keptMs = LOOK_MS;
+    const cached = {
+      found: this.search(target).then((result) => this.follow(result)),
+      until: Number.POSITIVE_INFINITY,
+    };
+    this.routeCache.set(key, cached);
+    let cacheMs = POLL_MS;
     try {
-      const way = await finding.found;
-      if ('peer' in way) keptMs = way.peer === self ? 0 : WAY_KEPT_MS;
-      return way;
+      const route = await cached.found;
+      if ('peer' in route) cacheMs = route.peer === self ? 0 : ROUTE_CACHE_MS;
+      return route;
     } finally {
-      finding.until = clock.monotonic() + keptMs;
+      cached.until = clock.monotonic() + cacheMs;
     }
   }
 
-  private search(whom: Whom): Promise<Heard> {
-    return this.searches.run(() => search(this.deps, whom, this.background.signal));
+  private search(target: Whom): Promise<Heard> {
+    return this.searches.run(() => search(this.deps, target, this.background.signal));
   }
 
-  /** Chooses the way, and stands in when it leads here. */
-  private async follow(heard: Heard): Promise<FoundWay> {
+  /** Chooses a route from the search result, and becomes the temporary home if this node is chosen. */
+  private async follow(result: Heard): Promise<ResolvedRoute> {
     const { livenessOf, allReadGuests, self } = this.deps;
-    const way = chooseWay(heard, { livenessOf, allReadGuests: allReadGuests() });
-    const account = heard.words[0]?.lease.account;
-    if (way.to === 'stand-in' && way.peer === self && account !== undefined) {
-      await this.standIn.open(account, heard.words, this.background.signal).finally(() => this.wakeup.wake());
+    const route = chooseWay(result, { livenessOf, allReadGuests: allReadGuests() });
+    const account = result.words[0]?.lease.account;
+    if (route.to === 'stand-in' && route.peer === self && account !== undefined) {
+      await this.standIn.open(account, result.words, this.background.signal).finally(() => this.wakeup.wake());
     }
-    const peer = 'peer' in way ? way.peer : servingHome(heard.words);
-    if (peer === undefined || peer === self || account === undefined) return way;
-    const owner = { account, origin: heard.words.find(({ lease }) => lease.origin)?.lease.origin };
-    return { ...way, destination: { peer, owner, isCoordinatorHeard: heard.isCoordinatorHeard } };
+    const peer = 'peer' in route ? route.peer : servingHome(result.words);
+    if (peer === undefined || peer === self || account === undefined) return route;
+    const owner = { account, origin: result.words.find(({ lease }) => lease.origin)?.lease.origin };
+    return { ...route, destination: { peer, owner, isCoordinatorHeard: result.isCoordinatorHeard } };
   }
 
   private isGone(peer: string): boolean {
@@ -263,35 +281,38 @@ export class Detours implements DetourGuide, HomeGate, Part {
     return liveness === 'dead' || liveness === 'left';
   }
 
-  private async watchGuests(signal: AbortSignal): Promise<void> {
+  private async runHandBackLoop(signal: AbortSignal): Promise<void> {
     const { guests, clock, logger } = this.deps;
-    const atOnce = new Limit(SEARCHES_AT_ONCE / 2);
-    for (let looks = 0; !signal.aborted; looks++) {
+    const semaphore = new Limit(CONCURRENT_SEARCHES_MAX / 2);
+    for (let polls = 0; !signal.aborted; polls++) {
       if (guests.owed.size === 0) await this.wakeup.wait(signal);
-      await sleep(clock, LOOK_MS, signal);
-      const isRound = looks % LOOKS_PER_SEARCH === 0;
+      await sleep(clock, POLL_MS, signal);
+      const isRound = polls % POLLS_PER_SEARCH === 0;
       const due = [...guests.owed].filter(([, home]) => isRound || !this.isNeeded || !this.isGone(home));
-      const look = (account: string) =>
-        this.lookAfter(account, signal).catch((error: unknown) =>
-          logger[isRound ? 'info' : 'debug']({ account, reason: describeError(error) }, 'a guest cannot go home yet'),
+      const attempt = (account: string) =>
+        this.tryHandBack(account, signal).catch((error: unknown) =>
+          logger[isRound ? 'info' : 'debug'](
+            { account, reason: describeError(error) },
+            'cannot hand a failed-over account back to its home yet',
+          ),
         );
-      await Promise.all(due.map(([account]) => atOnce.run(() => look(account))));
+      await Promise.all(due.map(([account]) => semaphore.run(() => attempt(account))));
     }
   }
 
-  private async lookAfter(account: string, signal: AbortSignal): Promise<void> {
+  private async tryHandBack(account: string, signal: AbortSignal): Promise<void> {
     const { leases, registration, self } = this.deps;
     signal.throwIfAborted();
     if (leases.current(account) !== undefined) return this.standIn.handBack(account, self, signal);
     if (registration.registered) {
       const { home, serves } = await this.deps.locate(account);
-      // When this node is to be the home, it stands in until its lease is here.
+      // If this node is the new home, it stays the temporary home until the lease arrives.
       if (serves && home !== self) await this.standIn.handBack(account, home, signal);
       return;
     }
-    const heard = await this.search({ account });
-    const home = servingHome(heard.words);
+    const result = await this.search({ account });
+    const home = servingHome(result.words);
     if (home !== undefined) await this.standIn.handBack(account, home, signal);
-    else await this.follow(heard);
+    else await this.follow(result);
   }
 }

@@ -1,20 +1,20 @@
-/** Why a user cannot be served while the coordinator is away. */
+/** The errors that users get when fallback routing fails. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const detourErrors = defineErrors('detour', {
   'no-way': {
     kind: 'unavailable',
-    say: "The network's coordinator is away, and your Galaxy cannot be reached from this node: {reason}.",
-    mend: 'Try again in a minute, or at another node of the network.',
+    say: "The network's coordinator is unavailable, and your account cannot be reached from this node: {reason}.",
+    mend: 'Try again in a minute, or use another node of the network.',
   },
   broken: {
     kind: 'unavailable',
-    say: 'The line to {node} broke while it worked on this request.',
-    mend: 'Look whether the change was made before you repeat it.',
+    say: 'The connection to {node} was lost while it was handling this request.',
+    mend: 'Check whether your change was applied before you repeat it.',
   },
   busy: {
     kind: 'too-many',
-    say: "The network's coordinator is away, and this node is looking for too many accounts.",
+    say: "The network's coordinator is unavailable, and this node is handling too many account lookups.",
     mend: 'Try again in a few seconds.',
   },
 });

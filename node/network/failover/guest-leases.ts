@@ -1,9 +1,9 @@
 /**
- * All leases under which this node may write: those of accounts at home here, and those of its guests. The log, jobs and
- * sign-ins ask this; whatever only a home may do (merges, hand-overs) asks `HeldLeases` and never sees a guest.
- *
- * A guest is noted on disk before its first entry, and stays noted until its home has all of them. The lease itself is in
- * memory: after a restart the node finds out anew whether it is still needed.
+ * All leases under which this node may write: as a home and as a temporary home. The log, jobs and sign-in use this
+ * source. Operations reserved for a real home (merges, handovers) use `HeldLeases`, which excludes failed-over
+ * accounts.
+ * A failed-over account is recorded on disk from before its first entry until its home has all entries. The lease
+ * itself is only in memory, so after a restart the node decides again whether it is needed.
  */
 import type { LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
@@ -14,7 +14,7 @@ import type { HeldLeases } from '../../accounts/held-leases.js';
 const NS = 'lease.guest';
 
 export class GuestLeases implements LeaseSource, Part {
-  /** Account → PeerId of the home for which this node stands in, or stood in. */
+  /** Maps each failed-over account to the PeerId of its real home node. */
   private readonly homes = new Map<string, string>();
   private readonly leases = new Map<string, WriteLease>();
   private readonly listeners = new Listeners<string>();
@@ -31,7 +31,7 @@ export class GuestLeases implements LeaseSource, Part {
   async start(): Promise<void> {
     const { store, held } = this.deps;
     for await (const [account, home] of store.iterate(NS)) this.homes.set(account, Buffer.from(home).toString());
-    // Whatever the coordinator says of an account ends the stay.
+    // Any lease change from the coordinator ends this node's role as the account's temporary home.
     this.release = held.onChange((account) => this.close(account));
   }
 
@@ -48,7 +48,7 @@ export class GuestLeases implements LeaseSource, Part {
     return this.leases.has(account);
   }
 
-  /** Guests whose home may lack something that was written here, with that home. */
+  /** The failed-over accounts whose home may still lack entries written on this node, each with its home's PeerId. */
   get owed(): ReadonlyMap<string, string> {
     return this.homes;
   }
@@ -67,7 +67,7 @@ export class GuestLeases implements LeaseSource, Part {
     this.listeners.tell(account);
   }
 
-  /** The home has everything. */
+  /** Removes the record of a failed-over account once its home has all entries. */
   async forget(account: string): Promise<void> {
     await this.deps.store.commit([{ ns: NS, key: account, delete: true }]);
     this.homes.delete(account);

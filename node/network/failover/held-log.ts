@@ -1,4 +1,4 @@
-/** What the headers of the segments that a node holds say about an account. */
+/** Derives an account's lease and completeness from the headers of the log segments stored on this node. */
 
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
@@ -8,33 +8,36 @@ import { checkLease } from '../../../protocol/trust/lease.js';
 
 export type HeldLog = Pick<AccountLog, 'vector' | 'read'>;
 
-/** The token of the coordinator's newest lease under which anybody wrote. */
+/** Returns the token of the newest coordinator-signed lease found in the account's local segments. */
 export async function newestLease(log: HeldLog, account: string, coordinator: string): Promise<string | undefined> {
   const vector = await log.vector(account);
-  const header = await headerOf(log, vector, Object.keys(vector).sort().at(-1) ?? '');
+  const header = await readHeader(log, vector, Object.keys(vector).sort().at(-1) ?? '');
   if (header === undefined || header.key.epoch === 0) return undefined;
   return checkSegmentLease(header.lease, { coordinator }).token;
 }
 
-/** The node that writes an account which the directory has not taken, such as a visitor's. */
+/** Returns the node that writes an account that is not in the directory, such as an anonymous user's. */
 export async function unclaimedAt(log: HeldLog, account: string): Promise<string | undefined> {
   const vector = await log.vector(account);
-  const header = await headerOf(log, vector, Object.keys(vector).sort().at(-1) ?? '');
+  const header = await readHeader(log, vector, Object.keys(vector).sort().at(-1) ?? '');
   return header?.key.epoch === 0 ? checkLease(header.lease, { coordinator: undefined }).node : undefined;
 }
 
-/** Whether everything is here that any segment here was written on top of. Only the newest changes can be missing then. */
+/**
+ * Whether this node has every entry that the account's local segments are based on. If so, only the newest changes can
+ * be missing.
+ */
 export async function hasNoGap(log: HeldLog, account: string): Promise<boolean> {
   const vector = await log.vector(account);
   for (const segment of Object.keys(vector)) {
-    const base = (await headerOf(log, vector, segment))?.base ?? {};
+    const base = (await readHeader(log, vector, segment))?.base ?? {};
     if (Object.entries(base).some(([below, { seq }]) => (vector[below]?.seq ?? 0) < seq)) return false;
   }
   return true;
 }
 
-/** A run that begins behind the last entry is a header alone. */
-async function headerOf(log: HeldLog, vector: Vector, segment: string): Promise<SegmentRun | undefined> {
+/** Reads only a segment's header, by reading from just after its last entry. */
+async function readHeader(log: HeldLog, vector: Vector, segment: string): Promise<SegmentRun | undefined> {
   const key = parseSegmentKey(segment);
   return key && log.read(key, (vector[segment]?.seq ?? 0) + 1, 1);
 }

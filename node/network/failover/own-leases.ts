@@ -1,7 +1,7 @@
 /**
- * While the coordinator is away nobody confirms the leases of this node, and an account may have got another home while the
- * node was off or cut off. So the members are asked about an account when it is first used and then every few minutes, and it is given up when one of them
- * shows a newer lease that the coordinator has signed.
+ * Checks this node's leases against the members while the coordinator is down. An account may have moved while the node
+ * was off or partitioned, so the members are queried at its first use and then every few minutes. The node releases the
+ * account if a member shows a newer lease signed by the coordinator.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -23,16 +23,19 @@ export interface OwnLeasesDeps {
 
 interface Check {
   ended: Promise<void>;
-  /** On the monotonic clock. */
+  /** When the check's result expires, on the monotonic clock. */
   until: number;
 }
 
 const CHECKS_MAX = 10_000;
 const WAIT_MS = 5000;
-/** Members may not be connected yet, so a search that nobody answered is repeated after this. */
-const AGAIN_MS = 5000;
-/** The coordinator may be away for this node alone, and move the account later. */
-const ANSWER_HOLDS_MS = 5 * 60_000;
+/** Delay before repeating a search that no member answered, since members may not be connected yet. */
+const RETRY_MS = 5000;
+/**
+ * How long a successful lease check stays valid. If only this node is partitioned, the coordinator may still move the
+ * account.
+ */
+const CHECK_VALID_MS = 5 * 60_000;
 
 export class OwnLeases {
   private checks = new Recent<string, Check>(CHECKS_MAX);
@@ -40,13 +43,16 @@ export class OwnLeases {
 
   constructor(private readonly deps: OwnLeasesDeps) {}
 
-  /** The coordinator has said which accounts are at home here. */
+  /** Records that the coordinator has confirmed this node's leases, and clears the cached checks. */
   confirmed(): void {
     this.wasConfirmed = true;
     this.checks = new Recent(CHECKS_MAX);
   }
 
-  /** Never rejects. Leases that were confirmed since the start are nearly always right, so nobody waits for their search. */
+  /**
+   * Checks an account's lease against the members. Waits for the result only if the coordinator has not confirmed the
+   * leases since startup. Never rejects.
+   */
   async check(account: string): Promise<void> {
     const { leases, clock, logger } = this.deps;
     if ((leases.current(account)?.epoch ?? 0) === 0) return;
@@ -56,10 +62,10 @@ export class OwnLeases {
         until: Number.POSITIVE_INFINITY,
         ended: this.compare(account)
           .catch((error: unknown) =>
-            logger.debug({ account, reason: describeError(error) }, 'a lease was not compared'),
+            logger.debug({ account, reason: describeError(error) }, 'failed to check a lease against the members'),
           )
           .then((isAnswered) => {
-            begun.until = clock.monotonic() + (isAnswered ? ANSWER_HOLDS_MS : AGAIN_MS);
+            begun.until = clock.monotonic() + (isAnswered ? CHECK_VALID_MS : RETRY_MS);
           }),
       };
       this.checks.set(account, begun);
@@ -68,21 +74,24 @@ export class OwnLeases {
     if (!this.wasConfirmed) await waitAtMost(clock, WAIT_MS, check.ended);
   }
 
-  /** False when no other member said anything of the account. */
+  /** Releases the account if a member knows a newer lease. Returns false if no other member knows the account. */
   private async compare(account: string): Promise<boolean> {
     const { self, leases, search } = this.deps;
     const others = (await search(account)).words.filter(({ peer }) => peer !== self);
     const last = newest(others.map(({ lease }) => lease));
     const held = leases.current(account);
     if (last && held && last.epoch > held.epoch && last.home !== self)
-      await this.giveUp(account, last.epoch, last.home);
+      await this.releaseAccount(account, last.epoch, last.home);
     return last !== undefined;
   }
 
-  /** Resolves when the lease is gone; the tail goes to the new home behind that. */
-  private giveUp(account: string, epoch: number, home: string): Promise<void> {
+  /**
+   * Releases an account to its newer home. Resolves when the lease is dropped; unreplicated entries are sent
+   * afterwards.
+   */
+  private releaseAccount(account: string, epoch: number, home: string): Promise<void> {
     const { leases, homes, logger } = this.deps;
-    logger.info({ account, epoch, home }, 'the members know of a newer home of an account');
+    logger.info({ account, epoch, home }, 'members report a newer home for an account; releasing it');
     return new Promise((resolve, reject) => {
       const release = leases.onChange((changed) => changed === account && resolve());
       homes.leave(account, epoch, home).then(resolve, reject).finally(release);

@@ -1,7 +1,7 @@
 /**
- * Chooses where this node sends a request for an account that it does not serve. While the coordinator is there, its directory
- * names the home. Whenever that home cannot take the request directly, the request is relayed to the coordinator's gateway,
- * which waits for moves and replaces dead homes. While the coordinator is away, `Detours` asks the members.
+ * Chooses where this node sends a request for an account that it does not serve. Normally the directory names the home.
+ * If that home cannot accept the request directly, it is relayed to the coordinator's gateway, which waits for moves
+ * and replaces dead homes. While the coordinator is down, `Detours` queries the members.
  */
 import type { Whom } from '../../../protocol/calls/detour.js';
 import type { BlobOwner } from '../../../protocol/calls/placement.js';
@@ -20,19 +20,19 @@ import { ARRIVAL_WAIT_MS } from '../homes/homes.js';
 import type { Destination } from './way.js';
 
 export type ProxyRoute =
-  /** This node answers: it serves the account, knows no such account, or may not proxy for it. */
+  /** Handle the request on this node, which serves the account, does not know it, or may not proxy for it. */
   | { to: 'here'; homeUrl?: string | undefined }
-  /** `peer` is the node that serves the account, or the coordinator. */
+  /** Proxy the request to `peer`: the node that serves the account, or the coordinator. */
   | { to: 'peer'; peer: string; homeUrl?: string | undefined }
   | { to: 'forbidden'; error: Error; homeUrl: string | undefined };
 
 export interface RouteQuery {
   whom: Whom;
-  /** The address that asks. */
+  /** The IP address of the caller. */
   client: string;
-  /** False for a request that is proxied only while the coordinator is away. */
+  /** Whether the request is proxied in normal operation too, rather than only while the coordinator is down. */
   isAlwaysProxied: boolean;
-  /** The home did not take the request at an earlier attempt. */
+  /** Whether to relay through the coordinator, because an earlier direct attempt at the home node failed. */
   prefersRelay: boolean;
 }
 
@@ -40,40 +40,43 @@ export interface ProxyRoutesDeps {
   self: string;
   coordinator: string;
   rules: ProxyRules;
-  /** See `Detours`. */
+  /** The fallback router (`Detours`), used while the coordinator is down. */
   guide: HomeGate & {
     readonly isNeeded: boolean;
     readonly isRecent: boolean;
-    destinationOf(whom: Whom, client: string): Promise<Destination | undefined>;
-    forget(whom: Whom): void;
+    destinationOf(target: Whom, client: string): Promise<Destination | undefined>;
+    forget(target: Whom): void;
     connectTo(home: string, account: string): void;
   };
   directory: Pick<Directory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
   registration: { readonly registered: boolean; readonly coordinatorVersion: string | undefined };
-  /** Among the logs that are here. */
+  /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
   statusOf(peer: string): PeerStatus | undefined;
   isConnected(peer: string): boolean;
-  /** Whether this node has its receipt, and is about to exit. */
+  /** Whether this node has finished its drain and is about to exit. */
   isDrained(): boolean;
   /** This node's public URL, if the coordinator has verified it and the node is not leaving. */
   lastingUrl(): string | undefined;
   clock: Clock;
 }
 
-type Homed = BlobOwner & { home: string };
+type LocatedAccount = BlobOwner & { home: string };
 
-const HOME_KEPT_MS = 10_000;
+const HOME_CACHE_MS = 10_000;
 const HOMES_MAX = 10_000;
 const LOOKUP_MS = 2000;
-/** Enough for 500 active accounts behind one address, and a twentieth of what the directory allows a node. */
+/**
+ * Rate limit of directory lookups per IP address. Enough for 500 active accounts, and 5 % of the directory's limit per
+ * node.
+ */
 const LOOKUPS_PER_CLIENT_MINUTE = 3000;
 
 export class ProxyRoutes {
-  /** On the monotonic clock. A drained node stays a little longer for these clients. */
+  /** Monotonic time of the last proxied request. A drained node delays its exit while such requests arrive. */
   lastProxiedAt: number | undefined;
-  private readonly homes = new Recent<string, { homed: Homed; until: number }>(HOMES_MAX);
-  private readonly lookups = new Map<string, Promise<Homed | undefined>>();
+  private readonly homes = new Recent<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
+  private readonly lookups = new Map<string, Promise<LocatedAccount | undefined>>();
   private readonly quota = new Quota({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
   constructor(private readonly deps: ProxyRoutesDeps) {}
@@ -90,25 +93,28 @@ export class ProxyRoutes {
     return this.deps.coordinator;
   }
 
-  /** A coordinator before 0.3.0 takes no relayed requests. */
+  /** Whether requests can be relayed through the coordinator, which must be connected and run 0.3.0 or later. */
   get canRelay(): boolean {
     const { registered, coordinatorVersion } = this.deps.registration;
     return registered && isUpgradedVersion(coordinatorVersion);
   }
 
-  /** Where clients can reach this node without a proxy. */
+  /** The URL at which clients can reach this node without a proxy. */
   get directUrl(): string | undefined {
     return this.deps.lastingUrl()?.replace(/\/$/, '');
   }
 
-  /** The home's check of a request that `peer` has proxied. It proves nothing about the caller. */
-  async accepts(peer: string, whom: Whom | undefined): Promise<boolean> {
+  /** Whether this home node lets `peer` proxy requests for the account. Does not authenticate the user. */
+  async accepts(peer: string, target: Whom | undefined): Promise<boolean> {
     const { coordinator, guide, rules } = this.deps;
     if (peer === coordinator || guide.isRecent || rules.isEntrance(peer)) return true;
-    return rules.isProxyFor(whom && (await this.heldAccount(whom)), peer);
+    return rules.isProxyFor(target && (await this.heldAccount(target)), peer);
   }
 
-  /** Errors: `entrance/busy`, those of `Detours.wayTo`, and those of an account that takes too long to arrive or leave. */
+  /**
+   * Chooses the route for a request.
+   * @throws `entrance/busy`, the errors of `Detours.wayTo`, or a timeout if the account is still arriving or leaving
+   */
   async choose(query: RouteQuery): Promise<ProxyRoute> {
     const { guide, rules, self, coordinator } = this.deps;
     const { whom, client, isAlwaysProxied } = query;
@@ -120,60 +126,61 @@ export class ProxyRoutes {
       }
     }
     if (!isAlwaysProxied || !this.canRelay || (await this.isServedHere(whom))) return { to: 'here' };
-    let homed: Homed | undefined;
+    let located: LocatedAccount | undefined;
     try {
-      homed = await this.homeOf(whom, client);
+      located = await this.homeOf(whom, client);
     } catch (error) {
       if (!isDomainError(error) || error.kind !== 'unavailable') throw error;
       if (!this.mayRelay(whom)) throw error;
-      // The coordinator may just have died. If so, the relay fails, and a later attempt takes a detour.
+      // The coordinator may have just died. If so, the relay fails, and a later attempt uses fallback routing.
       return { to: 'peer', peer: coordinator };
     }
-    if (homed === undefined) return { to: 'here' };
-    // The address of a drained node is about to disappear, so its scripts must learn the network's.
-    if (!rules.isProxyFor(homed, self) || (!this.isEntrance && this.deps.isDrained())) {
-      return { to: 'here', homeUrl: this.urlOf(homed.home) };
+    if (located === undefined) return { to: 'here' };
+    // A drained node is about to exit, so it stops proxying and scripts must switch to the network's address.
+    if (!rules.isProxyFor(located, self) || (!this.isEntrance && this.deps.isDrained())) {
+      return { to: 'here', homeUrl: this.urlOf(located.home) };
     }
-    const direct = this.routeTo(homed.home, homed);
-    if (direct.to !== 'peer' || (!query.prefersRelay && this.takesRequests(homed.home))) return direct;
-    if (this.mayRelay({ account: homed.account })) return { ...direct, peer: coordinator };
-    // This call replaces a dead home, as the gateway would.
-    const { home } = await this.deps.directory.locate(homed.account);
-    if (home !== self) return this.routeTo(home, { ...homed, home });
-    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, homed.account, ARRIVAL_WAIT_MS))
+    const direct = this.routeTo(located.home, located);
+    if (direct.to !== 'peer' || (!query.prefersRelay && this.acceptsDirectRequests(located.home))) return direct;
+    if (this.mayRelay({ account: located.account })) return { ...direct, peer: coordinator };
+    // `locate` assigns a new home if the current one is dead, as the gateway would.
+    const { home } = await this.deps.directory.locate(located.account);
+    if (home !== self) return this.routeTo(home, { ...located, home });
+    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, located.account, ARRIVAL_WAIT_MS))
       return { to: 'here' };
     throw entranceErrors('moving');
   }
 
-  /** The requests of a local-only account must not pass through the coordinator. */
-  mayRelay(whom: Whom): boolean {
+  /** Whether the account's requests may be relayed through the coordinator. Those of a local-only account must not. */
+  mayRelay(target: Whom): boolean {
     const { rules, self, coordinator } = this.deps;
-    const isForbidden = (peer: string) => 'account' in whom && rules.refusal(whom.account, peer, null) !== undefined;
+    const isForbidden = (peer: string) =>
+      'account' in target && rules.refusal(target.account, peer, null) !== undefined;
     return this.canRelay && !isForbidden(self) && !isForbidden(coordinator);
   }
 
-  /** Whether placement rules allow every machine that the network's name may lead to. */
+  /** Whether the account's placement rules allow every machine that the network's DNS name may point to. */
   mayUseNetworkName(account: string): boolean {
     const { rules, coordinator } = this.deps;
     return rules.refusal(account, coordinator, null) === undefined && rules.allowsEveryEntrance(account);
   }
 
-  /** The next request for the account asks the directory again. */
-  refresh(whom: Whom): void {
-    const known = 'account' in whom ? this.homes.get(whom.account) : undefined;
+  /** Expires the account's cached home, so that the next request queries the directory again. */
+  refresh(target: Whom): void {
+    const known = 'account' in target ? this.homes.get(target.account) : undefined;
     if (known !== undefined) known.until = 0;
   }
 
-  /** The chosen peer did not take a request. */
-  forget(whom: Whom): void {
-    this.refresh(whom);
-    this.deps.guide.forget(whom);
+  /** Invalidates all cached routes for the account, after the chosen peer failed to accept a request. */
+  forget(target: Whom): void {
+    this.refresh(target);
+    this.deps.guide.forget(target);
   }
 
-  private routeTo(peer: string, homed: Homed): ProxyRoute {
+  private routeTo(peer: string, located: LocatedAccount): ProxyRoute {
     const { rules, self } = this.deps;
-    const homeUrl = this.urlOf(homed.home);
-    const error = rules.refusal(homed, self, homeUrl);
+    const homeUrl = this.urlOf(located.home);
+    const error = rules.refusal(located, self, homeUrl);
     if (error !== undefined) return { to: 'forbidden', error, homeUrl };
     this.lastProxiedAt = this.deps.clock.monotonic();
     return { to: 'peer', peer, homeUrl };
@@ -184,19 +191,24 @@ export class ProxyRoutes {
     return status?.routable ? status.publicUrl?.replace(/\/$/, '') : undefined;
   }
 
-  /** A home that the coordinator does not hear may have lost the account without knowing it. */
-  private takesRequests(home: string): boolean {
+  /**
+   * Whether requests can go directly to the home node. One that is cut off from the coordinator may have lost the
+   * account without knowing.
+   */
+  private acceptsDirectRequests(home: string): boolean {
     const status = this.deps.statusOf(home);
     return status?.routable === true && isUpgradedVersion(status.version) && this.deps.isConnected(home);
   }
 
-  private async heldAccount(whom: Whom): Promise<string | undefined> {
-    return 'account' in whom ? whom.account : this.deps.accountNamed(whom.login);
+  private async heldAccount(target: Whom): Promise<string | undefined> {
+    return 'account' in target ? target.account : this.deps.accountNamed(target.login);
   }
 
-  /** Waits for an account that is arriving or leaving, because the request's body is still unread now. */
-  private async isServedHere(whom: Whom): Promise<boolean> {
-    const account = await this.heldAccount(whom);
+  /**
+   * Whether this node serves the account. Waits for a move in progress now, while the request's body is still unread.
+   */
+  private async isServedHere(target: Whom): Promise<boolean> {
+    const account = await this.heldAccount(target);
     if (account === undefined) return false;
     const { at } = this.deps.guide.status(account);
     if (at === 'here' || at === 'elsewhere') return at === 'here';
@@ -209,15 +221,15 @@ export class ProxyRoutes {
     }
   }
 
-  /** Names are not cached, because they can pass to another account. */
-  private async homeOf(whom: Whom, client: string): Promise<Homed | undefined> {
+  /** Looks up an account's home, with caching. Login names are not cached, because they can pass to another account. */
+  private async homeOf(target: Whom, client: string): Promise<LocatedAccount | undefined> {
     const { clock } = this.deps;
-    const known = 'account' in whom ? this.homes.get(whom.account) : undefined;
+    const known = 'account' in target ? this.homes.get(target.account) : undefined;
     if (known !== undefined && clock.monotonic() < known.until) return known.homed;
-    const key = JSON.stringify(whom);
+    const key = JSON.stringify(target);
     const running = this.lookups.get(key);
     if (running === undefined && !this.quota.take(clientOf(client), clock.monotonic())) throw entranceErrors('busy');
-    const lookup = running ?? this.lookUp(whom).finally(() => this.lookups.delete(key));
+    const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));
     this.lookups.set(key, lookup);
     const late = () => entranceErrors('no-coordinator');
     try {
@@ -228,15 +240,16 @@ export class ProxyRoutes {
     }
   }
 
-  private async lookUp(whom: Whom): Promise<Homed | undefined> {
+  private async lookUp(target: Whom): Promise<LocatedAccount | undefined> {
     const { directory, clock, rules, self, guide } = this.deps;
-    const found = await ('account' in whom ? directory.byId(whom.account) : directory.find(whom.login));
+    const found = await ('account' in target ? directory.byId(target.account) : directory.find(target.login));
     if (found === undefined) return undefined;
     const { account, origin, home } = found;
-    const homed = { account, origin, home };
-    this.homes.set(account, { homed, until: clock.monotonic() + HOME_KEPT_MS });
-    // No request waits for the dial, which never succeeds between two nodes behind firewalls.
-    if (home !== self && !this.deps.isConnected(home) && rules.isProxyFor(homed, self)) guide.connectTo(home, account);
-    return homed;
+    const located = { account, origin, home };
+    this.homes.set(account, { homed: located, until: clock.monotonic() + HOME_CACHE_MS });
+    // Dial in the background, because the dial never succeeds between two nodes behind firewalls.
+    if (home !== self && !this.deps.isConnected(home) && rules.isProxyFor(located, self))
+      guide.connectTo(home, account);
+    return located;
   }
 }

@@ -1,10 +1,10 @@
 /**
- * This node in place of a home that is gone while the coordinator is away. The stay of a guest:
- *
- *   open (changes and new jobs go into a guest segment) → closed (nothing is written, waiting jobs are left to the home)
- *   → handed back (the home has every entry, and settles what collides)
- *
- * A stay that a restart has closed opens again when it is still needed. When each step is due, detours.ts finds out.
+ * Lets this node act as a temporary home when an account's home and the coordinator are both down. A failed-over
+ * account is:
+ * 1. open: changes and new jobs are written to a failover segment;
+ * 2. closed: nothing is written, and queued jobs are left to the home;
+ * 3. handed back: the home has every entry and resolves conflicts.
+ * A restart closes the account, and it is reopened if still needed. fallback-router.ts decides when each transition happens.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -24,38 +24,44 @@ import { lastHome, newest, type Word } from './way.js';
 export interface StandInDeps {
   signer: Signer;
   credential: string;
-  /** PeerId. */
+  /** The coordinator's PeerId. */
   coordinator: string;
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
   guests: GuestLeases;
   courier: LogCourier;
-  /** Fetches the log of the account's institution if this node has none, while its holders may still be reached. */
+  /** Fetches the log of the account's institution if this node has none, while its holders are still reachable. */
   fetchMissingRights?: (account: string) => Promise<void>;
   uploads: AccountUploads & { hasUnused(account: string): boolean };
-  /** Jobs and workflows of the account that were submitted here go on, or are left to its home. */
+  /** Resumes the account's jobs and workflows that were submitted on this node, or releases them to its home. */
   work: { resume(account: string): Promise<void>; release(account: string): Promise<void> };
-  /** The node is being drained, or goes away for a while. */
+  /** Whether this node is draining or going offline temporarily. */
   isLeaving(): boolean;
   clock: Clock;
   logger: Logger;
 }
 
 const TRANSFER_MS = 60_000;
-/** After this a log without a gap is served, and what slow members have comes in behind it. */
+/**
+ * How long to wait for all members' entries. After that a log without gaps is served, and slower pulls continue in the
+ * background.
+ */
 const ALL_PULLS_MS = 5000;
 
 export class StandIn {
-  private readonly turns = new Turns();
+  private readonly accountMutex = new Turns();
 
   constructor(private readonly deps: StandInDeps) {}
 
-  /** Brings together what the members that answered have of the log, and serves the account. Error: `detour/no-way`. */
-  open(account: string, words: readonly Word[], signal: AbortSignal): Promise<void> {
+  /**
+   * Collects the account's log from the members that responded, and starts serving it as a temporary home.
+   * @throws `detour/no-way`
+   */
+  open(account: string, reports: readonly Word[], signal: AbortSignal): Promise<void> {
     const { signer, log, guests, courier, clock } = this.deps;
-    return this.turns.take(account, async () => {
-      const lease = newest(words.map((word) => word.lease));
+    return this.accountMutex.take(account, async () => {
+      const lease = newest(reports.map((report) => report.lease));
       if (lease === undefined || guests.current(account) !== undefined) return;
-      const others = words.filter(({ peer }) => peer !== signer.peerId);
+      const others = reports.filter(({ peer }) => peer !== signer.peerId);
       const pulls = within(clock, TRANSFER_MS, signal, (limit) =>
         Promise.allSettled([
           ...others.map(({ peer }) => courier.pull(peer, account, limit)),
@@ -66,46 +72,52 @@ export class StandIn {
       if (!(await hasNoGap(log, account))) await pulls;
       signal.throwIfAborted();
       if (!(await hasNoGap(log, account))) {
-        throw detourErrors('no-way', { reason: 'its home is gone, and the nodes that answer have only a part of it' });
+        throw detourErrors('no-way', {
+          reason: 'its home node is down, and the reachable nodes have only part of its data',
+        });
       }
-      // An open page asks for what changed since its last look at the home.
+      // Mark the account as adopted, because open pages request only the changes since their last poll of the old home.
       await log.adopted(account);
-      if (this.deps.isLeaving()) throw detourErrors('no-way', { reason: 'the node that would stand in is leaving' });
+      if (this.deps.isLeaving())
+        throw detourErrors('no-way', { reason: 'the node that would host it temporarily is shutting down' });
       if (guests.current(account) !== undefined) return;
-      const { home } = lastHome(words) ?? lease;
+      const { home } = lastHome(reports) ?? lease;
       await this.admit(account, lease, home);
       await this.deps.work.resume(account);
-      this.deps.logger.info({ account, home, epoch: lease.epoch }, 'standing in for the home of an account');
+      this.deps.logger.info({ account, home, epoch: lease.epoch }, 'serving an account as its temporary home');
     });
   }
 
-  /** Resolves when no step of the account's stay is under way. */
+  /** Resolves when the failed-over account is not being opened, closed or handed back. */
   settled(account: string): Promise<void> {
-    return this.turns.take(account, async () => {});
+    return this.accountMutex.take(account, async () => {});
   }
 
-  /** For a drain, which then copies guest segments like everything else. */
+  /** Closes all failed-over accounts for a drain, which then replicates their segments like any others. */
   async closeAll(signal: AbortSignal): Promise<void> {
     for (const account of [...this.deps.guests.owed.keys()]) {
-      await this.turns.take(account, () => this.close(account, signal));
+      await this.accountMutex.take(account, () => this.close(account, signal));
     }
   }
 
-  /** `home` serves the account. Rejects when it has not got everything yet; it is owed until then. */
+  /**
+   * Hands a failed-over account back to `home`. Rejects, and leaves the account pending, if `home` did not receive all
+   * entries.
+   */
   async handBack(account: string, home: string, signal: AbortSignal): Promise<void> {
     const { guests, courier, clock, signer } = this.deps;
-    const give = async () => {
+    const sendLog = async () => {
       if (home === signer.peerId) return;
       await within(clock, TRANSFER_MS, signal, (limit) => courier.offerAccount(home, account, limit));
     };
-    // Most of it goes while she still works here, so that she waits only for the last entries.
-    await give().catch(() => {});
-    await this.turns.take(account, async () => {
+    // Send most entries before closing the account, so that the user waits only for the last ones.
+    await sendLog().catch(() => {});
+    await this.accountMutex.take(account, async () => {
       await this.close(account, signal);
-      await give();
+      await sendLog();
       await guests.forget(account);
     });
-    this.deps.logger.info({ account, home }, 'a guest was handed back to its home');
+    this.deps.logger.info({ account, home }, 'handed a failed-over account back to its home');
   }
 
   private async admit(
@@ -120,7 +132,10 @@ export class StandIn {
     await guests.open({ account, epoch, token, standIn: signer.peerId }, home);
   }
 
-  /** A restart closes a stay without putting its unused uploads into the log, and that takes a lease. */
+  /**
+   * Reopens a failed-over account that a restart closed, because recording its unused uploads in the log requires a
+   * lease.
+   */
   private async reopenForUploads(account: string): Promise<boolean> {
     const { guests, uploads, log, coordinator } = this.deps;
     const home = guests.owed.get(account);
@@ -137,7 +152,7 @@ export class StandIn {
     if (guests.isOpen(account)) {
       try {
         await uploads.leave(account, signal);
-        // Sealing waits for what is on its way to the disk. After that the missing lease keeps writers out.
+        // Sealing waits for pending writes. Afterwards, the missing lease blocks new ones.
         await log.seal(account);
         guests.close(account);
       } finally {

@@ -1,6 +1,6 @@
 /**
- * Which node serves an account while the coordinator is away: pure. Nodes that hear the same words choose the same one. Nodes
- * that do not may choose two, which splits nothing: both write guest segments, and the home merges them.
+ * Chooses which node serves an account while the coordinator is down. Nodes with the same reports choose the same one.
+ * If they choose two, no data is lost: both write failover segments, and the home merges them.
  */
 import { createHash } from 'node:crypto';
 import type { Whereabouts } from '../../../protocol/calls/detour.js';
@@ -9,11 +9,11 @@ import type { Liveness } from '../../../protocol/membership/liveness.js';
 
 export interface Home {
   epoch: number;
-  /** PeerId. */
+  /** The PeerId of the home node. */
   home: string;
 }
 
-/** What one member knows of the account. The signature of its lease was checked. */
+/** One member's report on an account's location. The signature of its lease has been verified. */
 export interface Word {
   peer: string;
   role: NonNullable<Whereabouts['known']>['role'];
@@ -23,70 +23,86 @@ export interface Word {
 
 export interface Heard {
   words: readonly Word[];
-  /** Some member hears the coordinator, so only this node is cut off from it. */
+  /** Whether any member can reach the coordinator, which means that only this node is cut off from it. */
   isCoordinatorHeard: boolean;
 }
 
 export type Way =
   | { to: 'home' | 'stand-in'; peer: string; reason: string }
-  /** `wait`: the members will know more in seconds. `network`: the network's address leads on. */
+  /**
+   * No node is chosen. `wait`: retry in a few seconds; `network`: use the network's address; `nobody`: the account is
+   * unavailable.
+   */
   | { to: 'wait' | 'network' | 'nobody'; reason: string };
 
-/** Another node that serves an account. */
+/** The remote node that serves an account, to which its requests are proxied. */
 export interface Destination {
   peer: string;
   owner: BlobOwner;
-  /** Only this node is cut off from the coordinator, so the home applies the usual rules for proxies. */
+  /** Whether other members can reach the coordinator, in which case the home applies the normal rules for proxies. */
   isCoordinatorHeard: boolean;
 }
 
 export interface WayFacts {
   livenessOf(peer: string): Liveness | undefined;
-  /** A member of an older version would refuse guest segments, and all that their writer writes after them. */
+  /**
+   * Whether all members support failover segments. An older one would reject them, and all later entries of their
+   * writer.
+   */
   allReadGuests: boolean;
 }
 
-/** The last home that anybody knows of. */
-export function lastHome(words: readonly Word[]): Home | undefined {
-  return newest(words.flatMap(({ lease, movedTo }) => (movedTo ? [lease, movedTo] : [lease])));
+/** Returns the home with the highest epoch in the members' reports. */
+export function lastHome(reports: readonly Word[]): Home | undefined {
+  return newest(reports.flatMap(({ lease, movedTo }) => (movedTo ? [lease, movedTo] : [lease])));
 }
 
 export function newest<T extends { epoch: number }>(all: readonly T[]): T | undefined {
   return all.toSorted((a, b) => b.epoch - a.epoch)[0];
 }
 
-/** The last home, when it has answered that it serves the account. */
-export function servingHome(words: readonly Word[]): string | undefined {
-  const home = lastHome(words)?.home;
-  return words.find(({ peer, role }) => peer === home && role === 'home')?.peer;
+/** Returns the account's newest known home, if that node itself reported that it serves the account. */
+export function servingHome(reports: readonly Word[]): string | undefined {
+  const home = lastHome(reports)?.home;
+  return reports.find(({ peer, role }) => peer === home && role === 'home')?.peer;
 }
 
-export function chooseWay({ words, isCoordinatorHeard }: Heard, facts: WayFacts): Way {
-  if (isCoordinatorHeard) return { to: 'network', reason: 'other members hear the coordinator' };
+export function chooseWay({ words, isCoordinatorHeard }: Heard, inputs: WayFacts): Way {
+  if (isCoordinatorHeard) return { to: 'network', reason: 'other members can reach the coordinator' };
   const last = lastHome(words);
-  if (last === undefined) return { to: 'nobody', reason: 'no node that answers knows the account' };
-  // Until a stand-in has handed the account back, the home lacks what was written there.
-  const standing = first(words, 'stand-in');
-  if (standing !== undefined) return { to: 'stand-in', peer: standing, reason: 'it stands in already' };
-  if (servingHome(words) !== undefined) return { to: 'home', peer: last.home, reason: 'it is the home' };
-  const liveness = facts.livenessOf(last.home);
-  // A node that answers and does not serve never got the lease, and cannot get it before the coordinator is back.
+  if (last === undefined) return { to: 'nobody', reason: 'no reachable node knows the account' };
+  // Prefer an active temporary home, because the home lacks its entries until the account is handed back.
+  const temporaryHome = pickMember(words, 'stand-in');
+  if (temporaryHome !== undefined)
+    return { to: 'stand-in', peer: temporaryHome, reason: 'the node is already the temporary home' };
+  if (servingHome(words) !== undefined)
+    return { to: 'home', peer: last.home, reason: "the node is the account's home" };
+  const liveness = inputs.livenessOf(last.home);
+  // A home that responds but does not serve the account never received the lease, and cannot until the coordinator
+  // returns.
   const hasNoLease = words.some(({ peer }) => peer === last.home);
   if (liveness !== 'dead' && liveness !== 'left' && !hasNoLease) {
-    return { to: 'wait', reason: 'its home does not answer, and is not known to be gone' };
+    return { to: 'wait', reason: 'its home node is not responding, but has not been confirmed as down' };
   }
-  if (!facts.allReadGuests) {
-    return { to: 'nobody', reason: 'its home is gone, and no node may stand in while some run an older version' };
+  if (!inputs.allReadGuests) {
+    return {
+      to: 'nobody',
+      reason: 'its home node is down, and failover is disabled while some nodes run an older version',
+    };
   }
-  const ready = first(words, 'ready');
-  if (ready === undefined) return { to: 'nobody', reason: 'its home is gone, and no node with a copy can stand in' };
-  return { to: 'stand-in', peer: ready, reason: 'the home is gone, and this node has a copy of the log' };
+  const ready = pickMember(words, 'ready');
+  if (ready === undefined)
+    return { to: 'nobody', reason: 'its home node is down, and no node with a copy can take over' };
+  return { to: 'stand-in', peer: ready, reason: 'the home node is down, and this node has a copy of the account log' };
 }
 
-/** Those that followed the last home come first; among them a hash spreads its users evenly. */
-function first(words: readonly Word[], wanted: Word['role']): string | undefined {
-  const lot = ({ lease, peer }: Word) => createHash('sha256').update(`${lease.account} ${peer}`).digest();
-  return words
+/**
+ * Picks a member with the given role. Prefers those that know the newest lease, and spreads accounts evenly among them
+ * by hash.
+ */
+function pickMember(reports: readonly Word[], wanted: Word['role']): string | undefined {
+  const rank = ({ lease, peer }: Word) => createHash('sha256').update(`${lease.account} ${peer}`).digest();
+  return reports
     .filter(({ role }) => role === wanted)
-    .sort((a, b) => b.lease.epoch - a.lease.epoch || lot(a).compare(lot(b)))[0]?.peer;
+    .sort((a, b) => b.lease.epoch - a.lease.epoch || rank(a).compare(rank(b)))[0]?.peer;
 }

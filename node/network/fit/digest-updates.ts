@@ -1,8 +1,7 @@
 /**
- * Keeps the digests of open work up to date with the node that accepted the work, wherever its account is at home.
- *
- * That node may finish hashing reference data after the account has left, or its administrator may repair a tool. With the old
- * digest, no other node could run the work, and it would be stranded when that node drains.
+ * Updates the tool and reference data digests of unfinished jobs and invocations from the node that accepted them. That
+ * node may finish hashing reference data after the account has moved, or its administrator may repair a tool. With the
+ * old digest, no other node could run the work, and it would be stranded when that node drains.
  */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -21,15 +20,15 @@ import type { OpenNeeds } from './open-needs.js';
 export interface DigestUpdatesDeps {
   log: Pick<AccountLog, 'append'>;
   capabilities: Pick<Capabilities, 'has' | 'newerDigest'>;
-  /** The open work of the accounts at home here. */
+  /** The unfinished jobs and invocations of each account whose home is this node. */
   open: ReadonlyMap<string, Pick<OpenNeeds, 'ids' | 'changeable'>>;
-  /** Asks the node with this tag for its `newerDigest` of each need. The list is empty if it does not answer. */
+  /** Queries the node with this tag for a newer digest of each need. Returns an empty list if it does not respond. */
   ask(node: string, needs: Need[], signal: AbortSignal): Promise<(string | null)[]>;
   clock: Clock;
   logger: Logger;
 }
 
-/** New digests, by the `needKey` of the need with the old one. */
+/** Replacement digests, keyed by the `needKey` of the need that has the outdated digest. */
 type NewDigests = ReadonlyMap<string, string>;
 
 const ROUND_MS = 2000;
@@ -45,7 +44,7 @@ export class DigestUpdates implements Part {
   }
 
   async start(): Promise<void> {
-    this.background.run('updating the digests of open work', async (signal) => {
+    this.background.run('updating the digests of unfinished work', async (signal) => {
       while (!signal.aborted) {
         const needs = [...this.deps.open.values()].flatMap((work) => work.changeable());
         if (needs.length === 0) await this.wakeup.wait(signal);
@@ -59,7 +58,7 @@ export class DigestUpdates implements Part {
     return this.background.stop();
   }
 
-  /** Called when the open work has changed. */
+  /** Triggers a check after the set of unfinished jobs and invocations has changed. */
   wake(): void {
     this.wakeup.wake();
   }
@@ -77,9 +76,9 @@ export class DigestUpdates implements Part {
     await Promise.all(
       [...lacked].map(async ([node, left]) => {
         while (left.length > 0) {
-          const asked = left.splice(0, NEEDS_PER_CALL_MAX);
-          const digests = await ask(node, asked, signal);
-          for (const [index, need] of asked.entries()) {
+          const batch = left.splice(0, NEEDS_PER_CALL_MAX);
+          const digests = await ask(node, batch, signal);
+          for (const [index, need] of batch.entries()) {
             const digest = digests[index];
             if (digest && digest !== need.digest) found.set(needKey(need), digest);
           }
@@ -96,19 +95,19 @@ export class DigestUpdates implements Part {
       try {
         for (const left = [...work.ids()]; left.length > 0 && !signal.aborted; ) {
           const ids = left.splice(0, BATCH_ENTRIES);
-          await log.append(account, (view) => ids.flatMap((id) => updateOf(view, id, digests)));
+          await log.append(account, (view) => ids.flatMap((id) => draftUpdate(view, id, digests)));
         }
       } catch (err) {
         if (!isDomainError(err)) throw err;
-        // The next round tries again, here or at the account's next home.
-        logger.debug({ account, err }, 'the digests of open work could not be recorded');
+        // The next round retries, on this node or on the account's next home.
+        logger.debug({ account, err }, 'failed to record updated digests of unfinished jobs');
       }
     }
   }
 }
 
-/** The entry that gives a job or an invocation its new digests, if it has any. */
-function updateOf(view: AccountView, id: string, digests: NewDigests): Draft[] {
+/** Returns the log entry that updates a job's or an invocation's digests, or nothing if none has changed. */
+function draftUpdate(view: AccountView, id: string, digests: NewDigests): Draft[] {
   const job = view.get('job', id);
   const invocation = view.get('invocation', id);
   const before = job ? needsOfJob(job) : needsOfInvocation(invocation ?? {});

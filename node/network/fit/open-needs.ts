@@ -1,4 +1,4 @@
-/** The needs of one account's unfinished jobs and invocations. They are updated one piece of work at a time. */
+/** Incrementally tracks the tools and reference data that one account's unfinished jobs and invocations need. */
 import { type Fingerprint, fingerprintOf, withoutCode } from '../../../protocol/account/catalog.js';
 import {
   acceptorOf,
@@ -11,21 +11,27 @@ import {
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ACCOUNT_NEEDS_MAX, type DemandReport } from '../../../protocol/calls/catalog.js';
 
-/** A node hashes large reference data only at its first use, so one that has the key ranks above one that does not. */
+/**
+ * Adds a variant without a digest to a reference data need. Large data is hashed only at first use, so a node with just
+ * the key should rank above one without.
+ */
 function withBareKey(need: Need): Need[] {
   return need.kind === 'reference' && need.digest !== undefined ? [need, { ...need, digest: undefined }] : [need];
 }
 
-/** Whether the need has a digest that its accepting node may replace. */
+/** Whether the need has a digest that the node which accepted the job may later replace. */
 const isChangeable = (need: Need) => acceptorOf(need) !== undefined && bareDigest(need) !== BUNDLED_CODE;
 
 export class OpenNeeds {
-  /** How often the coordinator has found no node for the work that was reported as next. */
+  /**
+   * Number of times that the coordinator found no node for the account's next job. Rotates which blocked job is
+   * reported.
+   */
   turn = 0;
-  /** Whether the last report said that this node can run none of the work that is ready. */
+  /** Whether, at the last report, this node could run none of the account's ready jobs. */
   isBlocked = false;
   private readonly byWork = new Map<string, Fingerprint[]>();
-  /** How many open jobs and invocations have each need. */
+  /** The number of unfinished jobs and invocations that have each need. */
   private readonly counts = new Map<Fingerprint, { need: Need; count: number }>();
   private readonly pinned = new Set<string>();
   private readonly used = new Set<Fingerprint>();
@@ -42,7 +48,7 @@ export class OpenNeeds {
     return this.distinct().filter(isChangeable);
   }
 
-  /** Reads the job or invocation with this id again. */
+  /** Re-reads the job or invocation with this id and updates the tracked needs. */
   update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly Need[]): void {
     this.remove(id);
     const job = view.get('job', id);
@@ -57,7 +63,10 @@ export class OpenNeeds {
     if (invocation?.needs || needs.some((need) => need.kind === 'reference' || isChangeable(need))) this.pinned.add(id);
   }
 
-  /** The needs are sorted, so that every home reports the same ones when there are too many. */
+  /**
+   * Builds the account's report for the coordinator. Needs are sorted, so that every home truncates a long list in the
+   * same way.
+   */
   report(account: string): Omit<DemandReport, 'next'> {
     const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_NEEDS_MAX);
     const readsReferences = this.distinct().some(({ kind }) => kind === 'reference');

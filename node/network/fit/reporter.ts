@@ -1,6 +1,7 @@
 /**
- * Tells the coordinator what this node has, and what the accounts at home here need. Both are sent when they change and
- * after each registration, so the coordinator knows them before this node crashes.
+ * This folder matches accounts with nodes that have the tools and reference data they need. This file reports to the
+ * coordinator what this node has and what its accounts need. Both are sent on every change and after each registration,
+ * so that the coordinator has them if this node crashes.
  */
 
 import { Catalog, fingerprintOf } from '../../../protocol/account/catalog.js';
@@ -28,7 +29,7 @@ export interface ReporterDeps {
   capabilities: Pick<Capabilities, 'list' | 'onChange' | 'identifyTools'>;
   unrecorded: Here['unrecorded'];
   runsElsewhere: Here['runsElsewhere'];
-  /** The open work of an account has been read again. */
+  /** Called after an account's unfinished jobs and invocations have been re-read. */
   onRead(): void;
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
@@ -37,25 +38,25 @@ export interface ReporterDeps {
     report(reports: DemandReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
-  /** The coordinator has new facts about these accounts. */
+  /** Called after the needs of these accounts have been reported to the coordinator. */
   onReported(accounts: string[]): void;
   clock: Clock;
   logger: Logger;
 }
 
 const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
-/** The changes of this time share one report. */
+/** The window in which changes are batched into one report. */
 const BATCH_MS = 250;
 const RETRY_MS = 2000;
-/** A tool takes two entries, and the node itself takes one. */
+/** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
 const ADVERTISED_MAX = CATALOG_ENTRIES_MAX / 2 - 1;
 
 export class Reporter implements Part {
   readonly needs = new Map<string, OpenNeeds>();
-  /** For each account, the ids of the work to read again, or `all` of its open work. */
+  /** The ids of the jobs and invocations to re-read for each account, or `all` for all unfinished ones. */
   private readonly unread = new Map<string, Set<string> | 'all'>();
   private readonly unreported = new Set<string>();
-  private readonly oneAtATime = new Limit(1);
+  private readonly mutex = new Limit(1);
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly releases: (() => void)[] = [];
@@ -116,31 +117,42 @@ export class Reporter implements Part {
     this.wakeup.wake();
   }
 
-  /** The coordinator has found no node for the account's next work, so the next report names other work, if there is any. */
+  /**
+   * Reports the account again with a different blocked job, after the coordinator found no node for the previous one.
+   */
   reportOtherWork(account: string): void {
     const needs = this.needs.get(account);
     if (needs) needs.turn += 1;
     this.repeat(account);
   }
 
-  /** As `flush`, for a caller that has installed something which the capabilities may not have announced yet. */
+  /**
+   * Rebuilds the catalogue and then flushes. For callers that have just installed something, before the change event
+   * fires.
+   */
   flushCatalog(signal: AbortSignal): Promise<boolean> {
     this.isStale = true;
     return this.flush(signal);
   }
 
-  /** Sends what has changed. It resolves to false after a failure, because no hand-over may depend on a report. */
+  /**
+   * Sends pending changes to the coordinator. Returns false instead of throwing, so that a failure cannot block a
+   * handover.
+   */
   flush(signal: AbortSignal): Promise<boolean> {
-    return this.oneAtATime.run(async () => {
+    return this.mutex.run(async () => {
       try {
-        while (this.isStale) await this.makeCatalog(signal);
+        while (this.isStale) await this.buildCatalog(signal);
         if (this.deps.coordinator.isAvailable()) await this.advertise(signal);
         await this.read(signal);
         if (this.deps.coordinator.isAvailable()) await this.report(signal);
         return true;
       } catch (error) {
         if (!signal.aborted)
-          this.deps.logger.info({ reason: describeError(error) }, 'tools and needs are not reported yet');
+          this.deps.logger.info(
+            { reason: describeError(error) },
+            'failed to report tools and account needs to the coordinator; will retry',
+          );
         return false;
       }
     });
@@ -161,7 +173,7 @@ export class Reporter implements Part {
     this.wakeup.wake();
   }
 
-  private async makeCatalog(signal: AbortSignal): Promise<void> {
+  private async buildCatalog(signal: AbortSignal): Promise<void> {
     const { capabilities, logger } = this.deps;
     this.isStale = false;
     await capabilities.identifyTools(signal).catch((error: unknown) => {
@@ -172,7 +184,7 @@ export class Reporter implements Part {
     if (all.length > ADVERTISED_MAX) {
       logger.warn(
         { entries: all.length, max: ADVERTISED_MAX },
-        'only a part of the tools and reference data is advertised',
+        'too many tools and reference data entries; advertising only some of them',
       );
     }
     this.current = Catalog.of(all.slice(0, ADVERTISED_MAX));
@@ -183,7 +195,8 @@ export class Reporter implements Part {
     if (this.advertised?.bytes.equals(catalog.bytes)) return;
     await this.deps.coordinator.advertise(catalog, signal);
     this.advertised = catalog;
-    // The coordinator may have been restored, or this node may have lost a tool that open work needs.
+    // Report all accounts again: the coordinator may have been restored, or this node may have lost a tool that they
+    // need.
     for (const account of this.needs.keys()) this.unreported.add(account);
   }
 
@@ -210,7 +223,7 @@ export class Reporter implements Part {
     if (view === undefined) return;
     const needs = this.needs.get(account) ?? new OpenNeeds();
     this.needs.set(account, needs);
-    const slices = new Slices('reading what open work needs');
+    const slices = new Slices('reading the needs of unfinished work');
     const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
     if (unread === 'all') await slices.each(view.list('invocation'), ({ id, ended }) => ended ?? ids.add(id));
     await slices.each(ids, (id) => needs.update(view, id, this.deps.unrecorded(view, id)));
@@ -220,11 +233,11 @@ export class Reporter implements Part {
 
   private async report(signal: AbortSignal): Promise<void> {
     for (const account of this.unreported) if (!this.isHome(account)) this.unreported.delete(account);
-    // An account that has just arrived would be reported without its open work.
+    // Skip newly arrived accounts until their unfinished work has been read.
     const waiting = [...this.unreported].filter((account) => this.unread.get(account) !== 'all');
     while (waiting.length > 0) {
       const accounts = waiting.splice(0, ACCOUNTS_PER_CALL_MAX);
-      const reports = await Promise.all(accounts.map((account) => this.reportOf(account)));
+      const reports = await Promise.all(accounts.map((account) => this.buildReport(account)));
       await this.deps.coordinator.report(reports, signal);
       for (const account of accounts) {
         this.unreported.delete(account);
@@ -235,19 +248,19 @@ export class Reporter implements Part {
     }
   }
 
-  private async reportOf(account: string): Promise<DemandReport> {
+  private async buildReport(account: string): Promise<DemandReport> {
     const { log, unrecorded, runsElsewhere } = this.deps;
     const needs = this.needs.get(account) ?? new OpenNeeds();
     const report = needs.report(account);
-    // A full list may have left out the very need that this node lacks.
+    // A list at the size limit may omit a need that this node lacks.
     if (report.open.length < ACCOUNT_NEEDS_MAX && report.open.every((need) => this.catalog.has(need))) {
       needs.isBlocked = false;
       return { ...report, next: [] };
     }
-    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded, runsElsewhere };
+    const local: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded, runsElsewhere };
     const view = await log.view(account, { inPassing: true });
-    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), here, needs.turn));
-    needs.isBlocked = !next.every(here.has);
+    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), local, needs.turn));
+    needs.isBlocked = !next.every(local.has);
     return { ...report, next: next.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf) };
   }
 

@@ -19,26 +19,34 @@ export interface UrgentMovesDeps {
     moves(accounts: string[], signal: AbortSignal): Promise<{ now: string[]; later: string[] }>;
     requested(account: string, needs: readonly Need[], signal: AbortSignal): Promise<boolean>;
   };
-  /** Whether the account has work that is ready, and this node can run none of it. */
+  /** Whether the account has jobs that are ready to run, and this node can run none of them. */
   isBlocked(account: string): boolean;
-  /** Whether a request of the account is under way. */
+  /** Whether the account has a request in progress. */
   isAsking(account: string): boolean;
-  /** False while the account arrives, an interactive tool runs for it, or this node leaves. */
+  /**
+   * Whether the account can move now. False while it is arriving, has an interactive tool running, or this node is
+   * leaving.
+   */
   mayMove(account: string): boolean;
-  /** A workflow step can begin to wait without a log entry, so an account that stays is reported again. */
+  /** Reports an account's needs again. Needed because a workflow step can start waiting without writing a log entry. */
   reportAgain(account: string): void;
   clock: Clock;
   logger: Logger;
 }
 
 const ROUND_MS = 2000;
-/** A move waits this many rounds for a moment without a request. A busy script may never leave one. */
+/**
+ * Maximum number of rounds that a move is deferred while the account has a request in progress. A busy script may never
+ * pause.
+ */
 const DEFERRALS_MAX = 3;
-/** An account leaves its preferred node only after this many rounds, in which a lender may take the work. */
+/** Number of rounds before an account is moved off its preferred node, during which a lender may accept its jobs. */
 const OWN_NODE_ROUNDS = 5;
 
 export class UrgentMoves implements Part {
-  /** The accounts to ask about, the next ones first, each with the number of rounds that its move was deferred. */
+  /**
+   * The accounts to check with the coordinator, in order, each with the number of rounds that its move was deferred.
+   */
   private readonly queue = new Map<string, number>();
   private readonly background: Background;
   private readonly wakeup: Wakeup;
@@ -71,12 +79,15 @@ export class UrgentMoves implements Part {
     }
   }
 
-  /** See `NetworkTools.seekTools`. */
+  /**
+   * Moves an account to its preferred node if that has a requested tool which this node lacks
+   * (`NetworkTools.seekTools`).
+   */
   async seek(account: string, needs: readonly Need[]): Promise<void> {
     const { homecoming, coordinator, mayMove } = this.deps;
     const { signal } = this.background;
     if (!homecoming.isHosted(account) || !coordinator.isAvailable()) return;
-    const moves = await coordinator.requested(account, needs, signal).catch((error: unknown) => this.failed(error));
+    const moves = await coordinator.requested(account, needs, signal).catch((error: unknown) => this.logFailure(error));
     this.consider([account]);
     if (moves && mayMove(account)) await homecoming.move(account, signal);
     if (!homecoming.isHosted(account)) throw homeErrors('moved');
@@ -84,14 +95,14 @@ export class UrgentMoves implements Part {
 
   private async round(signal: AbortSignal): Promise<void> {
     const { coordinator, homecoming, isAsking, mayMove } = this.deps;
-    const asked = new Map([...this.queue].slice(0, ACCOUNTS_PER_CALL_MAX));
-    const accounts = [...asked.keys()];
+    const batch = new Map([...this.queue].slice(0, ACCOUNTS_PER_CALL_MAX));
+    const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
-    const answer = await coordinator.moves(accounts, signal).catch((error: unknown) => this.failed(error));
-    this.consider(answer?.later ?? accounts);
-    for (const account of answer?.later ?? []) this.deps.reportAgain(account);
-    for (const account of answer?.now ?? []) {
-      const deferrals = asked.get(account) ?? 0;
+    const response = await coordinator.moves(accounts, signal).catch((error: unknown) => this.logFailure(error));
+    this.consider(response?.later ?? accounts);
+    for (const account of response?.later ?? []) this.deps.reportAgain(account);
+    for (const account of response?.now ?? []) {
+      const deferrals = batch.get(account) ?? 0;
       const waited = homecoming.isHosted(account) ? deferrals : deferrals - OWN_NODE_ROUNDS;
       const isDue = waited >= (isAsking(account) ? DEFERRALS_MAX : 0);
       if (isDue && mayMove(account) && this.isCandidate(account)) await homecoming.moveForWork(account, signal);
@@ -103,10 +114,10 @@ export class UrgentMoves implements Part {
     return this.deps.homecoming.isHosted(account) || this.deps.isBlocked(account);
   }
 
-  private failed(error: unknown): undefined {
+  private logFailure(error: unknown): undefined {
     this.deps.logger.debug(
       { reason: describeError(error) },
-      'the coordinator could not say which accounts should move',
+      'failed to ask the coordinator which accounts should move',
     );
   }
 }

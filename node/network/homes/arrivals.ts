@@ -1,7 +1,7 @@
 /**
- * Accounts on their way to this node: the whole log is brought, the lease is granted, and what follows from it is done.
- * A take-over that fails is tried again until it is done or somebody else is the home; one that a crash cut in two is
- * finished at the next start.
+ * Takes over accounts that are assigned to this node: fetches the whole log, stores the lease, and notifies the
+ * listeners. A failed takeover is retried until it succeeds or another node becomes the home. One interrupted by a
+ * crash resumes at the next start.
  */
 import type { NamedBlob } from '../../../protocol/account/kind.js';
 import { type AccountView, blobsNeededBy } from '../../../protocol/account/records.js';
@@ -17,26 +17,32 @@ import type { Gathering } from './gathering.js';
 import { homeErrors } from './home-errors.js';
 import type { Merges } from './merges.js';
 
-/** What must follow when an account comes or goes. */
+/** A service that reacts when an account's home moves to or from this node. */
 export interface HomeFollower {
-  /** `from`: the former home, when it handed the account over; undefined after a merge. */
+  /**
+   * Called after an account is taken over or merged. `from` is the former home, if known; it is undefined after a
+   * merge.
+   */
   adopted(account: string, view: AccountView, from: string | undefined): Promise<void>;
   /**
-   * This node is answerable for these blobs as well. For those of a whole account it is called when that is served already,
+   * Makes this node responsible for replicating the blobs. After a takeover, it is called once the account is served,
    * and again after a crash.
    */
   answerFor?(account: string, blobs: Iterable<NamedBlob>): Promise<void>;
   released(account: string): Promise<void>;
 }
 
-const TAKE_OVERS_AT_ONCE = 32;
+const CONCURRENT_TAKEOVERS_MAX = 32;
 const RETRY_MS = 2000;
-/** An account that nobody has for minutes may have been lost with its home. Each try asks all holders. */
-const QUICK_TRIES = 150;
+/**
+ * Number of quick takeover attempts before slowing down. Each queries all holders, and the account may be lost with its
+ * home.
+ */
+const QUICK_ATTEMPTS = 150;
 const SLOW_RETRY_MS = 30_000;
 
 export interface ArrivalsDeps {
-  /** Whether a lease is for an account that this node itself claimed. */
+  /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
@@ -57,19 +63,21 @@ export interface Lease {
 
 interface Arrival extends Waited {
   lease: Lease;
-  /** How the first try ended. */
+  /** The result of the first takeover attempt. */
   tried: Promise<void>;
 }
 
 export class Arrivals {
-  private readonly takeOvers = new Limit(TAKE_OVERS_AT_ONCE);
+  private readonly takeOvers = new Limit(CONCURRENT_TAKEOVERS_MAX);
   private readonly arriving = new Map<string, Arrival>();
-  /** Served, while what follows is still being done: the epoch. */
+  /**
+   * The accounts that are already served while their blobs are still being added to the ledger, each with its epoch.
+   */
   private readonly settling = new Map<string, number>();
 
   constructor(private readonly deps: ArrivalsDeps) {}
 
-  /** Goes on with the take-overs of an earlier start. */
+  /** Resumes the takeovers that a previous run left unfinished. */
   resume(): void {
     for (const { account, epoch, token } of this.deps.leases.arriving())
       this.arrive(account, undefined, { epoch, token });
@@ -79,12 +87,12 @@ export class Arrivals {
     return this.arriving.has(account);
   }
 
-  /** Undefined unless the account is arriving. */
+  /** Returns a promise for the end of the account's takeover, or undefined if none is in progress. */
   ended(account: string): Promise<void> | undefined {
     return this.arriving.get(account)?.ended;
   }
 
-  /** As `Homes.adopt`. */
+  /** Takes over an account under `lease`, and returns the result of the first attempt. See `Homes.adopt`. */
   adopt(account: string, from: string | undefined, lease: Lease): Promise<void> {
     const { leases } = this.deps;
     const before = this.arriving.get(account);
@@ -97,15 +105,15 @@ export class Arrivals {
     return this.arrive(account, from, lease);
   }
 
-  /** Tries until the account is here, or is another's. Returns how the first try ended. */
+  /** Retries the takeover until it succeeds or is superseded. Returns the result of the first attempt. */
   private arrive(account: string, from: string | undefined, lease: Lease): Promise<void> {
-    const first = outcome();
+    const first = createDeferred();
     const arrival: Arrival = { ...waited(), lease, tried: first.ended };
     this.arriving.set(account, arrival);
     const isOver = () => this.arriving.get(account) !== arrival || this.deps.leases.knownEpoch(account) > lease.epoch;
     const work = async (signal: AbortSignal) => {
       try {
-        for (let tries = 1; !signal.aborted && !isOver(); tries++) {
+        for (let attempts = 1; !signal.aborted && !isOver(); attempts++) {
           try {
             await this.takeOvers.run(() => this.takeOver(account, from, lease, signal));
             first.succeed();
@@ -113,8 +121,8 @@ export class Arrivals {
           } catch (error) {
             first.fail(error);
             if (signal.aborted || isOver()) return;
-            this.deps.logger.warn({ account, reason: describeError(error) }, 'a take-over failed and is tried again');
-            await sleep(this.deps.clock, tries < QUICK_TRIES ? RETRY_MS : SLOW_RETRY_MS, signal).catch(() => {});
+            this.deps.logger.warn({ account, reason: describeError(error) }, 'account takeover failed; will retry');
+            await sleep(this.deps.clock, attempts < QUICK_ATTEMPTS ? RETRY_MS : SLOW_RETRY_MS, signal).catch(() => {});
           }
         }
       } finally {
@@ -135,35 +143,37 @@ export class Arrivals {
 
   private async takeOver(account: string, from: string | undefined, lease: Lease, signal: AbortSignal): Promise<void> {
     const { log, leases, followers, logger } = this.deps;
-    // Granted before and cut in two by a crash: the log was whole when it was granted.
-    const wasWhole = leases.knownEpoch(account) === lease.epoch;
-    const rights = wasWhole ? undefined : this.deps.fetchRightsOf?.(account);
-    const [brought] = await Promise.all([this.deps.gathering.bring(account, from, signal), rights]);
+    // If the lease was stored before a crash interrupted the takeover, the log was already complete.
+    const wasComplete = leases.knownEpoch(account) === lease.epoch;
+    const rights = wasComplete ? undefined : this.deps.fetchRightsOf?.(account);
+    const [collected] = await Promise.all([this.deps.gathering.bring(account, from, signal), rights]);
     const isEmpty = Object.keys(await log.vector(account)).length === 0;
-    // Claimed by this node and never written: the answer to the claim was lost. Its first sign-in creates it.
-    const isNew = isEmpty && from === undefined && brought.repositoryAnswered && this.deps.isOwnClaim(lease.token);
-    if (!isNew && (isEmpty || (brought.knowing === 0 && !wasWhole))) throw homeErrors('no-holder', { account });
-    // Never a half-empty Galaxy: what is known to exist and can be reached comes first.
-    if (!brought.isWhole) throw homeErrors('incomplete', { account });
+    // This node registered the account but never wrote it, because the response was lost. The first sign-in creates it.
+    const isNew = isEmpty && from === undefined && collected.repositoryAnswered && this.deps.isOwnClaim(lease.token);
+    if (!isNew && (isEmpty || (collected.knowing === 0 && !wasComplete))) throw homeErrors('no-holder', { account });
+    // Do not serve a partial account: first fetch all entries that reachable holders have announced.
+    if (!collected.isWhole) throw homeErrors('incomplete', { account });
     if (!(await leases.grant(account, lease.epoch, lease.token, true))) {
       throw homeErrors('superseded', { account, epoch: lease.epoch });
     }
-    // An open page asks for what changed since its last look at the former home: everything counts as changed here.
+    // Mark everything as changed, because open pages request only the changes since their last poll of the former home.
     await log.adopted(account);
-    // What comes in from here on is a merge.
+    // Entries that arrive from now on are handled as merges.
     this.deps.merges.forget(account);
     const view = await log.view(account);
     await this.deps.merges.settle(account, new Set(view.historiesWithCollisions()));
     for (const follower of followers) await follower.adopted(account, view, from);
     this.settling.set(account, lease.epoch);
-    this.deps.background.run('answer for what an account needs', (ended) => this.settleIn(account, lease.epoch, ended));
-    logger.info({ account, epoch: lease.epoch, holders: brought.answered }, 'an account came home');
+    this.deps.background.run('track the blobs of an adopted account', (ended) =>
+      this.trackBlobs(account, lease.epoch, ended),
+    );
+    logger.info({ account, epoch: lease.epoch, holders: collected.answered }, 'account takeover completed');
   }
 
-  private async settleIn(account: string, epoch: number, signal: AbortSignal): Promise<void> {
+  private async trackBlobs(account: string, epoch: number, signal: AbortSignal): Promise<void> {
     const { log, leases, followers, logger, clock } = this.deps;
     const isMine = () => this.settling.get(account) === epoch && leases.current(account)?.epoch === epoch;
-    // It begins by sorting all datasets, and who has waited for the account is answered before that.
+    // Yield first, so that requests waiting for the account are answered before all its datasets are sorted.
     await nextTurn();
     while (!signal.aborted && isMine()) {
       try {
@@ -173,7 +183,10 @@ export class Arrivals {
         break;
       } catch (error) {
         if (signal.aborted) return;
-        logger.warn({ account, reason: describeError(error) }, 'blobs of an account could not be noted; tried again');
+        logger.warn(
+          { account, reason: describeError(error) },
+          'failed to track the blobs of an adopted account; will retry',
+        );
         await sleep(clock, RETRY_MS, signal).catch(() => {});
       }
     }
@@ -181,7 +194,7 @@ export class Arrivals {
   }
 }
 
-/** Until the account has left, or the node stops. */
+/** Yields the blobs that the account needs, stopping early if the account moves away or the node stops. */
 function* blobsWhile(isMine: () => boolean, view: AccountView, signal: AbortSignal): Iterable<NamedBlob> {
   for (const blob of blobsNeededBy(view)) {
     if (signal.aborted || !isMine()) return;
@@ -189,14 +202,14 @@ function* blobsWhile(isMine: () => boolean, view: AccountView, signal: AbortSign
   }
 }
 
-function outcome(): { ended: Promise<void>; succeed: () => void; fail: (error: unknown) => void } {
+function createDeferred(): { ended: Promise<void>; succeed: () => void; fail: (error: unknown) => void } {
   let succeed: () => void = () => {};
   let fail: (error: unknown) => void = () => {};
   const ended = new Promise<void>((resolve, reject) => {
     succeed = resolve;
     fail = reject;
   });
-  // Whoever wants to know asks; nobody has to.
+  // Avoid an unhandled rejection, since callers need not await the result.
   ended.catch(() => {});
   return { ended, succeed, fail };
 }

@@ -1,6 +1,6 @@
 /**
- * Which accounts are at home on this node by the coordinator's word: compared with what the node holds each time it has
- * registered, and changed by the coordinator's commands.
+ * Applies the coordinator's assignment of accounts to this node. Reconciles the local leases after each registration,
+ * and executes the coordinator's commands.
  */
 
 import type { Command } from '../../../protocol/calls/register.js';
@@ -22,9 +22,12 @@ import type { Homes } from './homes.js';
 import type { Origins } from './origins.js';
 import { type ReminderDeps, remindAfterArrival, remindDirectory } from './reminder.js';
 
-/** Note of the coordinator's term in which it was told everything. */
+/** Key of the lineage note that stores the last coordinator term in which this node reported all its accounts. */
 const TERM = 'term';
-/** The new home serves the account already, so the former one does not go on for long. */
+/**
+ * Time limit for saving a moved account's unused uploads to its log. Short, because the new home already serves the
+ * account.
+ */
 const PACK_UPLOADS_MS = 10_000;
 
 export interface AssignmentsDeps {
@@ -38,14 +41,14 @@ export interface AssignmentsDeps {
     localDirectory: ClaimsDeps['own'];
     runtime: { clock: Clock; logger: Logger };
   };
-  /** PeerId of the coordinator: leases of nobody else count. */
+  /** The coordinator's PeerId. Only leases that it signed are valid. */
   coordinator: string;
   homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
   homecoming: Pick<Homecoming, 'note'>;
   uploads: Pick<AccountUploads, 'leave'>;
   directory: ReminderDeps['directory'] &
     ClaimsDeps['network'] & {
-      /** Those that this node is to have. */
+      /** Lists the leases that the directory has assigned to this node. */
       leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;
       byId(account: string): Promise<DirectoryAccount | undefined>;
     };
@@ -54,7 +57,10 @@ export interface AssignmentsDeps {
 export class Assignments {
   constructor(private readonly deps: AssignmentsDeps) {}
 
-  /** Takes up what changed while this node was not registered, and tells the directory of accounts that it does not have yet. */
+  /**
+   * Applies the assignments that changed while this node was disconnected, and registers accounts that the directory
+   * lacks.
+   */
   async compare(term: number | undefined): Promise<void> {
     const { core, homes, directory } = this.deps;
     const held = new Map<string, { epoch: number; token: string }>();
@@ -65,13 +71,14 @@ export class Assignments {
       const known = core.leases.current(account);
       held.set(account, known?.epoch === epoch ? known : this.lease(account, lease));
     }
-    // An older coordinator has no terms, and forgets nothing that could be told to it.
-    if (term !== undefined) await this.remind(held, term);
+    // An older coordinator has no terms and does not support restoring its directory from nodes.
+    if (term !== undefined) await this.resyncDirectory(held, term);
     await homes.reconcile(held, async (account) => directory.byId(account));
     const { store, leases, log, runtime } = core;
     await claimOwn({ store, own: core.localDirectory, network: directory, leases, log, logger: runtime.logger }, held);
   }
 
+  /** Executes a coordinator command to adopt or release an account. */
   async carryOut(command: Command): Promise<void> {
     const { homes } = this.deps;
     const { account } = command;
@@ -85,7 +92,7 @@ export class Assignments {
     await homes.leave(account, command.epoch, command.to);
   }
 
-  /** The account was moved without a hand-over, as by an operator: its unused uploads follow with the tail of its log. */
+  /** Saves an account's unused uploads to its log when it was moved without a handover, for example by an operator. */
   private async packUploads(account: string): Promise<void> {
     const { clock, logger } = this.deps.core.runtime;
     try {
@@ -93,17 +100,21 @@ export class Assignments {
         orAborted(this.deps.uploads.leave(account, limit), limit),
       );
     } catch (error) {
-      logger.warn({ account, reason: describeError(error) }, 'unused uploads stay behind and have to be sent again');
+      logger.warn(
+        { account, reason: describeError(error) },
+        'failed to move unused uploads with their account; the user must upload them again',
+      );
     }
   }
 
-  private async remind(held: Map<string, { epoch: number; token: string }>, term: number): Promise<void> {
+  private async resyncDirectory(held: Map<string, { epoch: number; token: string }>, term: number): Promise<void> {
     const { directory, homes } = this.deps;
     const { key, leases, lineage, log, runtime } = this.deps.core;
     const known = Number(lineage.noted(TERM) ?? 1);
     const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
     await remindDirectory(deps, held, term > known);
-    // This node may have been restored too. Then the newest passwords and keys are in the logs that it takes back from others.
+    // If this node was restored too, the newest passwords and keys are in logs that it must first fetch from other
+    // holders.
     for (const [account, lease] of term > known ? held : []) {
       if (leases.knownEpoch(account) >= lease.epoch) continue;
       void remindAfterArrival(deps, account, lease.token, homes.adopt(account, undefined, lease));
@@ -112,7 +123,10 @@ export class Assignments {
     await lineage.note(TERM, String(term));
   }
 
-  /** Errors: those of `checkLeaseFor`: one for another account or node is never kept. */
+  /**
+   * Verifies that a lease token is for this account and this node.
+   * @throws the errors of `checkLeaseFor`
+   */
   private lease(account: string, token: string): { epoch: number; token: string } {
     const { core, coordinator } = this.deps;
     const lease = checkLeaseFor(token, { account, node: core.key.peerId, coordinator });

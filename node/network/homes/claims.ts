@@ -1,7 +1,7 @@
 /**
- * Accounts made before this node joined its network: each claims its names at the network's directory, once, and tells it
- * the hashes of its keys. One whose name is taken there stays with this node under epoch 0. What was interrupted in the
- * middle goes on at the next registration.
+ * Registers the accounts that were created before this node joined its network: claims each one's names in the
+ * directory once, and sends its key hashes. An account whose name is taken stays on this node with epoch 0. Interrupted
+ * work resumes at the next registration.
  */
 
 import { keyHashesOf } from '../../../protocol/account/records.js';
@@ -12,7 +12,7 @@ import type { Store } from '../../../protocol/runtime/store/store.js';
 import type { Directory, DirectoryAccount } from '../../accounts/directory.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
-/** Account → '' once the directory has its names and all its keys. */
+/** Store namespace that marks each account whose names and keys the directory has received. */
 const NS = 'network.claimed';
 
 export interface ClaimsDeps {
@@ -24,7 +24,10 @@ export interface ClaimsDeps {
   logger: Logger;
 }
 
-/** `held`: accounts that the directory has at home here. Ends early when the directory is away. */
+/**
+ * Registers this node's pre-join accounts in the directory. `held` has those already assigned to this node. Stops early
+ * if the directory is unreachable.
+ */
 export async function claimOwn(deps: ClaimsDeps, held: { has(account: string): boolean }): Promise<void> {
   for await (const account of deps.own.accounts()) {
     if (deps.leases.movedTo(account) !== undefined || (await deps.store.get(NS, account)) !== undefined) continue;
@@ -42,7 +45,10 @@ export async function claimOwn(deps: ClaimsDeps, held: { has(account: string): b
       await deps.store.commit([{ ns: NS, key: account, value: '' }]);
     } catch (error) {
       if (isDomainError(error, 'directory/away')) return;
-      deps.logger.warn({ account, reason: describeError(error) }, 'an account of this node stays local');
+      deps.logger.warn(
+        { account, reason: describeError(error) },
+        'failed to register an account in the directory; it stays local to this node',
+      );
     }
   }
 }

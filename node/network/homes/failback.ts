@@ -1,6 +1,6 @@
 /**
- * Accounts that are at home here only because the node that their user prefers was away, and go back to it: when that has
- * been well for a while (the coordinator says so), and she is not at work, so that she notices nothing.
+ * Moves accounts back to their preferred node after an outage (failback). An account moves when the coordinator reports
+ * that node as stable and the user is idle, so that the move goes unnoticed.
  */
 
 import { GOING_HOME_MAX } from '../../../protocol/calls/handover.js';
@@ -15,41 +15,47 @@ import { type HandOverDeps, handOver, type NewHome, stay } from './hand-over.js'
 export interface HomecomingDeps extends HandOverDeps {
   log: Pick<AccountLog, 'onApplied'>;
   coordinator: {
-    /** Errors: `drain/away`, and `wire/…` of one that does not know the question. */
+    /**
+     * Returns the given accounts that may move back to their preferred node.
+     * @throws `drain/away`, or `wire/…` from an older coordinator
+     */
     mayGoHome(accounts: string[], signal: AbortSignal): Promise<string[]>;
-    /** Error: `handover/stays`. */
+    /**
+     * Asks the coordinator to move the account, normally to its preferred node.
+     * @throws `handover/stays`
+     */
     goHome(account: string, signal: AbortSignal): Promise<NewHome>;
     reachable(): boolean;
   };
-  /** Nobody is moved while the node leaves by itself. */
+  /** Whether this node is draining or going offline, which suspends failback. */
   isLeaving: () => boolean;
-  /** A request of hers is under way. */
+  /** Whether the account has a request in progress. */
   isAsking: (account: string) => boolean;
-  /** Called when the coordinator says that an account here prefers another node. */
+  /** Called when the coordinator reports that an account on this node prefers another node. */
   onHosted?: (account: string) => void;
   clock: Clock;
   logger: Logger;
 }
 
-/** An open page asks every few seconds. Its user has gone to bed when nothing else has happened for so many times the quiet that is wanted. */
-const UNCHANGED_TIMES = 6;
-const LOOKS_PER_QUIET = 4;
+/** Multiple of `quietMs` after which a user counts as idle even though an open page keeps polling. */
+const POLL_ONLY_IDLE_FACTOR = 6;
+const CHECKS_PER_QUIET_PERIOD = 4;
 
-interface Lodger {
+interface HostedActivity {
   askedAt: number;
   workedAt: number;
 }
 
 export class Homecoming implements Part {
-  /** Accounts that are to go elsewhere some day; the one that was asked about last is the last one. */
-  private readonly lodgers = new Map<string, Lodger>();
-  private readonly turns = new Turns();
+  /** The accounts that prefer another node, with the most recently checked last. */
+  private readonly hosted = new Map<string, HostedActivity>();
+  private readonly accountMutex = new Turns();
   private readonly background: Background;
   private release: (() => void) | undefined;
 
   constructor(
     private readonly deps: HomecomingDeps,
-    /** Without a request for so long, a user is not at work. */
+    /** `quietMs` is the time without requests after which a user counts as idle. */
     private readonly options: { quietMs: number },
   ) {
     this.background = new Background({ log: deps.logger });
@@ -57,10 +63,10 @@ export class Homecoming implements Part {
 
   async start(): Promise<void> {
     this.release = this.deps.log.onApplied(({ account, own }) => {
-      const lodger = own ? this.lodgers.get(account) : undefined;
-      if (lodger !== undefined) lodger.workedAt = this.deps.clock.monotonic();
+      const activity = own ? this.hosted.get(account) : undefined;
+      if (activity !== undefined) activity.workedAt = this.deps.clock.monotonic();
     });
-    this.background.run('letting accounts go home', (signal) => this.look(signal));
+    this.background.run('account failback', (signal) => this.runLoop(signal));
   }
 
   async stop(): Promise<void> {
@@ -68,84 +74,87 @@ export class Homecoming implements Part {
     await this.background.stop();
   }
 
-  /** The coordinator's word on an account at home here; undefined: this is where it belongs, or it is here no more. */
+  /** Records an account's preferred node. Undefined means that it prefers this node or has moved away. */
   note(account: string, preferred: string | undefined): void {
     const now = this.deps.clock.monotonic();
-    if (preferred === undefined) this.lodgers.delete(account);
-    else if (!this.lodgers.has(account)) this.lodgers.set(account, { askedAt: now, workedAt: now });
+    if (preferred === undefined) this.hosted.delete(account);
+    else if (!this.hosted.has(account)) this.hosted.set(account, { askedAt: now, workedAt: now });
     if (preferred !== undefined) this.deps.onHosted?.(account);
   }
 
-  /** Whether the account is here although its user prefers another node. */
+  /** Whether this node is the account's home although its user prefers another node. */
   isHosted(account: string): boolean {
-    return this.lodgers.has(account);
+    return this.hosted.has(account);
   }
 
-  /** Hands a hosted account over now, idle or not. It stays if the coordinator names no better home. */
+  /**
+   * Immediately hands over an account that prefers another node, even if it is active. It stays if the coordinator
+   * finds no better home.
+   */
   move(account: string, signal: AbortSignal): Promise<void> {
-    return this.turns.take(account, async () => {
+    return this.accountMutex.take(account, async () => {
       if (this.isHosted(account)) await this.handOver(account, signal);
     });
   }
 
-  /** As `move`, also for an account whose user prefers this node, because its work cannot run here. */
+  /** Hands an account over because its jobs cannot run on this node, even if its user prefers this node. */
   moveForWork(account: string, signal: AbortSignal): Promise<void> {
-    return this.turns.take(account, async () => {
+    return this.accountMutex.take(account, async () => {
       if (this.deps.leases.current(account) !== undefined) await this.handOver(account, signal);
     });
   }
 
-  /** Somebody has asked for something in her name. `isWork`: it is not what an open page asks by itself. */
+  /** Records a request of the account. `isWork` is false for the automatic polls of an open page. */
   asked(account: string, isWork = false): void {
-    const lodger = this.lodgers.get(account);
-    if (lodger === undefined) return;
-    lodger.askedAt = this.deps.clock.monotonic();
-    if (isWork) lodger.workedAt = lodger.askedAt;
+    const activity = this.hosted.get(account);
+    if (activity === undefined) return;
+    activity.askedAt = this.deps.clock.monotonic();
+    if (isWork) activity.workedAt = activity.askedAt;
   }
 
-  private async look(signal: AbortSignal): Promise<void> {
+  private async runLoop(signal: AbortSignal): Promise<void> {
     const { clock, coordinator, isLeaving, logger } = this.deps;
     while (!signal.aborted) {
-      await sleep(clock, this.options.quietMs / LOOKS_PER_QUIET, signal).catch(() => {});
+      await sleep(clock, this.options.quietMs / CHECKS_PER_QUIET_PERIOD, signal).catch(() => {});
       if (signal.aborted || isLeaving() || !coordinator.reachable()) continue;
       const accounts = this.idle();
       if (accounts.length === 0) continue;
       try {
-        for (const account of await coordinator.mayGoHome(accounts, signal)) await this.letGo(account, signal);
+        for (const account of await coordinator.mayGoHome(accounts, signal)) await this.moveIfIdle(account, signal);
       } catch (error) {
-        // An older coordinator moves nobody back.
-        logger.debug({ reason: describeError(error) }, 'the coordinator could not say who may go home');
+        // An older coordinator does not support failback.
+        logger.debug({ reason: describeError(error) }, 'failed to ask the coordinator which accounts may fail back');
       }
     }
   }
 
   private idle(): string[] {
     const idle: string[] = [];
-    for (const [account, lodger] of this.lodgers) {
+    for (const [account, activity] of this.hosted) {
       if (idle.length >= GOING_HOME_MAX) break;
-      // It may be on its way here still.
-      if (this.deps.leases.current(account) !== undefined && this.isIdle(account, lodger)) idle.push(account);
+      // An account without a lease may still be arriving.
+      if (this.deps.leases.current(account) !== undefined && this.isIdle(account, activity)) idle.push(account);
     }
-    // The next ones have their turn, too.
+    // Move these accounts to the end, so that the next round checks the others.
     for (const account of idle) {
-      const lodger = this.lodgers.get(account) as Lodger;
-      this.lodgers.delete(account);
-      this.lodgers.set(account, lodger);
+      const activity = this.hosted.get(account) as HostedActivity;
+      this.hosted.delete(account);
+      this.hosted.set(account, activity);
     }
     return idle;
   }
 
-  private isIdle(account: string, { askedAt, workedAt }: Lodger): boolean {
+  private isIdle(account: string, { askedAt, workedAt }: HostedActivity): boolean {
     if (this.deps.isAsking(account)) return false;
     const now = this.deps.clock.monotonic();
     const { quietMs } = this.options;
-    return now - askedAt >= quietMs || now - workedAt >= quietMs * UNCHANGED_TIMES;
+    return now - askedAt >= quietMs || now - workedAt >= quietMs * POLL_ONLY_IDLE_FACTOR;
   }
 
-  private async letGo(account: string, signal: AbortSignal): Promise<void> {
-    const lodger = this.lodgers.get(account);
-    // She may have come back while the coordinator was asked.
-    if (lodger !== undefined && this.isIdle(account, lodger)) await this.move(account, signal);
+  private async moveIfIdle(account: string, signal: AbortSignal): Promise<void> {
+    const activity = this.hosted.get(account);
+    // The user may have become active during the call to the coordinator.
+    if (activity !== undefined && this.isIdle(account, activity)) await this.move(account, signal);
   }
 
   private async handOver(account: string, signal: AbortSignal): Promise<void> {
@@ -153,13 +162,16 @@ export class Homecoming implements Part {
     try {
       const goHome = (id: string, limit: AbortSignal) => coordinator.goHome(id, limit);
       const { home, name, epoch, reasons } = await handOver(this.deps, account, goHome, signal);
-      this.lodgers.delete(account);
-      logger.info({ account, home, name, epoch, reasons }, 'a hosted account was handed over');
+      this.hosted.delete(account);
+      logger.info(
+        { account, home, name, epoch, reasons },
+        'handed an account over to its preferred or a better equipped node',
+      );
     } catch (error) {
       stay(this.deps, account);
       if (signal.aborted) return;
       const level = isDomainError(error, 'handover/stays') ? 'debug' : 'warn';
-      logger[level]({ account, reason: describeError(error) }, 'an account could not go back yet');
+      logger[level]({ account, reason: describeError(error) }, 'account failback is not possible yet');
     }
   }
 }

@@ -1,6 +1,5 @@
 /**
- * Brings together what the holders of an account's log have of it, so that the node that takes the account over, or
- * hears that there is more, has everything that can be had now.
+ * Collects an account's log from all reachable holders, for a takeover or when the home learns that more entries exist.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Vector } from '../../../protocol/log/segment.js';
@@ -11,30 +10,33 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Holders } from '../replication/holders.js';
 import { likelyHolders } from '../replication/placement.js';
 
-/** How entries travel between nodes; the root hands in the door. */
+/** Transfers account log entries between nodes. Implemented by the libp2p adapter. */
 export interface LogCourier {
   /**
-   * Brings what the peer has of the account and this node lacks; number of entries. `onVector` is told first what the
-   * peer has.
+   * Fetches the account's entries that the peer has and this node lacks, and returns their number. `onVector` first
+   * receives the peer's version vector.
    */
   pull(peer: string, account: string, signal: AbortSignal, onVector?: (theirs: Vector) => void): Promise<number>;
-  /** Gives the peer what it lacks of the account. */
+  /** Sends the peer the entries of the account that it lacks. */
   offerAccount(peer: string, account: string, signal: AbortSignal): Promise<unknown>;
 }
 
 const TAKE_OVER_MS = 30_000;
-/** Once somebody has given us the account, others that hang are not waited for: what they have more is merged. */
+/** How long to wait for slow holders once another has delivered the log. Their extra entries are merged later. */
 const STRAGGLER_MS = 2000;
-/** In a large network, of those who are not connected: whom the former home would have chosen for its log. */
+/** Maximum number of the former home's likely log partners to query in addition to the connected holders. */
 const LIKELY_MAX = 16;
 
-/** What a round of asking holders gave. */
+/** The result of collecting an account's log from its holders. */
 export interface Brought {
-  /** How many answered, and how many of them must know of the account. */
+  /**
+   * Number of holders that responded. `knowing` counts the authoritative ones: the repository, the former home, any
+   * with entries.
+   */
   answered: number;
   knowing: number;
   repositoryAnswered: boolean;
-  /** Everything that was announced is here. */
+  /** Whether this node now has all entries that the holders announced. */
   isWhole: boolean;
 }
 
@@ -45,21 +47,21 @@ export class Gathering {
       courier: Pick<LogCourier, 'pull'>;
       holders: Holders;
       clock: Clock;
-      /** The owner's, who waits for it at its stop. */
+      /** The owning service's background tasks, which that service awaits when it stops. */
       background: Background;
     },
   ) {}
 
   /**
-   * The union of what all holders have that are connected, or likely to know. Settles when all have ended; or, while some are slow, as soon as this
-   * node has everything that anybody has announced, and a holder that must know (the repository, the former home, one
-   * that has entries) was among those that answered.
+   * Pulls the account's log from all connected or likely holders. Resolves when all pulls finish, or earlier if this
+   * node has all announced entries and an authoritative holder has responded (the repository, the former home, or one
+   * with entries).
    */
   bring(account: string, from: string | undefined, signal: AbortSignal): Promise<Brought> {
     const { clock, courier, log, background } = this.deps;
-    const everybody = this.deps.holders.list();
-    const likely = from === undefined ? [] : likelyHolders(from, everybody, LIKELY_MAX);
-    const holders = [...everybody.filter(({ connected }) => connected), ...likely];
+    const allHolders = this.deps.holders.list();
+    const likely = from === undefined ? [] : likelyHolders(from, allHolders, LIKELY_MAX);
+    const holders = [...allHolders.filter(({ connected }) => connected), ...likely];
     const repositories = new Set(holders.filter(({ kind }) => kind === 'repository').map(({ peer }) => peer));
     const peers = new Set(holders.map(({ peer }) => peer));
     if (from !== undefined) peers.add(from);
@@ -79,18 +81,18 @@ export class Gathering {
       };
       let repositoryAnswered = false;
       const pulls = [...peers].map(async (peer) => {
-        let brought = 0;
+        let pulled = 0;
         try {
-          brought = await courier.pull(peer, account, limit.signal, (theirs) => announced.set(peer, theirs));
+          pulled = await courier.pull(peer, account, limit.signal, (theirs) => announced.set(peer, theirs));
         } catch (error) {
-          // What is refused for itself (a broken chain, a wrong lease) will not become better by waiting for it.
+          // Invalid entries (a broken hash chain, a wrong lease) will never be accepted, so do not wait for them.
           if (isDomainError(error) && error.code.startsWith('log/')) announced.delete(peer);
           throw error;
         }
         answered += 1;
         const isRepository = repositories.has(peer);
         repositoryAnswered ||= isRepository;
-        const hasEntries = brought > 0 || Object.keys(announced.get(peer) ?? {}).length > 0;
+        const hasEntries = pulled > 0 || Object.keys(announced.get(peer) ?? {}).length > 0;
         if (isRepository || peer === from || hasEntries) knowing += 1;
       });
       const all = Promise.allSettled(pulls).then(async () => {
@@ -98,13 +100,13 @@ export class Gathering {
         await settle();
       });
       all.catch(reject);
-      const look = async () => {
+      const checkComplete = async () => {
         if (knowing > 0 && Object.keys(await log.vector(account)).length > 0 && (await isWhole())) await settle();
-        else cancel = clock.after(STRAGGLER_MS, () => void look().catch(reject));
+        else cancel = clock.after(STRAGGLER_MS, () => void checkComplete().catch(reject));
       };
-      let cancel = clock.after(STRAGGLER_MS, () => void look().catch(reject));
-      // Those that are slow go on behind it.
-      background.run('hear the slow holders out', () => all);
+      let cancel = clock.after(STRAGGLER_MS, () => void checkComplete().catch(reject));
+      // Pulls from slow holders continue in the background.
+      background.run('finish pulling from slow holders', () => all);
     });
   }
 }

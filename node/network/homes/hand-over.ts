@@ -1,11 +1,13 @@
-/** One account goes to another node: its unused uploads are written into its log, it is sealed here, and its new home named. */
+/**
+ * Hands one account over to another node: saves its unused uploads to its log, seals the log, and obtains the new home.
+ */
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { homeErrors } from './home-errors.js';
 
 export interface NewHome {
   home: string;
-  /** The institution. */
+  /** The name of the new home's institution. */
   name: string;
   epoch: number;
   url: string | null;
@@ -13,17 +15,17 @@ export interface NewHome {
 }
 
 export interface LeavingHomes {
-  /** Nothing more is written to the account here; resolves when its tail is with the log partners, as far as they answer. */
+  /** Stops writes to the account on this node. Resolves when the responding log partners have its last entries. */
   seal(account: string, signal: AbortSignal): Promise<void>;
-  /** It stays for now. */
+  /** Makes the account writable again after a handover that did not happen. */
   unseal(account: string): void;
   leave(account: string, epoch: number, home: string): Promise<void>;
 }
 
 export interface AccountUploads {
-  /** Makes the account's unused uploads part of its log, and takes nothing more for it. */
+  /** Saves the account's unused uploads to its log, and rejects further uploads for it. */
   leave(account: string, signal: AbortSignal): Promise<void>;
-  /** The account did not go. */
+  /** Accepts uploads for the account again, after a handover that did not happen. */
   stay(account: string): void;
 }
 
@@ -34,8 +36,9 @@ export interface HandOverDeps {
 }
 
 /**
- * `name`: the coordinator moves the account and says where to. When this rejects, whoever called decides whether the account is
- * opened again (`stay`). Errors: `homes/stays`, and those of `name`.
+ * Hands an account over to the new home that `name` obtains from the coordinator. After a failure, the caller decides
+ * whether to reopen the account.
+ * @throws `homes/stays`, and the errors of `name`
  */
 export async function handOver(
   { leases, homes, uploads }: HandOverDeps,
@@ -43,12 +46,13 @@ export async function handOver(
   name: (account: string, signal: AbortSignal) => Promise<NewHome>,
   signal: AbortSignal,
 ): Promise<NewHome> {
-  // Before the seal: it is written into the account's log. One that is not held here has nothing here.
+  // Save uploads before sealing, because that writes to the log. An account without a lease has no uploads on this
+  // node.
   if (leases.current(account) !== undefined) await uploads.leave(account, signal);
   await homes.seal(account, signal);
   const next = await name(account, signal);
   await orAborted(homes.leave(account, next.epoch, next.home), signal).catch((error: unknown) => {
-    // The account has gone even if its tail is still on the way, and that stays owed to the new home.
+    // Once the lease is gone the handover has succeeded. Any remaining entries are sent to the new home later.
     if (!signal.aborted || leases.current(account) !== undefined) throw error;
   });
   if (leases.current(account) !== undefined) throw homeErrors('stays', { account, home: next.name || next.home });
@@ -56,8 +60,8 @@ export async function handOver(
 }
 
 /**
- * Opened again at once: its user goes on here. If the coordinator had moved it all the same and only its answer was lost,
- * what is written meanwhile is merged at the new home, as after a node was cut off.
+ * Reopens an account after a failed handover. If the coordinator did move it and only the response was lost, the new
+ * home later merges what is written meanwhile.
  */
 export function stay({ homes, uploads }: Pick<HandOverDeps, 'homes' | 'uploads'>, account: string): void {
   homes.unseal(account);

@@ -1,13 +1,13 @@
 /**
- * A node that comes back does not know which accounts went elsewhere until the coordinator has said so, which takes a while where
- * there are many. Until then nobody is served an old view of an account. Each is here as soon as the coordinator has confirmed it.
- * While the coordinator is away, what this node has is what counts, until a member shows a newer lease (failover/own-leases.ts).
+ * Holds back each account after a restart or reconnection until the coordinator confirms that it has not moved, so that
+ * no user sees stale data. With many accounts that takes a while, so each is served as soon as it is confirmed. If the
+ * coordinator is down, the local leases apply until a member shows a newer one (failover/own-leases.ts).
  */
 import { type Waited, waited } from '../../../protocol/runtime/waiting/waited.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
 export class HomeCheck {
-  /** Since this node came back: what the coordinator has confirmed, and who waits for the rest. */
+  /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
   private running: { confirmed: Set<string>; waiting: Map<string, Waited> } | undefined;
   private readonly first = waited();
 
@@ -21,7 +21,7 @@ export class HomeCheck {
     this.running ??= { confirmed: new Set(), waiting: new Map() };
   }
 
-  /** False when no check runs, or the word is about another lease than the one held. */
+  /** Marks an account as confirmed. Returns false if no check is running or `epoch` is not that of the held lease. */
   confirm(account: string, epoch: number | undefined): boolean {
     if (this.running === undefined || epoch === undefined) return false;
     if (this.leases.current(account)?.epoch !== epoch) return false;
@@ -37,13 +37,15 @@ export class HomeCheck {
     this.first.end();
   }
 
-  /** Granted by the coordinator and not confirmed since it was away; what this node made by itself is its own. */
+  /** Whether the account's lease still awaits the coordinator's confirmation. Local leases (epoch 0) need none. */
   isUnchecked(account: string): boolean {
     const { running } = this;
     return running !== undefined && !running.confirmed.has(account) && this.leases.current(account)?.epoch !== 0;
   }
 
-  /** Resolves when more is known of the account. Undefined when no check runs. */
+  /**
+   * Returns a promise that resolves when the account's status may have changed, or undefined if no check is running.
+   */
   next(account: string): Promise<void> | undefined {
     if (this.running === undefined) return undefined;
     const one = this.running.waiting.get(account) ?? waited();
@@ -51,6 +53,7 @@ export class HomeCheck {
     return one.ended;
   }
 
+  /** Wakes the requests that wait for this account, so that they recheck its status. */
   lookAgain(account: string): void {
     const one = this.running?.waiting.get(account);
     this.running?.waiting.delete(account);

@@ -1,6 +1,6 @@
 /**
- * Whether an account is at home here, as the doors ask it. A node that is alone is home of every account it has; in a
- * network homes.ts decides, and the root hands it in when the node joins.
+ * Lets the adapters check whether this node is an account's home. A standalone node is the home of all its accounts;
+ * once the node has joined a network, homes.ts decides.
  */
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -10,7 +10,10 @@ import { ARRIVAL_WAIT_MS, type HomeStatus } from './homes.js';
 
 export interface HomeGate {
   status(account: string): HomeStatus;
-  /** Resolves when the account is here. Errors: `homes/moved`; `homes/arriving`, `homes/leaving` after 10 s. */
+  /**
+   * Resolves when this node serves the account.
+   * @throws `homes/moved`; `homes/arriving` or `homes/leaving` after 10 s
+   */
   whenHere(account: string): Promise<void>;
 }
 
@@ -19,7 +22,7 @@ export class CurrentHomes implements HomeGate {
 
   constructor(private readonly deps: { leases: LeaseSource }) {}
 
-  /** From joining on; undefined again when the network is stopped. */
+  /** Delegates to the member's implementation after a join. Undefined restores the standalone behaviour. */
   use(homes: HomeGate | undefined): void {
     this.homes = homes;
   }
@@ -35,11 +38,11 @@ export class CurrentHomes implements HomeGate {
   }
 }
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 /**
- * For somebody whom the coordinator has just sent here: its word to this node may be a moment behind the browser. Also an
- * account that is elsewhere as far as this node knows is waited for. False when it is not here in time.
+ * Waits until this node serves an account, even one that it believes to be elsewhere, because a redirected browser can
+ * arrive before the coordinator's command. Returns false on timeout.
  */
 export async function awaitArrival(
   deps: { homes: HomeGate; clock: Clock },
@@ -54,7 +57,7 @@ export async function awaitArrival(
     } catch (error) {
       if (!isDomainError(error) || !error.code.startsWith('homes/')) throw error;
       if (deps.clock.monotonic() >= end) return false;
-      await sleep(deps.clock, Math.min(LOOK_MS, Math.max(1, end - deps.clock.monotonic())));
+      await sleep(deps.clock, Math.min(POLL_MS, Math.max(1, end - deps.clock.monotonic())));
     }
   }
 }

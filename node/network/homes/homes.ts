@@ -1,13 +1,10 @@
 /**
- * Accounts coming home and leaving. In a network the coordinator decides who is home; this carries it out on the node:
- *
- *   elsewhere → arriving (the whole log is brought, requests wait) → here → leaving (tail pushed) → elsewhere
- *
- * A drain seals before it asks for the new home, while requests wait; when none can be named, the account is here again.
- *
- * A node that comes back from a crash or from being cut off learns here that accounts went elsewhere meanwhile, seals
- * what it had and hands the new homes what only it has: nothing is discarded, it is merged. That is owed until it is
- * done, however often this node or the new home restarts. Until it knows, an account is `checking` (home-check.ts).
+ * This folder moves accounts to and from this node, as the coordinator decides. This file manages each account's state:
+ * elsewhere → arriving (the log is fetched; requests wait) → here → leaving (last entries are pushed) → elsewhere
+ * A drain seals an account before it requests a new home. If none is available, the account returns to `here`.
+ * After a crash or a partition, an account is `checking` (home-check.ts) until the node knows whether it has moved. If
+ * it has, the node seals it and sends the new home the entries that only it has, to be merged. That transfer is retried
+ * until it succeeds, across restarts of either node.
  */
 import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -35,30 +32,33 @@ export type HomeStatus =
   | { at: 'checking' }
   | { at: 'elsewhere'; home: string | undefined };
 
-/** Requests wait this long for an account that is arriving; then 503 with Retry-After. */
+/** How long a request waits for an arriving account before it gets 503 with Retry-After. */
 export const ARRIVAL_WAIT_MS = 10_000;
-/** So long a seal before a hand-over may take, while a user waits; the coordinator compares everything at the end. */
+/**
+ * Time limit for flushing the log before a handover, while the user waits. A drain verifies all copies at the end
+ * anyway.
+ */
 const SEAL_FLUSH_MS = 10_000;
 const LEAVE_FLUSH_MS = 60_000;
-/** So long a seal waits for large changes. Their user is served meanwhile. */
+/** How long a handover waits for the account's bulk changes before sealing. The user is still served meanwhile. */
 const CHANGES_WAIT_MS = 30_000;
 
 export interface HomesDeps {
   /** PeerId of this node. */
   self: string;
-  /** Whether a lease is for an account that this node itself claimed. */
+  /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
   unmerged?: Unmerged;
-  /** What is written in slices would be cut in two by a seal. */
+  /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes?: { whenWritten(account: string): Promise<void> | undefined };
   courier: LogCourier;
   holders: Holders;
   followers: readonly HomeFollower[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
-  /** Everything this node wrote is with its log partners (or the deadline passed). */
+  /** Waits until the log partners have everything that this node wrote, or until `signal` aborts. */
   flushLog: (signal: AbortSignal) => Promise<void>;
   clock: Clock;
   logger: Logger;
@@ -68,14 +68,14 @@ export class Homes implements Part {
   private readonly background: Background;
   private readonly arrivals: Arrivals;
   private readonly check: HomeCheck;
-  /** Sealed before a hand-over; requests wait for its end. */
+  /** The accounts that are sealed for a handover. Their requests wait until the handover finishes. */
   private readonly sealing = new Map<string, Waited>();
-  /** Lost, and what follows from it has not all been done: a repeated word does it. */
-  private readonly halfGone = new Set<string>();
+  /** The accounts whose lease was lost but whose cleanup is unfinished. A repeated command completes it. */
+  private readonly partlyReleased = new Set<string>();
   private readonly leaving = new Map<string, { epoch: number; left: Promise<void> }>();
   private readonly gathering: Gathering;
   private readonly merges: Merges;
-  private readonly tails: Tails;
+  private readonly forwarder: Tails;
   private readonly releases: (() => void)[] = [];
 
   constructor(private readonly deps: HomesDeps) {
@@ -85,7 +85,7 @@ export class Homes implements Part {
     this.gathering = new Gathering({ ...deps, background: this.background });
     this.merges = new Merges({
       ...deps,
-      // Two nodes that both settle numbers would give each other's items new ones: not before the coordinator was heard.
+      // Merge only after the coordinator confirms the lease, or two nodes could renumber each other's history items.
       isHere: (account) =>
         leases.current(account) !== undefined && !this.arrivals.has(account) && !this.check.isUnchecked(account),
       onMerged: async (account, blobs) => {
@@ -98,7 +98,7 @@ export class Homes implements Part {
     });
     const { background, gathering, merges } = this;
     this.arrivals = new Arrivals({ ...deps, background, gathering, merges });
-    this.tails = new Tails({
+    this.forwarder = new Tails({
       ...deps,
       offerAccount: (peer, account, signal) => courier.offerAccount(peer, account, signal),
       isBusy: (account) => this.leaving.has(account),
@@ -109,20 +109,20 @@ export class Homes implements Part {
     const { log, leases } = this.deps;
     this.releases.push(
       log.onApplied((applied) => this.onApplied(applied)),
-      // What is granted just now is the coordinator's word of just now.
+      // A newly granted lease counts as the coordinator's confirmation.
       leases.onChange((account) => this.confirm(account, leases.current(account)?.epoch)),
     );
     this.beginCheck();
     this.arrivals.resume();
     this.merges.resume(log);
-    await this.tails.start();
+    await this.forwarder.start();
   }
 
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     await this.background.stop();
     await this.merges.stop();
-    await this.tails.stop();
+    await this.forwarder.stop();
   }
 
   status(account: string): HomeStatus {
@@ -134,11 +134,14 @@ export class Homes implements Part {
     return { at: 'elsewhere', home: this.deps.leases.movedTo(account)?.home };
   }
 
-  /** Resolves when the account is here. Errors: `homes/moved`; `homes/arriving`, `…/leaving`, `…/checking` after 10 s. */
+  /**
+   * Resolves when this node serves the account.
+   * @throws `homes/moved`; `homes/arriving`, `homes/leaving` or `homes/checking` after 10 s
+   */
   async whenHere(account: string): Promise<void> {
     const { clock } = this.deps;
     const end = clock.monotonic() + ARRIVAL_WAIT_MS;
-    // One wait may be followed by another: checked, it turns out to be arriving.
+    // Several waits may be needed, for example when a checked account turns out to be arriving.
     for (let leftMs = ARRIVAL_WAIT_MS; leftMs > 0; leftMs = end - clock.monotonic()) {
       const change = this.nextChange(account);
       if (change === undefined) break;
@@ -152,32 +155,33 @@ export class Homes implements Part {
   }
 
   /**
-   * The coordinator's word: this node is the home from now on. Resolves when the account is served here, rejects when the
-   * first try failed; it is tried again. Errors: `homes/no-holder`, `homes/superseded`, and what a follower throws.
+   * Makes this node the account's home, as the coordinator ordered. Resolves when the account is served. Rejects if the
+   * first attempt fails, but keeps retrying.
+   * @throws `homes/no-holder`, `homes/superseded`, and the errors of the listeners
    */
   adopt(account: string, from: string | undefined, lease: Lease): Promise<void> {
     return this.arrivals.adopt(account, from, lease);
   }
 
-  /** The coordinator's word: `home` is the home from `epoch` on. Resolves when the tail is there, as far as they answer. */
+  /** Releases the account to `home`, which owns it from `epoch` on. Resolves after trying to send the last entries. */
   leave(account: string, epoch: number, home: string): Promise<void> {
-    // The coordinator may say so on two ways at once: as the answer to a hand-over, and as a command.
+    // The same move can be reported twice at once: in the response to a handover, and as a command.
     const before = this.leaving.get(account);
     if (before !== undefined && before.epoch >= epoch) return before.left;
     const left = (before?.left ?? Promise.resolve())
       .catch(() => {})
-      .then(() => this.giveUp(account, epoch, home))
+      .then(() => this.releaseAndForward(account, epoch, home))
       .finally(() => {
         if (this.leaving.get(account)?.left === left) this.leaving.delete(account);
-        this.tails.wake();
+        this.forwarder.wake();
       });
     this.leaving.set(account, { epoch, left });
     return left;
   }
 
   /**
-   * Before a hand-over: nothing more is written here, and requests wait. Resolves when everything accepted is fsynced
-   * and with the log partners, as far as they answer. Followed by `leave`, or by `unseal`.
+   * Stops writes to an account before a handover and makes its requests wait. Resolves when its entries are fsynced and
+   * the responding log partners have them. Must be followed by `leave` or `unseal`.
    */
   async seal(account: string, signal: AbortSignal): Promise<void> {
     const written = this.deps.changes?.whenWritten(account);
@@ -188,37 +192,39 @@ export class Homes implements Part {
     await this.flush(account, SEAL_FLUSH_MS, signal);
   }
 
-  /** The hand-over did not come about: the account goes on here. */
+  /** Resumes serving a sealed account after a handover that did not happen. */
   unseal(account: string): void {
     if (this.deps.leases.current(account) !== undefined) this.deps.log.unseal(account);
     this.endSealing(account);
     this.merges.go(account);
   }
 
-  /** From now on an account is served only when the coordinator has confirmed it. */
+  /** Holds back every account until the coordinator has confirmed its lease. */
   beginCheck(): void {
     this.check.begin();
   }
 
-  /** The coordinator's word: this node is its home under that epoch. */
+  /** Records the coordinator's confirmation that this node is the account's home under `epoch`. */
   confirm(account: string, epoch: number | undefined): void {
     if (this.check.confirm(account, epoch)) this.merges.go(account);
   }
 
-  /** Everything was asked; or the coordinator is away, and what this node has is what counts. */
+  /**
+   * Finishes the lease check, because all accounts are checked or the coordinator is down. The local leases then apply.
+   */
   endCheck(): void {
     this.check.end();
     this.merges.goAll();
   }
 
-  /** Resolves when accounts were checked for the first time since the start. */
+  /** Resolves when the first lease check since startup has finished. */
   whenChecked(): Promise<void> {
     return this.check.firstEnded;
   }
 
   /**
-   * After a time away: `held` are this node's leases by the coordinator's own word. What is missing there went elsewhere.
-   * Resolves when nothing is written any more that belongs elsewhere; handing over and taking over go on behind it.
+   * Reconciles the local leases with `held`, the coordinator's list for this node; accounts missing from it have moved.
+   * Resolves when writes to moved accounts have stopped. Transfers and takeovers continue in the background.
    */
   async reconcile(
     held: ReadonlyMap<string, Lease>,
@@ -227,52 +233,54 @@ export class Homes implements Part {
     for (const account of this.deps.leases.accounts()) {
       if (held.has(account)) continue;
       const now = await homeOf(account);
-      // It came back meanwhile: the command to adopt it is on its way, or the next page of leases names it.
+      // The account has just been reassigned to this node; an adopt command or the next page of leases will cover it.
       if (now?.home === this.deps.self) continue;
-      if (now !== undefined) await this.letGo(account, now.epoch, now.home);
+      if (now !== undefined) await this.dropLease(account, now.epoch, now.home);
       this.check.lookAgain(account);
     }
-    this.tails.wake();
+    this.forwarder.wake();
     for (const [account, lease] of held) {
       this.adopt(account, undefined, lease).catch((error: unknown) =>
-        this.deps.logger.warn({ account, reason: describeError(error) }, 'an account could not be taken over yet'),
+        this.deps.logger.warn({ account, reason: describeError(error) }, 'failed to take over an account; will retry'),
       );
     }
     this.endCheck();
   }
 
-  /** Holders have more of an account that is at home here: it is brought, and merged. */
+  /** Fetches and merges the entries that other holders have of an account whose home is this node. */
   async catchUp(account: string): Promise<void> {
     if (this.deps.leases.current(account) === undefined || this.arrivals.has(account)) return;
     await this.gathering.bring(account, undefined, this.background.signal);
   }
 
-  /** Undefined when there is nothing to wait for. */
+  /** Returns a promise for the account's next state change, or undefined if its state is stable. */
   private nextChange(account: string): Promise<void> | undefined {
     if (this.status(account).at === 'checking') return this.check.next(account);
     return this.arrivals.ended(account) ?? this.sealing.get(account)?.ended;
   }
 
-  /** Lost: nothing more is written, requests go elsewhere. False when that was known and everything was done. */
-  private async letGo(account: string, epoch: number, home: string): Promise<boolean> {
+  /**
+   * Drops an account's lease, seals its log and notifies the listeners. Returns false if there was nothing left to do.
+   */
+  private async dropLease(account: string, epoch: number, home: string): Promise<boolean> {
     try {
-      if (await this.deps.leases.lose(account, epoch, home)) this.halfGone.add(account);
-      // It may have come back meanwhile; then an old word undoes nothing.
-      else if (this.deps.leases.current(account) !== undefined) this.halfGone.delete(account);
-      if (!this.halfGone.has(account)) return false;
+      if (await this.deps.leases.lose(account, epoch, home)) this.partlyReleased.add(account);
+      // If the account has returned to this node meanwhile, ignore the outdated command.
+      else if (this.deps.leases.current(account) !== undefined) this.partlyReleased.delete(account);
+      if (!this.partlyReleased.has(account)) return false;
       await this.deps.log.seal(account);
     } finally {
       this.endSealing(account);
     }
     for (const follower of this.deps.followers) await follower.released(account);
-    this.halfGone.delete(account);
+    this.partlyReleased.delete(account);
     return true;
   }
 
-  private async giveUp(account: string, epoch: number, home: string): Promise<void> {
-    if (!(await this.letGo(account, epoch, home))) return;
-    // Side by side: a log partner that hangs must not keep the new home from what it lacks.
-    await Promise.all([this.flush(account, LEAVE_FLUSH_MS), this.tails.give(account, epoch, home)]);
+  private async releaseAndForward(account: string, epoch: number, home: string): Promise<void> {
+    if (!(await this.dropLease(account, epoch, home))) return;
+    // Run both in parallel, so that a hung log partner does not delay the transfer to the new home.
+    await Promise.all([this.flush(account, LEAVE_FLUSH_MS), this.forwarder.give(account, epoch, home)]);
   }
 
   private endSealing(account: string): void {
@@ -280,14 +288,16 @@ export class Homes implements Part {
     this.sealing.delete(account);
   }
 
-  /** A partner that does not answer in time gets it later; what matters is checked where it is counted. */
+  /**
+   * Waits up to `ms` for the log partners. A timeout is only logged, because replication continues in the background.
+   */
   private async flush(account: string, ms: number, signal?: AbortSignal): Promise<void> {
     const limit = startDeadline(this.deps.clock, ms, this.background.signal, signal);
     try {
       await this.deps.flushLog(limit.signal);
     } catch (error) {
       const reason = describeError(error);
-      this.deps.logger.info({ account, reason }, 'a log partner has not confirmed the tail yet');
+      this.deps.logger.info({ account, reason }, 'a log partner has not confirmed the latest entries yet');
     } finally {
       limit.cancel();
     }
@@ -297,9 +307,11 @@ export class Homes implements Part {
     if (own) return;
     const { leases } = this.deps;
     if (leases.current(account) === undefined && !this.arrivals.has(account)) {
-      // Older than its present home: it may have come here because this node was thought to be the home still.
+      // Entries from before the move may have been sent to this node as the presumed home, so forward them to the new
+      // one.
       const moved = leases.movedTo(account);
-      if (moved !== undefined && entries.some(({ epoch }) => epoch < moved.epoch)) this.tails.owe(account, moved.epoch);
+      if (moved !== undefined && entries.some(({ epoch }) => epoch < moved.epoch))
+        this.forwarder.owe(account, moved.epoch);
       return;
     }
     this.merges.cameIn(account, entries);

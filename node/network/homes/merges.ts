@@ -1,7 +1,7 @@
 /**
- * Entries of other nodes for accounts at home here: numbers that collide are settled, in favour of what is on the user's
- * screen, and whoever follows the account is told. One merge of an account at a time; the next one takes what came meanwhile. What fails is tried again, because
- * until then two items share a number and the client hides one.
+ * Merges the entries that other nodes wrote for accounts whose home is this node. Resolves duplicate history item
+ * numbers in favour of the item that the user already sees, and notifies the listeners. Each account has one merge at a
+ * time. Failures are retried, because the client hides one of two items with the same number.
  */
 import { blobsNamedBy } from '../../../protocol/account/entries.js';
 import type { Entry } from '../../../protocol/account/entry.js';
@@ -20,23 +20,23 @@ const RETRY_MS = 2000;
 
 export interface MergesDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  /** Without it a crash forgets what was not merged yet. */
+  /** The durable list of pending merges. Without it, they are lost in a crash. */
   unmerged?: Pick<Unmerged, 'left' | 'merged'>;
-  /** At home here, and not just arriving. */
+  /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
-  /** `blobs`: what the new entries name. */
+  /** Called after a merge, with the blobs that the merged entries refer to. */
   onMerged: (account: string, blobs: readonly NamedBlob[]) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
 
-/** What entries came in for. */
-interface CameIn {
+/** The histories, items and blobs affected by received entries that are waiting to be merged. */
+interface PendingMerge {
   runs: RunStart[];
   histories: Set<string>;
-  /** Items that were made, or given a number, elsewhere. */
+  /** The history items that another node created or numbered. */
   items: Set<string>;
-  /** By name; the size where an entry says it. */
+  /** The blobs that the entries refer to, by id, with the size if an entry gives it. */
   blobs: Map<string, NamedBlob>;
 }
 
@@ -44,7 +44,7 @@ const NUMBERING = new Set(['dataset.created', 'collection.created', 'item.hid'])
 
 export class Merges implements Part {
   private readonly background: Background;
-  private readonly waiting = new Map<string, CameIn>();
+  private readonly waiting = new Map<string, PendingMerge>();
   private readonly merging = new Set<string>();
 
   constructor(private readonly deps: MergesDeps) {
@@ -55,9 +55,9 @@ export class Merges implements Part {
     await this.background.stop();
   }
 
-  /** Takes up what was stored and not merged before this start. */
+  /** Resumes the merges of entries that a previous run stored but did not merge. */
   resume(log: Pick<AccountLog, 'entry'>): void {
-    this.background.run('take up merges', async (signal) => {
+    this.background.run('resume merges', async (signal) => {
       for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
         if (signal.aborted) return;
         this.cameIn(account, entries);
@@ -65,57 +65,60 @@ export class Merges implements Part {
     });
   }
 
-  /** `entries` are one run of a segment. */
+  /** Queues received entries for merging. `entries` must be consecutive entries of one segment. */
   cameIn(account: string, entries: readonly Entry[]): void {
-    const came: CameIn = this.waiting.get(account) ?? {
+    const pending: PendingMerge = this.waiting.get(account) ?? {
       runs: [],
       histories: new Set(),
       items: new Set(),
       blobs: new Map(),
     };
-    came.runs.push(...entries.slice(0, 1));
+    pending.runs.push(...entries.slice(0, 1));
     for (const entry of entries) {
       const { type, payload } = entry;
       for (const named of blobsNamedBy(entry))
-        if (named.size || !came.blobs.has(named.blob)) came.blobs.set(named.blob, named);
-      if (typeof payload.history === 'string') came.histories.add(payload.history);
-      if (NUMBERING.has(type) && typeof payload.id === 'string') came.items.add(payload.id);
+        if (named.size || !pending.blobs.has(named.blob)) pending.blobs.set(named.blob, named);
+      if (typeof payload.history === 'string') pending.histories.add(payload.history);
+      if (NUMBERING.has(type) && typeof payload.id === 'string') pending.items.add(payload.id);
     }
-    this.waiting.set(account, came);
+    this.waiting.set(account, pending);
     this.go(account);
   }
 
-  /** All of it is about to be looked at: what comes in from now on is a merge. */
+  /** Drops the account's pending merge, because a takeover is about to check the whole account. */
   forget(account: string): void {
     this.waiting.delete(account);
   }
 
-  /** What waited while the account was arriving, or sealed. */
+  /** Starts the account's pending merge, if any, for example once it has arrived or been unsealed. */
   go(account: string): void {
     if (this.merging.has(account) || !this.waiting.has(account)) return;
     this.merging.add(account);
     this.background.run('merge', async (signal) => {
       try {
         while (!signal.aborted && this.deps.isHere(account)) {
-          const came = this.waiting.get(account);
-          if (came === undefined) return;
+          const pending = this.waiting.get(account);
+          if (pending === undefined) return;
           this.waiting.delete(account);
           try {
-            await this.settle(account, came.histories, came.items);
-            await this.deps.onMerged(account, [...came.blobs.values()]);
-            await this.deps.unmerged?.merged(came.runs);
-            this.deps.logger.info({ account }, 'what another node had of an account was merged');
+            await this.settle(account, pending.histories, pending.items);
+            await this.deps.onMerged(account, [...pending.blobs.values()]);
+            await this.deps.unmerged?.merged(pending.runs);
+            this.deps.logger.info({ account }, 'merged account entries from another node');
           } catch (error) {
             const since = this.waiting.get(account);
             this.waiting.set(account, {
-              runs: [...came.runs, ...(since?.runs ?? [])],
-              histories: new Set([...came.histories, ...(since?.histories ?? [])]),
-              items: new Set([...came.items, ...(since?.items ?? [])]),
-              blobs: new Map([...came.blobs, ...(since?.blobs ?? [])]),
+              runs: [...pending.runs, ...(since?.runs ?? [])],
+              histories: new Set([...pending.histories, ...(since?.histories ?? [])]),
+              items: new Set([...pending.items, ...(since?.items ?? [])]),
+              blobs: new Map([...pending.blobs, ...(since?.blobs ?? [])]),
             });
-            // Its next home settles it, or it goes on here when it is opened again.
+            // A sealed account is merged by its next home, or on this node once it is unsealed.
             if (isDomainError(error, 'log/sealed') || signal.aborted) return;
-            this.deps.logger.warn({ account, reason: describeError(error) }, 'a merge failed and is tried again');
+            this.deps.logger.warn(
+              { account, reason: describeError(error) },
+              'failed to merge account entries; will retry',
+            );
             await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
           }
         }
@@ -125,21 +128,23 @@ export class Merges implements Part {
     });
   }
 
+  /** Starts the pending merges of all accounts. */
   goAll(): void {
     for (const account of [...this.waiting.keys()]) this.go(account);
   }
 
+  /** Renumbers duplicate hids in the given histories, and in those that contain the received `items`. */
   async settle(account: string, histories: ReadonlySet<string>, items: ReadonlySet<string> = new Set()): Promise<void> {
     if (histories.size === 0 && items.size === 0) return;
     const view = await this.deps.log.view(account);
-    const slices = new Slices('reading what is merged');
+    const slices = new Slices('loading records for a merge');
     const all = new Set(histories);
-    // A new number names its item, not the history.
+    // A renumbering entry names only its item, so look up the item's history.
     await slices.each(items, (id) => {
       const history = view.get('dataset', id)?.history ?? view.get('collection', id)?.history;
       if (history !== undefined) all.add(history);
     });
-    // Settling takes one step, which then finds the records in memory.
+    // Preload the records in batches, because the renumbering itself runs without yielding.
     for (const history of all) await slices.each(itemsIn(view, history, 'dataset'), () => {});
     await this.deps.log.append(account, (now) => settleHids(now, all, items));
   }

@@ -1,31 +1,32 @@
 /**
- * Which node made an account, by the coordinator's signed leases: entries of epoch 0 of any other node do not count here.
- * Noted before a take-over fetches anything; afterwards the lease that is held says it.
+ * Tracks which node created each account, according to the coordinator's signed leases. Epoch 0 entries from any other
+ * node are rejected. The origin is cached before a takeover fetches entries; afterwards it can be read from the held
+ * lease.
  */
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { checkLease, type Lease } from '../../../protocol/trust/lease.js';
 
-const NOTED_MAX = 10_000;
+const CACHED_MAX = 10_000;
 
 export class Origins {
-  private readonly noted = new Map<string, string>();
+  private readonly cached = new Map<string, string>();
 
   constructor(private readonly deps: { leases: LeaseSource; coordinator: () => string | undefined }) {}
 
-  /** The lease's signature was checked. An origin never changes, so the order does not matter. */
+  /** Caches the origin node from a verified lease. An origin never changes, so any lease of the account will do. */
   note({ account, origin }: Lease): void {
     if (origin === undefined) return;
-    // Noted anew, it is the last to be forgotten.
-    this.noted.delete(account);
-    this.noted.set(account, origin);
-    const [oldest] = this.noted.keys();
-    if (this.noted.size > NOTED_MAX && oldest !== undefined) this.noted.delete(oldest);
+    // Re-insert the account, so that it is evicted last.
+    this.cached.delete(account);
+    this.cached.set(account, origin);
+    const [oldest] = this.cached.keys();
+    if (this.cached.size > CACHED_MAX && oldest !== undefined) this.cached.delete(oldest);
   }
 
-  /** Undefined when nothing is known here. */
+  /** Returns the PeerId of the node that created the account, or undefined if this node does not know it. */
   of(account: string): string | undefined {
-    const noted = this.noted.get(account);
+    const noted = this.cached.get(account);
     if (noted !== undefined) return noted;
     const held = this.deps.leases.current(account);
     if (held === undefined || held.epoch === 0) return undefined;

@@ -1,8 +1,8 @@
 /**
- * Passes on the entries of nodes that are lost. A writer normally brings its entries to the repository itself. If it is lost
- * before that, only its log partners have them, and the account's home may have asked those too early or not reached them.
- * So every holder offers such accounts to the repository, which forwards what is new to the home (decision 030).
- * Nothing is stored, because a start finds the same nodes lost and compares their accounts again.
+ * Forwards the log entries of lost nodes. A writer normally sends its entries to the repository itself. If it is lost
+ * before that, only its log partners have them, and the account's home may have queried those too early or not reached
+ * them. So every holder offers such accounts to the repository, which forwards new entries to the home (decision 030).
+ * No state is stored: after a restart the same nodes are found lost and their accounts are compared again.
  */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { segmentRow } from '../../../protocol/log/rows.js';
@@ -17,7 +17,7 @@ import { canReach, type Holders, holderOf } from '../replication/holders.js';
 import type { LogCourier } from './gathering.js';
 
 const OFFER_MS = 60_000;
-/** Holders can change many times a second, and each round looks at all members. */
+/** Minimum pause between rounds. Holders can change many times a second, and each round scans all members. */
 const ROUND_PAUSE_MS = 3000;
 const RETRY_MS = 30_000;
 
@@ -38,7 +38,7 @@ export interface OrphanedEntriesDeps {
 export class OrphanedEntries implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  /** The accounts that still have to be offered. */
+  /** The accounts that still have to be offered to the repository. */
   private readonly pending = new Set<string>();
   private knownLost = new Set<string>();
   private release: (() => void) | undefined;
@@ -50,7 +50,7 @@ export class OrphanedEntries implements Part {
 
   async start(): Promise<void> {
     this.release = this.deps.holders.onChange(() => this.wakeup.wake());
-    this.background.run('pass on entries of lost nodes', (signal) => this.run(signal));
+    this.background.run('forward entries of lost nodes', (signal) => this.run(signal));
   }
 
   stop(): Promise<void> {
@@ -67,7 +67,7 @@ export class OrphanedEntries implements Part {
         await this.offerPending(signal);
         isDone = this.pending.size === 0;
       } catch (error) {
-        logger.warn({ reason: describeError(error) }, 'the search for entries of lost nodes failed and is repeated');
+        logger.warn({ reason: describeError(error) }, 'failed to search for entries of lost nodes; will retry');
       }
       await sleep(clock, ROUND_PAUSE_MS, signal).catch(() => {});
       await this.wakeup.wait(signal, isDone ? undefined : RETRY_MS);
@@ -93,15 +93,18 @@ export class OrphanedEntries implements Part {
       try {
         if (await within(clock, OFFER_MS, signal, (limit) => this.offer(account, limit))) this.pending.delete(account);
       } catch (error) {
-        // The receiver would give the same answer again.
+        // These rejections are permanent, so do not retry.
         if (isDomainError(error, 'log/untrusted') || isDomainError(error, 'placement/forbidden'))
           this.pending.delete(account);
-        logger.debug({ account, err: error }, 'entries of a lost node were not passed on');
+        logger.debug({ account, err: error }, 'failed to forward entries of a lost node');
       }
     }
   }
 
-  /** An account that the repository may not hold goes straight to its home. Returns false while that is out of reach. */
+  /**
+   * Sends an account's log to the repository or, if placement rules forbid that, to its home. Returns false if that
+   * home is unreachable.
+   */
   private async offer(account: string, signal: AbortSignal): Promise<boolean> {
     const { self, repository, courier, homeOf } = this.deps;
     try {

@@ -1,9 +1,8 @@
 /**
- * Reading the accounts that are at home on other nodes. This node keeps a copy of the owner's log, and checks it again before
- * a read unless it did so in the last seconds. Members may read logs of others: docs/decisions/011-members-read.md.
- *
- * Rejected: passing the request on to the owner's home, which would have to believe this node who is asking, and could not
- * answer while it is away.
+ * Reads accounts whose home is another node. This node stores a copy of the owner's log and revalidates it before a
+ * read, unless it did so in the last few seconds. Members may read each other's logs
+ * (docs/decisions/011-members-read.md). Requests are not proxied to the owner's home, because that node would have to
+ * trust this one about the caller's identity, and could not respond while it is down.
  */
 
 import { EVERYBODY } from '../../../protocol/account/kind.js';
@@ -27,47 +26,47 @@ export interface OtherHomesDeps {
   };
   leases: LeaseSource;
   courier: Pick<LogCourier, 'pull'>;
-  /** Updates the copy of a log and says whether it is current. Without it, only the home is asked. */
+  /** Updates the local copy of a log and returns whether it is current. If absent, only the home node is queried. */
   check?: (account: string) => Promise<boolean>;
-  /** Asks the members who has a public name. */
+  /** Queries the members for the account that has this public name. */
   named?: (username: string) => Promise<string | undefined>;
   placement?: Pick<PlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
   clock: Clock;
 }
 
-/** A page makes many requests at once, and they share one check. */
+/** How long a freshness check of a log is reused, so that the many requests of one page share it. */
 const FRESH_MS = 3000;
-/** A list covers many accounts, so it reuses checks for longer. */
+/** How long a freshness check is reused for listings, which cover many accounts. */
 const LIST_FRESH_MS = 5000;
-/** No answer rests on a check that began earlier than this. */
+/** Maximum age of a freshness check on which a response may be based, measured from the check's start. */
 const AGE_MAX_MS = 10_000;
-/** A list waits this long for its checks, which leaves time to ask the partners of a home that hangs. */
+/** How long a listing waits for its freshness checks. Leaves time to query the log partners of a hung home node. */
 const LIST_WAIT_MS = 5000;
 const REFRESH_WAIT_MS = 3000;
-const REMEMBERED_MAX = 10_000;
-/** Ids that are nobody's may be asked for without end, and the directory has others to answer. */
-const QUESTIONS_PER_MINUTE = 6000;
-const CHECKS_AT_ONCE = 32;
+const CACHED_CHECKS_MAX = 10_000;
+/** Rate limit of owner lookups, so that requests for nonexistent ids cannot overload the directory. */
+const LOOKUPS_PER_MINUTE = 6000;
+const CONCURRENT_CHECKS_MAX = 32;
 
 interface Check {
-  /** When it began, monotonic. */
+  /** When the check started, on the monotonic clock. */
   at: number;
   isRunning: boolean;
   isCurrent: Promise<boolean>;
 }
 
 export class OtherHomes implements AtOtherHomes {
-  private readonly checks = new Recent<string, Check>(REMEMBERED_MAX);
+  private readonly checks = new Recent<string, Check>(CACHED_CHECKS_MAX);
   private publishers: { at: number; owners: Promise<string[]> } | undefined;
-  private asked = { since: 0, count: 0 };
+  private lookups = { since: 0, count: 0 };
 
   constructor(private readonly deps: OtherHomesDeps) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
     const now = this.deps.clock.monotonic();
-    if (now - this.asked.since > 60_000) this.asked = { since: now, count: 0 };
-    this.asked.count += 1;
-    if (this.asked.count > QUESTIONS_PER_MINUTE) return undefined;
+    if (now - this.lookups.since > 60_000) this.lookups = { since: now, count: 0 };
+    this.lookups.count += 1;
+    if (this.lookups.count > LOOKUPS_PER_MINUTE) return undefined;
     return this.deps.directory.ownerOf(id).catch((cause: unknown) => {
       throw sharingErrors('unconfirmed', {}, { cause });
     });
@@ -77,8 +76,11 @@ export class OtherHomes implements AtOtherHomes {
     return this.deps.named?.(username);
   }
 
-  async ownersShowing(whom: string): Promise<string[] | undefined> {
-    const owners = whom === EVERYBODY ? this.published() : this.deps.directory.sharedWith(whom);
+  /**
+   * Returns the accounts that share items with the given account or with everybody, or undefined if the lookup fails.
+   */
+  async ownersShowing(audience: string): Promise<string[] | undefined> {
+    const owners = audience === EVERYBODY ? this.published() : this.deps.directory.sharedWith(audience);
     return owners.catch(() => undefined);
   }
 
@@ -104,7 +106,9 @@ export class OtherHomes implements AtOtherHomes {
     return this.deps.placement?.mayPlace(account, this.deps.self) === false;
   }
 
-  /** Homes that do not answer delay the result once, and not each of them. */
+  /**
+   * Returns the given accounts whose local copy is confirmed to be current. All checks share the one deadline `waitMs`.
+   */
   async currentAmong(accounts: readonly string[], waitMs = LIST_WAIT_MS): Promise<Set<string>> {
     const { clock } = this.deps;
     const until = clock.monotonic() + waitMs;
@@ -116,7 +120,7 @@ export class OtherHomes implements AtOtherHomes {
         if (await this.isCurrent(account, LIST_FRESH_MS)) current.add(account);
       }
     };
-    await waitAtMost(clock, waitMs, Promise.all(Array.from({ length: CHECKS_AT_ONCE }, work)));
+    await waitAtMost(clock, waitMs, Promise.all(Array.from({ length: CONCURRENT_CHECKS_MAX }, work)));
     return new Set(current);
   }
 
@@ -139,7 +143,7 @@ export class OtherHomes implements AtOtherHomes {
     const now = this.deps.clock.monotonic();
     const known = this.checks.get(account);
     if (known && now - known.at < (known.isRunning && freshMs > 0 ? AGE_MAX_MS : freshMs)) return known.isCurrent;
-    const isCurrent = (this.deps.check?.(account) ?? this.askHome(account)).catch(() => false);
+    const isCurrent = (this.deps.check?.(account) ?? this.pullFromHome(account)).catch(() => false);
     const check = { at: now, isRunning: true, isCurrent };
     this.checks.set(account, check);
     await isCurrent;
@@ -147,7 +151,7 @@ export class OtherHomes implements AtOtherHomes {
     return isCurrent;
   }
 
-  private async askHome(account: string): Promise<boolean> {
+  private async pullFromHome(account: string): Promise<boolean> {
     const { self, directory, courier, clock } = this.deps;
     const home = (await directory.byId(account))?.home;
     if (home === undefined || home === self) return false;

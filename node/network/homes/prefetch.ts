@@ -1,6 +1,7 @@
 /**
- * Fetches the files that a user is likely to open next when her account moves here. This only saves waiting: whatever is
- * skipped, fails or is cut off by a restart is fetched on demand. The fetch itself applies the placement rules.
+ * Prefetches the files that a user is likely to open after the account moves to this node. This is only an
+ * optimisation: skipped, failed or interrupted files are fetched on demand. The fetch itself applies the placement
+ * rules.
  */
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
@@ -16,17 +17,17 @@ import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { Allowance } from '../replication/allowance.js';
 import type { HomeFollower } from './arrivals.js';
 
-/** A larger file is read while it arrives, so prefetching it would save little. */
+/** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
 export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
 export const PREFETCH_AGE_MS = 14 * 24 * 3_600_000;
-/** Prefetching leaves this much free, or a quarter of what is stored if that is more. */
+/** Minimum disk space that prefetching leaves free. The reserve is a quarter of the stored bytes if that is more. */
 export const PREFETCH_RESERVE_BYTES = 2 ** 30;
 const HISTORIES_MAX = 5;
 const FILES_MAX = 2000;
 const DATASETS_PER_TURN = 250;
 const FAILURES_MAX = 32;
 const ACCOUNT_MS = 5 * 60_000;
-/** A repair that waits for the same allowance gets this head start, or prefetching would take every turn. */
+/** Extra delay before each prefetch, so that repairs waiting for the same bandwidth are not starved. */
 const REPAIR_HEAD_START_MS = 10;
 
 export interface PrefetchDeps {
@@ -34,7 +35,7 @@ export interface PrefetchDeps {
   blobs: Pick<BlobStore, 'has' | 'usage'>;
   tombstones: Pick<Tombstones, 'has' | 'onChange'>;
   fetch(file: BlobRef, signal: AbortSignal): Promise<void>;
-  /** Prefetching shares the hours and the rate of repairs. */
+  /** The bandwidth limit and hours of repairs, which also apply to prefetching. */
   allowance: Pick<Allowance, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
   isPaused(): boolean;
   clock: Clock;
@@ -44,8 +45,8 @@ export interface PrefetchDeps {
 export class Prefetch implements HomeFollower, Part {
   private readonly background: Background;
   private readonly accounts = new Map<string, AbortController>();
-  /** Accounts take turns, so that a failover of many leaves the fetcher free for users who wait. */
-  private readonly turns = new Limit(1);
+  /** Prefetches one account at a time, so that a mass failover leaves capacity for on-demand fetches. */
+  private readonly mutex = new Limit(1);
 
   constructor(
     private readonly deps: PrefetchDeps,
@@ -59,9 +60,9 @@ export class Prefetch implements HomeFollower, Part {
     const released = new AbortController();
     this.accounts.set(account, released);
     this.background.run('prefetch recent files', (signal) =>
-      this.turns.run(async () => {
+      this.mutex.run(async () => {
         const limit = startDeadline(this.deps.clock, ACCOUNT_MS, signal, released.signal);
-        // The eraser visits each file once, so a file that arrived afterwards would stay.
+        // Abort on erasure: the eraser visits each file once, so it would miss a file that arrived afterwards.
         const { tombstones } = this.deps;
         const unsubscribe = tombstones.onChange(() => {
           if (tombstones.has(account)) released.abort(new Error('the account is being erased'));
@@ -69,7 +70,7 @@ export class Prefetch implements HomeFollower, Part {
         try {
           if (!limit.signal.aborted && !tombstones.has(account)) await this.prefetch(account, limit.signal);
         } catch (error) {
-          this.deps.logger.info({ account, reason: describeError(error) }, 'prefetching ended early');
+          this.deps.logger.info({ account, reason: describeError(error) }, 'prefetching stopped early');
         } finally {
           unsubscribe();
           limit.cancel();
@@ -80,7 +81,7 @@ export class Prefetch implements HomeFollower, Part {
   }
 
   async released(account: string): Promise<void> {
-    this.accounts.get(account)?.abort(new Error('the account has left'));
+    this.accounts.get(account)?.abort(new Error('the account has moved to another node'));
     this.accounts.delete(account);
   }
 
@@ -90,20 +91,20 @@ export class Prefetch implements HomeFollower, Part {
 
   private async prefetch(account: string, signal: AbortSignal): Promise<void> {
     let failures = 0;
-    await fetchMany(this.due(account, signal), signal, (file, stop) =>
+    await fetchMany(this.filesToFetch(account, signal), signal, (file, stop) =>
       this.deps.fetch(file, stop).catch((error: unknown) => {
         if (++failures >= FAILURES_MAX) throw error;
       }),
     );
   }
 
-  private async *due(account: string, signal: AbortSignal): AsyncGenerator<BlobRef> {
+  private async *filesToFetch(account: string, signal: AbortSignal): AsyncGenerator<BlobRef> {
     const { log, blobs, allowance, clock } = this.deps;
     const isOff = () => this.options.bytesMax === 0 || this.deps.isPaused() || !allowance.isOpen();
     if (isOff()) return;
     const { bytes, freeBytes } = blobs.usage();
     let space = freeBytes - Math.max(PREFETCH_RESERVE_BYTES, bytes / 4);
-    // Files that are here count too, or each merge of the account's log would fetch another budget.
+    // Files already on this node count against the budget, or each merge of the log would prefetch a full budget again.
     let budget = this.options.bytesMax;
     const seen = new Set<string>();
     for await (const { blob, size } of recentFiles(await log.view(account), clock.now())) {
@@ -121,7 +122,9 @@ export class Prefetch implements HomeFollower, Part {
   }
 }
 
-/** The files of the current history and then of the latest ones. Histories without a recent change are left out. */
+/**
+ * Yields the files of the current history, then those of the most recent ones. Skips histories without a recent change.
+ */
 async function* recentFiles(view: AccountView, now: number): AsyncGenerator<BlobRef> {
   const current = view.get('account', view.account)?.currentHistory;
   const histories = [...view.list('history')]
@@ -136,7 +139,7 @@ async function* recentFiles(view: AccountView, now: number): AsyncGenerator<Blob
     }
     if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_AGE_MS)) continue;
     for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) {
-      // The user may have deleted either while the earlier files were fetched.
+      // The user may have deleted the history or the dataset while earlier files were fetched.
       if (isInUse(view.get('history', history.id)) && isInUse(view.get('dataset', dataset.id)))
         yield* contentOf(view, dataset)?.files ?? [];
     }

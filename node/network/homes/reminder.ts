@@ -1,7 +1,8 @@
 /**
- * A coordinator that was restored from a backup does not know what it granted since. Every node tells it, after its welcome:
- * the accounts at home here by a lease that the directory does not list, and where those went that it still lists here. In a new
- * term of the coordinator's also the names, passwords and keys of all the others, because these may have changed.
+ * Brings the directory up to date after the coordinator was restored from a backup. After registering, each node
+ * reports the leases that it holds and the directory lacks, and the new homes of accounts that the directory still
+ * assigns to it. In a new coordinator term it also reports the names, password hashes and keys of all its accounts,
+ * which may have changed.
  */
 
 import { keyHashesOf } from '../../../protocol/account/records.js';
@@ -29,13 +30,19 @@ export interface ReminderDeps {
   logger: Logger;
 }
 
-/** In a new term the node is not registered until it has told all its accounts, and each costs several round trips. */
-const REMINDERS_AT_ONCE = 8;
+/**
+ * Number of accounts reported concurrently in a new term. Registration waits for all of them, and each takes several
+ * round trips.
+ */
+const CONCURRENT_REPORTS_MAX = 8;
 
-type Listed = Map<string, { epoch: number; token: string }>;
+type ListedLeases = Map<string, { epoch: number; token: string }>;
 
-/** `listed`: leases by the directory's word; brought in line with what it learns here. */
-export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewTerm: boolean): Promise<void> {
+/**
+ * Reports to the directory the leases and moves that it has lost. `listed` has the directory's leases for this node,
+ * and is updated in place.
+ */
+export async function remindDirectory(deps: ReminderDeps, listed: ListedLeases, isNewTerm: boolean): Promise<void> {
   const { leases, directory } = deps;
   for (const [account, { epoch }] of [...listed]) {
     const moved = leases.movedTo(account);
@@ -43,32 +50,32 @@ export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewT
     await directory.wentOn(account, moved);
     listed.delete(account);
   }
-  const remindOf = async (account: string) => {
+  const resyncOne = async (account: string) => {
     const lease = leases.current(account);
     if (lease === undefined || lease.epoch === 0) return;
     const isKnown = (listed.get(account)?.epoch ?? -1) >= lease.epoch;
     if (isKnown && !isNewTerm) return;
     try {
-      const now = await remind(deps, account, lease.token);
+      const now = await reportAccount(deps, account, lease.token);
       const { epoch, token } = lease;
       if (now?.home === deps.self && now.epoch === epoch) listed.set(account, { epoch, token });
     } catch (error) {
       if (!isDomainError(error) || error.code === 'directory/away') throw error;
       deps.logger.warn(
         { account, reason: describeError(error) },
-        'the restored directory does not take an account back',
+        'the restored directory rejected an account of this node',
       );
     }
   };
   const accounts = [...leases.accounts()];
-  const atOnce = isNewTerm ? REMINDERS_AT_ONCE : 1;
-  for (let from = 0; from < accounts.length; from += atOnce) {
-    const results = await Promise.allSettled(accounts.slice(from, from + atOnce).map(remindOf));
+  const concurrency = isNewTerm ? CONCURRENT_REPORTS_MAX : 1;
+  for (let from = 0; from < accounts.length; from += concurrency) {
+    const results = await Promise.allSettled(accounts.slice(from, from + concurrency).map(resyncOne));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 }
 
-/** For an account whose log was still to be brought here when the directory was told of the others. */
+/** Reports an account to a restored directory once the account's log has arrived on this node. */
 export async function remindAfterArrival(
   deps: ReminderDeps,
   account: string,
@@ -77,26 +84,29 @@ export async function remindAfterArrival(
 ): Promise<void> {
   try {
     await arrived;
-    await remind(deps, account, lease);
+    await reportAccount(deps, account, lease);
   } catch (error) {
-    deps.logger.warn({ account, reason: describeError(error) }, 'the restored directory was not told of an account');
+    deps.logger.warn(
+      { account, reason: describeError(error) },
+      'failed to report an account to the restored directory',
+    );
   }
 }
 
-async function remind(
+async function reportAccount(
   { log, directory }: ReminderDeps,
   account: string,
   lease: string,
 ): Promise<DirectoryAccount | undefined> {
   const view = await log.view(account, { inPassing: true });
   const record = view.get('account', account);
-  // Its log is on its way here.
+  // The account's log has not arrived yet.
   if (record === undefined) return undefined;
   const { email, username, passwordHash } = record;
   const now = await directory.restore({ account, email, username, passwordHash, lease });
   for (const { hash, revoked } of keyHashesOf(view)) {
     await directory.putKey({ account, hash, revoked, isReminder: true }).catch((error: unknown) => {
-      // Taken back there, which wins; or at home elsewhere by now.
+      // Ignore keys that the directory has revoked, and accounts that have moved meanwhile.
       if (!isDomainError(error, 'directory/key-revoked') && !isDomainError(error, 'directory/not-home')) throw error;
     });
   }

@@ -1,6 +1,6 @@
 /**
- * What order-free folding cannot settle: two items of one history with the same number. The client keys its history by
- * hid and would hide the second. Pure: the home writes what this returns.
+ * Resolves the conflict that applying entries cannot: two items of one history with the same hid. The client keys items
+ * by hid and would hide one of them. The home node writes the entries that this module returns.
  */
 
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -8,15 +8,15 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { hidOf } from '../../../protocol/account/records.js';
 
 /**
- * `item.hid` entries that end every collision in the given histories. Who had the number here before `cameIn` arrived
- * keeps it, because it is on a screen; then who was settled before, then who was created first. The others get numbers
- * above all, in that order. Applying them makes the result empty. Ids do not tell the order of creation: that of a job's
- * output is a hash.
+ * Returns the `item.hid` entries that remove all duplicate hids in the given histories. Priority for retaining a hid
+ * goes to items not in `received` (the user already sees them), then to items renumbered before, then to the oldest.
+ * The others get new hids in that order. Age is taken from the creation time, because the id of a job's output is a
+ * hash.
  */
 export function settleHids(
   view: AccountView,
   histories: Iterable<string>,
-  cameIn: ReadonlySet<string> = new Set(),
+  received: ReadonlySet<string> = new Set(),
 ): Draft[] {
   const drafts: Draft[] = [];
   for (const history of histories) {
@@ -26,7 +26,7 @@ export function settleHids(
       ...collections.map((item) => ({ kind: 'collection', item })),
     ].sort(
       (a, b) =>
-        Number(cameIn.has(a.item.id)) - Number(cameIn.has(b.item.id)) ||
+        Number(received.has(a.item.id)) - Number(received.has(b.item.id)) ||
         Number(b.item.settledHid !== undefined) - Number(a.item.settledHid !== undefined) ||
         a.item.createdAt - b.item.createdAt ||
         (a.item.id < b.item.id ? -1 : 1),

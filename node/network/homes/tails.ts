@@ -1,7 +1,7 @@
 /**
- * What new homes are owed: everything that is here of accounts which went elsewhere. Given at the hand-over where that is
- * possible; else as soon as the new home can be reached, also after restarts of either side (held-leases.ts keeps what is
- * still owed). The log partners have this node's entries too; this is what makes the new home hear of them.
+ * Sends the remaining entries of moved accounts to their new homes: during the handover if possible, otherwise as soon
+ * as the new home is reachable. Pending transfers are stored by held-leases.ts and survive restarts. The log partners
+ * have the entries too, but this transfer is how the new home learns of them.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -12,15 +12,15 @@ import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import { canReach, type Holders } from '../replication/holders.js';
 
-const GIVE_MS = 60_000;
-const GIVE_AGAIN_MS = 10_000;
+const SEND_TIMEOUT_MS = 60_000;
+const RETRY_MS = 10_000;
 
 export interface TailsDeps {
   leases: Pick<HeldLeases, 'toGive' | 'given'>;
-  /** Gives the peer what it lacks of the account. */
+  /** Sends the peer the entries of the account that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: Holders;
-  /** Somebody is at it already. */
+  /** Whether a handover of the account is already sending its entries. */
   isBusy: (account: string) => boolean;
   clock: Clock;
   logger: Logger;
@@ -38,7 +38,7 @@ export class Tails implements Part {
 
   async start(): Promise<void> {
     this.release = this.deps.holders.onChange(() => this.wakeup.wake());
-    this.background.run('give new homes what they lack', (signal) => this.giveWhatIsOwed(signal));
+    this.background.run('forward entries to new homes', (signal) => this.sendPending(signal));
   }
 
   async stop(): Promise<void> {
@@ -50,29 +50,32 @@ export class Tails implements Part {
     this.wakeup.wake();
   }
 
-  /** Something more came in for an account whose home is elsewhere. */
+  /** Schedules another transfer to the new home, after more entries arrived for an account that has moved. */
   owe(account: string, epoch: number): void {
-    this.background.run('note what a new home lacks', async () => {
+    this.background.run('record entries pending for a new home', async () => {
       await this.deps.leases.given(account, epoch, false);
       this.wakeup.wake();
     });
   }
 
-  /** False when it could not be given now; it is tried again. */
+  /** Sends an account's entries to its new home. Returns false after a failure, which is retried later. */
   async give(account: string, epoch: number, home: string): Promise<boolean> {
     const { clock, offerAccount } = this.deps;
     try {
-      await within(clock, GIVE_MS, this.background.signal, (limit) => offerAccount(home, account, limit));
+      await within(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) => offerAccount(home, account, limit));
       await this.deps.leases.given(account, epoch);
       return true;
     } catch (error) {
       const reason = describeError(error);
-      this.deps.logger.info({ account, home, reason }, 'a new home could not be given what is here yet');
+      this.deps.logger.info(
+        { account, home, reason },
+        "failed to send an account's entries to its new home; will retry",
+      );
       return false;
     }
   }
 
-  private async giveWhatIsOwed(signal: AbortSignal): Promise<void> {
+  private async sendPending(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const connected = new Set(connectedPeers(this.deps.holders));
       let failed = false;
@@ -81,8 +84,8 @@ export class Tails implements Part {
         if (this.deps.isBusy(account) || !connected.has(home)) continue;
         if (!(await this.give(account, epoch, home))) failed = true;
       }
-      // Holders change each second: that must not become a knock each second.
-      if (failed) await sleep(this.deps.clock, GIVE_AGAIN_MS, signal).catch(() => {});
+      // After a failure, ignore wakeups: holders change every second, which would cause a retry every second.
+      if (failed) await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
       else await this.wakeup.wait(signal);
     }
   }

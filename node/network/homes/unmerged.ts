@@ -1,6 +1,6 @@
 /**
- * Entries of other nodes that this home has stored and not merged yet (merges.ts). Whoever sent them was told that they are
- * here and never sends them again, so they are noted in the batch that stores them, and a start takes them up.
+ * Records the entries from other nodes that this home has stored but not yet merged (merges.ts). Senders never resend
+ * acknowledged entries, so the record is written in the same batch as the entries, and merging resumes at startup.
  */
 import { z } from 'zod';
 import { type Entry, type SegmentKey, segmentKeyText } from '../../../protocol/account/entry.js';
@@ -13,24 +13,27 @@ import { NODE_NAMESPACE } from '../../namespaces.js';
 const ns = NODE_NAMESPACE.unmerged;
 const runSchema = z.object({ key: segmentKeySchema, from: z.number().int(), count: z.number().int() });
 
-/** A run of entries is named by its first one. */
+/** Identifies a range of consecutive log entries by its segment and first sequence number. */
 export type RunStart = SegmentKey & { seq: number };
 
 export class Unmerged {
   constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; leases: LeaseSource }) {}
 
-  /** Only a home merges. A node that becomes the home later looks at the whole account. */
+  /**
+   * Returns the store operations that mark entries as unmerged. None unless this node is the home: a later takeover
+   * checks the whole account.
+   */
   note(key: SegmentKey, entries: readonly Entry[]): StoreOp[] {
     const [first] = entries;
     if (first === undefined || this.deps.leases.current(key.account) === undefined) return [];
-    return [{ ns, key: nameOf(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];
+    return [{ ns, key: toStoreKey(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];
   }
 
   merged(runs: readonly RunStart[]): Promise<void> {
-    return this.deps.store.commit(runs.map((start) => ({ ns, key: nameOf(start), delete: true })));
+    return this.deps.store.commit(runs.map((start) => ({ ns, key: toStoreKey(start), delete: true })));
   }
 
-  /** What earlier starts left. Notes of accounts that have gone elsewhere are dropped. */
+  /** Yields the entries that previous runs left unmerged. Drops the records of accounts that have moved. */
   async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: Entry[] }> {
     const gone: RunStart[] = [];
     for await (const [, row] of this.deps.store.iterate(ns)) {
@@ -50,6 +53,6 @@ export class Unmerged {
   }
 }
 
-function nameOf(start: RunStart): string {
+function toStoreKey(start: RunStart): string {
   return entryKey(segmentKeyText(start), start.seq);
 }

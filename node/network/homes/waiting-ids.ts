@@ -1,6 +1,6 @@
 /**
- * Tells whether an id that is unknown here may wait at an absent node. The decision uses only the id and the caller's own
- * account, so it reveals nothing about the items of others.
+ * Decides whether an unknown id may belong to an item that exists only on an unreachable node. It uses only the id and
+ * the caller's own account, so it reveals nothing about other users' items.
  */
 import { KINDS } from '../../../protocol/account/kinds.js';
 import type { AccountView, RecordKind } from '../../../protocol/account/records.js';
@@ -11,11 +11,11 @@ import { entityIdSchema, nodeNumberOf } from '../../../protocol/wire/ids.js';
 import { homeErrors } from './home-errors.js';
 import type { Waiting } from './waiting.js';
 
-/** The ids of these things can be hashes (`derivedId`), which do not name the node that made them. */
+/** Matches the item types whose ids can be hashes (`derivedId`), which do not identify the node that created them. */
 const DERIVED = /dataset|collection|job|invocation/;
 
 export class WaitingIds {
-  /** The home that each account came from. Its log does not name a home whose entries have all stayed behind. */
+  /** The previous home of each account. The log does not name a former home none of whose entries have arrived. */
   private readonly cameFrom = new Map<string, string>();
 
   constructor(
@@ -24,7 +24,7 @@ export class WaitingIds {
       log: Pick<AccountLog, 'writingNodes'>;
       waiting: Pick<Waiting, 'of'>;
       peers: { status(peer: string): PeerStatus | undefined; nameOf(peer: string): string };
-      /** The PeerId of the member with this number. */
+      /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
     },
   ) {}
@@ -42,25 +42,28 @@ export class WaitingIds {
     if (!isDomainError(error) || error.kind !== 'not-found') return error;
     const id = entityIdSchema.safeParse(error.data.id ?? error.data.job).data;
     if (id === undefined || (Object.keys(KINDS) as RecordKind[]).some((kind) => view.get(kind, id))) return error;
-    const node = await this.nodeWith(view.account, id, DERIVED.test(`${error.code} ${error.data.what}`));
+    const node = await this.findLikelyNode(view.account, id, DERIVED.test(`${error.code} ${error.data.what}`));
     return node === undefined ? error : homeErrors('waits-elsewhere', { id, node });
   }
 
-  private async nodeWith(account: string, id: string, mayBeDerived: boolean): Promise<string | undefined> {
+  private async findLikelyNode(account: string, id: string, mayBeDerived: boolean): Promise<string | undefined> {
     const { self, log, waiting, peers, member } = this.deps;
-    const maker = member(nodeNumberOf(id));
-    if (maker === self || (maker === undefined && !mayBeDerived)) return undefined;
+    const creator = member(nodeNumberOf(id));
+    if (creator === self || (creator === undefined && !mayBeDerived)) return undefined;
     const announced = waiting.of(account).map(({ name }) => name);
     const formerHomes = [this.cameFrom.get(account) ?? [], (await log.writingNodes?.(account)) ?? []].flat();
-    // A node that was cut off could not announce what it wrote.
+    // A partitioned node could not report its last entries, so also consider former homes that are not responding.
     const silent = formerHomes.filter((peer) => peer !== self && isSilent(peers.status(peer)));
-    if (maker === undefined) return announced[0] ?? (silent[0] && peers.nameOf(silent[0]));
-    const name = peers.nameOf(maker);
-    return silent.includes(maker) || announced.includes(name) ? name : undefined;
+    if (creator === undefined) return announced[0] ?? (silent[0] && peers.nameOf(silent[0]));
+    const name = peers.nameOf(creator);
+    return silent.includes(creator) || announced.includes(name) ? name : undefined;
   }
 }
 
-/** A node that drained or announced its absence has handed its entries over, and a revoked node never returns. */
+/**
+ * Whether a node is unexpectedly unreachable. Drained and away nodes have handed their entries over, and revoked ones
+ * never return.
+ */
 function isSilent(status: PeerStatus | undefined): boolean {
   if (status === undefined || status.routable || status.awayUntil !== undefined) return false;
   return status.state !== 'drained' && status.state !== 'revoked';

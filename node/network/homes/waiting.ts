@@ -1,7 +1,7 @@
 /**
- * What waits at a node that is gone: changes of accounts at home here that only their former home has. The coordinator
- * knows it from the heads that each home told it. Asked when an account arrives from a node that does not answer, and
- * again while anything waits; told to the user instead of a silent gap.
+ * Tracks the changes of this node's accounts that exist only on an unreachable former home, so that users can be told
+ * what is missing. The coordinator derives them from the segment heads that each home reported. It is queried when an
+ * account arrives, and repeatedly while changes are missing.
  */
 import { describeThings, type ThingCounts } from '../../../protocol/account/things.js';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
@@ -9,14 +9,14 @@ import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 
 export interface WaitingChanges {
-  /** The institution that has them. */
+  /** The name of the institution whose node has the changes. */
   name: string;
   changes: number;
-  /** How many of each; undefined when that is not known. */
+  /** The number of affected items of each type, or undefined if unknown. */
   things: ThingCounts | undefined;
 }
 
-/** "2 datasets and 1 history" */
+/** Describes the missing changes for a user, for example "2 datasets and 1 history". */
 export function describeWaiting({ changes, things }: WaitingChanges): string {
   const named = things === undefined ? '' : describeThings(things);
   const unnamed = changes - Object.values(things ?? {}).reduce((sum, count) => sum + count, 0);
@@ -25,20 +25,23 @@ export function describeWaiting({ changes, things }: WaitingChanges): string {
   return unnamed > 0 ? `${named}, and ${more} more` : named;
 }
 
-const ASK_AGAIN_MS = 3000;
+const POLL_MS = 3000;
 const ACCOUNTS_MAX = 10_000;
 
 export class Waiting implements Part {
   private readonly accounts = new Map<string, WaitingChanges[]>();
   private readonly background: Background;
   private cancel: Cancel | undefined;
-  private isAsking = false;
+  private isPolling = false;
 
   constructor(
     private readonly deps: {
-      /** Asks the network's directory. Errors: `directory/away`, `directory/not-home`. */
+      /**
+       * Queries the directory for the account's missing changes.
+       * @throws `directory/away`, `directory/not-home`
+       */
       ask: (account: string) => Promise<WaitingChanges[]>;
-      /** Some of it has come to the repository: it can be brought from there, whoever may reach whom. */
+      /** Called when some of the account's missing changes have reached the repository and can be fetched from it. */
       onCame: (account: string) => Promise<void>;
       clock: Clock;
       logger: Logger;
@@ -48,7 +51,7 @@ export class Waiting implements Part {
   }
 
   async start(): Promise<void> {
-    this.cancel = this.deps.clock.every(ASK_AGAIN_MS, () => this.askAll());
+    this.cancel = this.deps.clock.every(POLL_MS, () => this.pollAll());
   }
 
   async stop(): Promise<void> {
@@ -60,7 +63,7 @@ export class Waiting implements Part {
     return this.accounts.get(account) ?? [];
   }
 
-  /** The account has just come here: something may have stayed behind. Resolves when that is known. */
+  /** Queries the directory for the account's changes that are stranded on other nodes, and caches the result. */
   async look(account: string): Promise<void> {
     try {
       const waiting = await this.deps.ask(account);
@@ -68,23 +71,23 @@ export class Waiting implements Part {
       if (waiting.length > 0 && this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, waiting);
       else this.accounts.delete(account);
     } catch (error) {
-      // What was known stays known until the directory can be asked again.
+      // Retain the last result until the directory is reachable again.
       if (this.accounts.size < ACCOUNTS_MAX) this.accounts.set(account, this.of(account));
-      this.deps.logger.debug({ account, err: error }, 'what waits elsewhere could not be asked');
+      this.deps.logger.debug({ account, err: error }, 'failed to query the changes stranded on other nodes');
     }
   }
 
-  private askAll(): void {
-    if (this.isAsking || this.accounts.size === 0) return;
-    this.isAsking = true;
-    this.background.run('ask what waits', async (signal) => {
+  private pollAll(): void {
+    if (this.isPolling || this.accounts.size === 0) return;
+    this.isPolling = true;
+    this.background.run('query stranded changes', async (signal) => {
       try {
         for (const account of [...this.accounts.keys()]) {
           if (signal.aborted) return;
           await this.look(account);
         }
       } finally {
-        this.isAsking = false;
+        this.isPolling = false;
       }
     });
   }

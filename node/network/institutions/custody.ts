@@ -1,8 +1,7 @@
 /**
- * Decides for which institutions' logs this node keeps enough copies, as a home does for an account.
- *
- * Each node replicates what it wrote itself. Once a node is gone, its siblings take over its segments and the files that the log
- * needs. When the institution has no node left, the hosts of its users do.
+ * Decides which institutions' logs this node is responsible for replicating, as a home is for an account. Each node
+ * replicates its own entries. When a node is lost, the other nodes of its institution take over its segments and the
+ * files that the log needs. When an institution has no node left, the homes of its users do.
  */
 import type { NamedBlob } from '../../../protocol/account/kind.js';
 import { blobsNeededBy } from '../../../protocol/account/records.js';
@@ -17,19 +16,19 @@ import type { HeldLeases } from '../../accounts/held-leases.js';
 import type { Institutions } from '../../accounts/institution/institutions.js';
 import type { Holders } from '../replication/holders.js';
 
-/** Members and leases change in bursts, which are reviewed together. */
+/** Delay before a review, so that a burst of member and lease changes is handled at once. */
 const REVIEW_DELAY_MS = 5000;
 
 export interface CustodyDeps {
   institutions: Pick<Institutions, 'id' | 'idOf'>;
-  /** The accounts that are at home here. */
+  /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
   log: Pick<AccountLog, 'view' | 'onApplied'>;
   holders: Pick<Holders, 'onChange'>;
   nodesOf: (id: string) => readonly string[];
   isGone: (peer: string) => boolean;
-  /** An older peer accepts a segment of an institution's log only from its writer. */
+  /** Whether all peers run 0.3.0 or later. Older ones accept a segment of an institution's log only from its writer. */
   isUpgraded: () => boolean;
   fetch: (id: string) => Promise<void>;
   answerFor: (id: string, blobs: Iterable<NamedBlob>) => Promise<void>;
@@ -37,12 +36,15 @@ export interface CustodyDeps {
   logger: Logger;
 }
 
-/** The log replicator uses this in place of the leases, and so treats a log in custody as an account that is at home here. */
+/**
+ * Tracks the institution logs that this node must replicate. It acts as the log replicator's lease source, so that they
+ * are replicated like this node's accounts.
+ */
 export class Custody implements LeaseSource, Part {
-  private readonly kept = new Set<string>();
-  /** Logs in custody that received entries whose files are not tracked yet. */
+  private readonly inCustody = new Set<string>();
+  /** The institution logs in this node's custody that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();
-  /** The logs of the institutions whose users have been at home here since the start. */
+  /** The log ids of the institutions whose users this node has hosted since startup. */
   private readonly hosted = new Set<string>();
   /** Accounts whose institution has not been looked up yet. */
   private readonly arrived = new Set<string>();
@@ -67,12 +69,12 @@ export class Custody implements LeaseSource, Part {
       }),
       holders.onChange(() => this.wakeup.wake()),
       log.onApplied(({ account, own }) => {
-        if (own || !this.kept.has(account)) return;
+        if (own || !this.inCustody.has(account)) return;
         this.grown.add(account);
         this.wakeup.wake();
       }),
     );
-    this.background.run("keep institutions' logs", (signal) => this.run(signal));
+    this.background.run('replicate institution logs', (signal) => this.run(signal));
   }
 
   async stop(): Promise<void> {
@@ -80,9 +82,11 @@ export class Custody implements LeaseSource, Part {
     await this.background.stop();
   }
 
-  /** The lease of a log in custody has no token, because nothing is written under it. */
+  /**
+   * Returns an account's lease, or a placeholder without a token for an institution log that this node only replicates.
+   */
   current(account: string): WriteLease | undefined {
-    return this.kept.has(account) ? { account, epoch: 0, token: '' } : this.deps.leases.current(account);
+    return this.inCustody.has(account) ? { account, epoch: 0, token: '' } : this.deps.leases.current(account);
   }
 
   onChange(listener: (account: string) => void): () => void {
@@ -99,7 +103,10 @@ export class Custody implements LeaseSource, Part {
         await this.wakeup.wait(signal);
       } catch (error) {
         signal.throwIfAborted();
-        logger.warn({ reason: describeError(error) }, "an institution's log could not be taken over; retrying");
+        logger.warn(
+          { reason: describeError(error) },
+          "failed to take over replication of an institution's log; will retry",
+        );
       }
     }
   }
@@ -118,12 +125,12 @@ export class Custody implements LeaseSource, Part {
     const nodes = nodesOf(id);
     const isDue = isUpgraded() && (id === institutions.id ? nodes.some(isGone) : nodes.every(isGone));
     if (!isDue) {
-      this.kept.delete(id);
+      this.inCustody.delete(id);
       return;
     }
-    if (!this.kept.has(id)) {
+    if (!this.inCustody.has(id)) {
       await fetch(id);
-      this.kept.add(id);
+      this.inCustody.add(id);
       this.grown.add(id);
       this.listeners.tell(id);
     }

@@ -1,9 +1,10 @@
 /**
- * Keeps this node's copies of institutions' logs current while they are in use. Requests drive it, so an idle node sends nothing.
- *
- * A round asks the institution's nodes and the repository, and the log partners of each node that does not answer. If nobody
- * answers, the last known rights stay in force, because a node must serve its users while it is cut off. After an hour of that,
- * another institution's log counts as unconfirmed, and no longer opens data.
+ * This folder gives a member access to institutions' logs (roles, groups, quotas, libraries) and to its users on other
+ * nodes. This file keeps the local copies of those logs current while they are in use. Requests drive it, so an idle
+ * node sends nothing.
+ * A refresh round queries the institution's nodes and the repository, then the log partners of each node that did not
+ * respond. If no peer responds, the last known rights still apply, because a partitioned node must serve its users.
+ * After an hour, another institution's log counts as unconfirmed and no longer grants access to data.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Vector } from '../../../protocol/log/segment.js';
@@ -19,21 +20,25 @@ import { likelyHolders } from '../replication/placement.js';
 export const followerErrors = defineErrors('institution', {
   'log-unavailable': {
     kind: 'unavailable',
-    say: "The roles and quotas of the user's institution (log {id}) have not arrived at this node.",
-    mend: 'The node tries again. Check that it can reach the coordinator or a node of that institution.',
+    say: "This node has not received the roles and quotas of the user's institution (log {id}).",
+    mend: 'The node retries automatically. Check that it can reach the coordinator or a node of that institution.',
   },
 });
 
-/** After this, a request starts a round in the background. So a busy node has no request that waits. */
+/**
+ * Age of a log copy after which a request triggers a background refresh, so that requests on a busy node never wait.
+ */
 const REFRESH_AFTER_MS = 3000;
-/** After this, a request waits for a round. */
+/** Age of a log copy after which a request waits for a refresh. */
 const AGE_MAX_MS = 8000;
 const UNCONFIRMED_AFTER_MS = 60 * 60_000;
-/** Each of a round's two stages waits this long. A slower pull continues in the background. */
+/** Time limit for each of the two stages of a refresh round. A slower pull continues in the background. */
 const STAGE_MS = 2000;
 const PULL_MS = 30_000;
 const NODES_MAX = 16;
-/** A node has two partners by default, and the choice may have changed since it wrote. */
+/**
+ * Number of likely log partners to query per node. A node has two by default, but they may have changed since it wrote.
+ */
 const PARTNERS_PER_NODE = 4;
 
 export interface FollowerDeps {
@@ -51,23 +56,23 @@ export interface FollowerDeps {
   logger: Logger;
 }
 
-interface Copy {
-  /** When the last finished round began, monotonic. */
+interface LogCopyState {
+  /** When the last completed refresh round started, on the monotonic clock. */
   checkedAt: number;
   round: { startedAt: number; ended: Promise<void> } | undefined;
-  /** The pulls under way, by peer. Each resolves with whether the peer answered. */
+  /** The log pulls in progress, by peer. Each resolves to whether the peer responded. */
   pulls: Map<string, Promise<boolean>>;
-  /** The log positions of the peers of those pulls. */
+  /** The version vectors announced by the peers with a pull in progress. */
   announced: Map<string, Vector>;
   /** Whether any peer has answered since this node started. */
   isAnswered: boolean;
-  /** When the first round since the last answer began, monotonic. */
+  /** Monotonic start time of the first refresh round since a peer last responded. */
   silentSince: number | undefined;
 }
 
 export class InstitutionFollower implements Part {
-  /** By log id. The ids come from the member list, which bounds them. */
-  private readonly copies = new Map<string, Copy>();
+  /** The refresh state of each institution log, by log id. The member list limits its size. */
+  private readonly copies = new Map<string, LogCopyState>();
   private readonly background: Background;
 
   constructor(private readonly deps: FollowerDeps) {
@@ -78,13 +83,14 @@ export class InstitutionFollower implements Part {
     return this.background.stop();
   }
 
-  /** Resolves when a round has ended that began at most `maxAgeMs` ago. */
+  /** Refreshes an institution's log if needed, and resolves when the local copy is at most `maxAgeMs` old. */
   async refresh(id: string, maxAgeMs = AGE_MAX_MS): Promise<void> {
     const { self, clock, nodesOf, isFrozen } = this.deps;
     const nodes = nodesOf(id);
     if (nodes.length === 0 || isFrozen() || this.background.signal.aborted) return;
     const copy = this.copyOf(id);
-    // The only writer asks once, without waiting, in case its data folder was restored from a backup.
+    // If this node is the log's only writer, pull once in the background, in case its data folder was restored from a
+    // backup.
     const isOnlyWriter = nodes.every((peer) => peer === self);
     if (isOnlyWriter && copy.isAnswered) return;
     const now = clock.monotonic();
@@ -99,7 +105,10 @@ export class InstitutionFollower implements Part {
     if (!isOnlyWriter && now - copy.checkedAt > maxAgeMs) await copy.round?.ended;
   }
 
-  /** The log of this node's institution is exempt, because its administrators can change it here. So is a log without a writer. */
+  /**
+   * Whether refreshing an institution's log has failed for an hour. Never true for this node's own institution, whose
+   * administrators can change the log locally, or for one with no nodes left.
+   */
   isUnconfirmed(id: string): boolean {
     const { self, clock, nodesOf, hasLeft } = this.deps;
     const since = this.copies.get(id)?.silentSince;
@@ -108,7 +117,10 @@ export class InstitutionFollower implements Part {
     return !nodes.includes(self) && !nodes.every(hasLeft);
   }
 
-  /** Fetches the log before a user of the institution is served here. Error: `institution/log-unavailable`. */
+  /**
+   * Fetches an institution's log before this node serves one of its users.
+   * @throws `institution/log-unavailable`
+   */
   async require(id: string): Promise<void> {
     const { self, nodesOf, log } = this.deps;
     await this.refresh(id, 0);
@@ -121,7 +133,7 @@ export class InstitutionFollower implements Part {
     if (isBehind || isUnknown) throw followerErrors('log-unavailable', { id });
   }
 
-  private copyOf(id: string): Copy {
+  private copyOf(id: string): LogCopyState {
     const copy = this.copies.get(id) ?? {
       checkedAt: Number.NEGATIVE_INFINITY,
       round: undefined,
@@ -134,16 +146,16 @@ export class InstitutionFollower implements Part {
     return copy;
   }
 
-  private async round(id: string, copy: Copy): Promise<void> {
+  private async round(id: string, copy: LogCopyState): Promise<void> {
     const { self, coordinator, holders, nodesOf } = this.deps;
     const others = nodesOf(id).filter((peer) => peer !== self);
     const first = [coordinator, ...others].filter((peer) => this.canReach(peer)).slice(0, NODES_MAX + 1);
-    const answered = await this.ask(id, copy, first);
+    const answered = await this.pullFromPeers(id, copy, first);
     const silent = others.filter((peer) => !answered.has(peer)).slice(-NODES_MAX);
     if (silent.length === 0) return;
     const rest = holders.list().filter(({ peer }) => !first.includes(peer));
     const partners = silent.flatMap((node) => likelyHolders(node, rest, PARTNERS_PER_NODE).map(({ peer }) => peer));
-    await this.ask(id, copy, [...new Set(partners)].slice(0, NODES_MAX));
+    await this.pullFromPeers(id, copy, [...new Set(partners)].slice(0, NODES_MAX));
   }
 
   private canReach(peer: string): boolean {
@@ -151,8 +163,8 @@ export class InstitutionFollower implements Part {
     return holder !== undefined && canReach(holder);
   }
 
-  /** Resolves with the peers that answered in time. */
-  private async ask(id: string, copy: Copy, peers: readonly string[]): Promise<Set<string>> {
+  /** Pulls the log from the peers, and returns those that responded in time. */
+  private async pullFromPeers(id: string, copy: LogCopyState, peers: readonly string[]): Promise<Set<string>> {
     const answered = new Set<string>();
     const pulls = peers.map(async (peer) => {
       const pull = copy.pulls.get(peer) ?? this.pull(id, copy, peer).finally(() => copy.pulls.delete(peer));
@@ -165,7 +177,7 @@ export class InstitutionFollower implements Part {
     return answered;
   }
 
-  private async pull(id: string, copy: Copy, peer: string): Promise<boolean> {
+  private async pull(id: string, copy: LogCopyState, peer: string): Promise<boolean> {
     const { courier, clock, logger } = this.deps;
     try {
       await within(clock, PULL_MS, this.background.signal, (limit) =>
@@ -175,9 +187,9 @@ export class InstitutionFollower implements Part {
       copy.silentSince = undefined;
       return true;
     } catch (error) {
-      // A refusal is final, so waiting would lock the user out. An older repository serves this log to nobody.
+      // Treat a rejection as a response, or the user would be locked out. An older repository never serves this log.
       if (isDomainError(error) && ['forbidden', 'untrusted'].includes(error.kind)) copy.isAnswered = true;
-      logger.debug({ peer, log: id, reason: describeError(error) }, "an institution's log could not be pulled");
+      logger.debug({ peer, log: id, reason: describeError(error) }, "failed to pull an institution's log");
       return false;
     } finally {
       copy.announced.delete(peer);

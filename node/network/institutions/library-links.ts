@@ -1,4 +1,7 @@
-/** Asks the repository which logs hold parts of libraries. The many requests of one page share a response. */
+/**
+ * Queries the repository for the logs that contain parts of a library. Responses are cached briefly, for the requests
+ * of one page.
+ */
 import { LIBRARIES_PER_CALL } from '../../../protocol/calls/directory.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
@@ -6,14 +9,17 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 
 const FRESH_MS = 3000;
 const WAIT_MS = 3000;
-const REMEMBERED_MAX = 1000;
+const CACHED_MAX = 1000;
 
 export class LibraryLinks {
-  private readonly asked = new Recent<string, { at: number; logs: string[]; done: Promise<unknown> }>(REMEMBERED_MAX);
+  private readonly cache = new Recent<string, { at: number; logs: string[]; done: Promise<unknown> }>(CACHED_MAX);
 
   constructor(private readonly deps: { directory: { libraryLogs(ids: string[]): Promise<string[]> }; clock: Clock }) {}
 
-  /** Without the coordinator the result is empty, and readers follow the links in the logs that they hold. */
+  /**
+   * Returns the ids of the logs that contain parts of the libraries. Empty if the coordinator is down; readers then
+   * follow the links in local logs.
+   */
   async of(libraries: readonly string[], maxAgeMs = FRESH_MS): Promise<string[]> {
     const pages: Promise<string[]>[] = [];
     for (let first = 0; first < libraries.length; first += LIBRARIES_PER_CALL) {
@@ -24,7 +30,7 @@ export class LibraryLinks {
 
   private async page(libraries: string[], maxAgeMs: number): Promise<string[]> {
     const { directory, clock } = this.deps;
-    let known = this.asked.get(libraries.join());
+    let known = this.cache.get(libraries.join());
     if (known === undefined || clock.monotonic() - known.at >= maxAgeMs) {
       const logs: string[] = [];
       const response = directory.libraryLogs(libraries).then(
@@ -32,7 +38,7 @@ export class LibraryLinks {
         () => {},
       );
       known = { at: clock.monotonic(), logs, done: waitAtMost(clock, WAIT_MS, response) };
-      this.asked.set(libraries.join(), known);
+      this.cache.set(libraries.join(), known);
     }
     await known.done;
     return known.logs;

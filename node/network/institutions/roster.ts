@@ -8,7 +8,7 @@ export class Roster {
 
   constructor(private readonly members: Pick<MemberList, 'version' | 'list' | 'revoked'>) {}
 
-  /** Nodes that have left are included, because their segments remain. */
+  /** Returns the PeerIds of an institution's nodes. Includes nodes that have left, because their segments remain. */
   nodesOf(id: string): readonly string[] {
     if (this.version !== this.members.version()) this.rebuild();
     return this.nodes.get(id) ?? [];

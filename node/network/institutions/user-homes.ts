@@ -1,4 +1,4 @@
-/** Reaches the institution's users at their homes, for its administrators. */
+/** Lets an institution's administrators manage its users whose home is another node. */
 import type { UserAction } from '../../../protocol/calls/administration.js';
 import { placementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -12,12 +12,15 @@ export interface NetworkUserHomesDeps {
   institutionOf(account: string): Promise<string | undefined>;
   /** Whether an institution has a node that has not left permanently. */
   hasNode(institution: string): boolean;
-  /** The directory's list of the institution's users at other nodes. Errors: `directory/away`. */
+  /**
+   * Lists the institution's users on other nodes, from the directory.
+   * @throws `directory/away`
+   */
   listedUsers(): AsyncIterable<string>;
-  /** The institution's users whose logs are held here. */
+  /** Lists the institution's users whose logs are stored on this node. */
   heldUsers(): AsyncIterable<string>;
   otherHomes: Required<Pick<AtOtherHomes, 'refresh' | 'currentAmong'>>;
-  /** The node that serves the account. Asking makes the coordinator replace a home that has failed. */
+  /** Returns the node that serves the account. The query also makes the coordinator replace a failed home. */
   locate(account: string): Promise<string | undefined>;
   call(home: string, account: string, action: UserAction): Promise<unknown>;
   /** Asks the coordinator to move the account to this node. */
@@ -60,18 +63,24 @@ export class NetworkUserHomes implements UserHomes {
     return (account) => users.has(account);
   }
 
-  /** Errors: `directory/away`, `placement/forbidden`, `placement/not-arrived`. */
+  /**
+   * Moves an account to this node and waits until it is served.
+   * @throws `directory/away`, `placement/forbidden`, `placement/not-arrived`
+   */
   async recall(account: string): Promise<void> {
     const { clock, locate, recall, isServedHere } = this.deps;
     for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
       if (isServedHere(account)) return;
-      // An account is taken from a silent home only by the coordinator's usual rules.
+      // Recall only from a serving home. An unresponsive one is replaced by the coordinator's normal failover.
       if ((await locate(account)) !== undefined) await recall(account);
     }
     throw placementErrors('not-arrived');
   }
 
-  /** Errors: the action's own, `accounts/older-home`, `accounts/home-silent`. */
+  /**
+   * Runs an admin action on the user's home node.
+   * @throws the action's errors, `accounts/older-home`, `accounts/home-silent`
+   */
   async send(account: string, action: UserAction): Promise<unknown> {
     const { clock, locate, call, nameOf, otherHomes } = this.deps;
     for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
@@ -85,7 +94,7 @@ export class NetworkUserHomes implements UserHomes {
         if (!isDomainError(cause)) throw cause;
         const { code } = cause;
         if (code === 'wire/unknown-method') throw accountErrors('older-home', { home: nameOf(home) }, { cause });
-        // A call that broke off may have taken effect, so it is not repeated.
+        // An interrupted call may have taken effect, so it is not retried.
         if (/^(wire\/(timeout|closed)|stream\/)/.test(code)) throw accountErrors('home-silent', {}, { cause });
         if (!/^(host\/|homes\/|log\/(not-home|sealed)|accounts\/elsewhere)/.test(code)) throw cause;
       }

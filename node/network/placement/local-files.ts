@@ -1,6 +1,7 @@
 /**
- * Keeps the ledger true for the files of local-only accounts. Only siblings count for such a file, and only other
- * institutions for any other. A file changes sides when its account does, or when another user stores the same bytes.
+ * Drops ledger confirmations that no longer count because a file became, or stopped being, local-only. Copies of a
+ * local-only file count only within its institution, and those of other files only outside this one. A file's status
+ * changes with its account's, or when another user stores the same content.
  */
 import { filesInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -14,21 +15,21 @@ import type { Ledger } from '../replication/ledger.js';
 import { blobsNamedBy } from '../replication/replication.js';
 
 const RETRY_MS = 5000;
-const BLOBS_AT_ONCE = 500;
+const REVIEW_BATCH_SIZE = 500;
 
 export interface LocalFilesDeps {
   blobRules: BlobRules;
   store: Store;
   log: Pick<AccountLog, 'onApplied'>;
   ledger: Pick<Ledger, 'find' | 'lapse' | 'onChange'>;
-  /** These blobs may have other possible holders now. */
+  /** Called with the reviewed blobs, whose allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
   clock: Clock;
   logger: Logger;
 }
 
 export class LocalFiles implements Part {
-  /** The serial of the rule under which each account's files were last reviewed. */
+  /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
   private readonly background: Background;
@@ -56,7 +57,7 @@ export class LocalFiles implements Part {
           await this.reviewAll(signal);
           await this.wakeup.wait(signal);
         } catch (error) {
-          logger.warn({ err: error }, 'the copies of local-only files could not be reviewed; it is retried');
+          logger.warn({ err: error }, 'failed to review the copies of local-only files; will retry');
           this.reviewed.clear();
           await this.wakeup.wait(signal, RETRY_MS);
         }
@@ -85,7 +86,7 @@ export class LocalFiles implements Part {
     }
     const blobs = [...this.waiting];
     this.waiting.clear();
-    while (blobs.length > 0 && !signal.aborted) await this.review(blobs.splice(0, BLOBS_AT_ONCE));
+    while (blobs.length > 0 && !signal.aborted) await this.review(blobs.splice(0, REVIEW_BATCH_SIZE));
   }
 
   private async review(blobs: string[]): Promise<void> {

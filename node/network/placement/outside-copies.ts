@@ -1,7 +1,8 @@
 /**
- * Removes the copies that exist outside the institution when an account becomes local-only. The node that signed the rule
- * asks every other member and the repository, because any of them may have cached a shared item. It first fetches whatever
- * it lacks itself. A holder counts as clean once a later visit has found nothing, since a transfer may have been under way.
+ * Erases the copies outside the institution when an account becomes local-only. The node that signed the rule contacts
+ * every outside member and the repository, because any of them may have cached a shared item. It first fetches any data
+ * that it lacks itself. A holder counts as clean only when a second pass finds nothing, since a transfer may have been
+ * in progress.
  */
 import { z } from 'zod';
 import { fetchMany } from '../../../protocol/blobs/fetch-many.js';
@@ -23,16 +24,16 @@ import { type BlobLane, canReach, type Holders, holderOf } from '../replication/
 
 const NS = 'placement.outside';
 const RETRY = { firstMs: 2000, mostMs: 60_000 };
-const HOLDERS_AT_ONCE = 4;
-/** One visit may have to fetch all files of an account. */
+const CONCURRENT_HOLDERS_MAX = 4;
+/** Timeout for erasing an account's copies at one holder. Long, because all its files may have to be fetched first. */
 const VISIT_MS = 24 * 3_600_000;
 
-/** One row for each account and each peer that was a member when the account became local-only. */
+/** The stored erasure progress for one account at one peer that was a member when the account became local-only. */
 const row = z.object({
   isClean: z.boolean(),
   storeId: z.string().optional(),
   sharedFiles: z.number(),
-  /** The result of `departures` when the holder was last visited. */
+  /** The number of holders that had left without erasing their copies when this holder was last checked. */
   departures: z.number().optional(),
 });
 type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
@@ -41,7 +42,7 @@ export interface OutsideHolder {
   peerId: string;
   name: string;
   state: 'erased' | 'pending' | 'unreachable' | 'older-version' | 'left';
-  /** Files that stay there, because another account has the same bytes. */
+  /** Number of files that the holder retains because another account has the same content. */
   sharedFiles: number;
   problem: string | null;
 }
@@ -51,7 +52,7 @@ export interface OutsideCopiesDeps {
   store: Store;
   log: Pick<AccountLog, 'vector' | 'needs'>;
   holders: Holders;
-  /** All members that there ever were, and the repository. */
+  /** Returns the PeerIds of all current and former members, and of the repository. */
   everybody(): string[];
   describe(peer: string): { name: string; hasLeft: boolean; storeId: string | undefined };
   lane: Pick<BlobLane, 'have'> & Pick<LogCourier, 'pull'>;
@@ -100,7 +101,10 @@ export class OutsideCopies implements Part {
     await this.background.stop();
   }
 
-  /** Records who may have copies. It is called before the rule is signed, so that a crash cannot skip the erasure. */
+  /**
+   * Records the outside peers that may have copies. Called before the rule is signed, so that a crash cannot skip the
+   * erasure.
+   */
   async begin(account: string): Promise<void> {
     const { store, policy, holders, everybody } = this.deps;
     const isOutside = (peer: string) => policy.institutionOfPeer(peer) !== holders.domain;
@@ -132,7 +136,10 @@ export class OutsideCopies implements Part {
     if (this.accounts.size > 0) this.wakeup.wake();
   }
 
-  /** Counts the holders that left unerased. Their drains may have passed files on to holders that were already clean. */
+  /**
+   * Counts the holders that left without erasing the account. Their drains may have sent its files to holders that were
+   * already clean.
+   */
   private departures(account: string): number {
     const rows = [...(this.accounts.get(account) ?? [])];
     return rows.filter(([peer, { isClean }]) => !isClean && this.deps.describe(peer).hasLeft).length;
@@ -140,7 +147,7 @@ export class OutsideCopies implements Part {
 
   private stateOf(peer: string, known: Row, departures: number): OutsideHolder['state'] {
     const { hasLeft, storeId = known.storeId } = this.deps.describe(peer);
-    // A holder that was restored from a backup has another store, and may have its copies back.
+    // A holder that was restored from a backup has a new store id, and may have the erased copies again.
     if (known.isClean && storeId === known.storeId && (known.departures ?? 0) >= departures) return 'erased';
     if (hasLeft) return 'left';
     const holder = holderOf(this.deps.holders, peer);
@@ -157,7 +164,7 @@ export class OutsideCopies implements Part {
   }
 
   private async visitAll(account: string, signal: AbortSignal): Promise<void> {
-    const limit = new Limit(HOLDERS_AT_ONCE);
+    const limit = new Limit(CONCURRENT_HOLDERS_MAX);
     const visit = async (peer: string, known: Row) => {
       try {
         await within(this.deps.clock, VISIT_MS, signal, (deadline) => this.visit(account, peer, known, deadline));

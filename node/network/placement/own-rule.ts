@@ -1,4 +1,7 @@
-/** Keeps this node's signed placement rule equal to its options. A node that never restricted anything signs none. */
+/**
+ * This folder applies placement rules on a member node. This file keeps the node's own signed rule in sync with its
+ * options. A node that has never restricted placement signs no rule.
+ */
 import type { NodeRule, PlacementRules } from '../../../protocol/placement/rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
@@ -19,7 +22,8 @@ export class OwnRule implements Part {
 
   async start(): Promise<void> {
     await this.publish();
-    // After a restore, peers may know a later rule of this node. It is corrected only once, or two clones would never stop.
+    // After a restore, peers may have a newer rule of this node. Override it only once, or two clones would override
+    // each other forever.
     this.release = this.deps.rules.onChange(() => {
       if (this.hasCorrected || this.isPublished()) return;
       this.hasCorrected = true;
@@ -34,15 +38,15 @@ export class OwnRule implements Part {
 
   async publish(): Promise<void> {
     const { rules, signer, clock } = this.deps;
-    if (!this.isPublished()) await rules.issue(signer, listsOf(this.options), clock.now());
+    if (!this.isPublished()) await rules.issue(signer, pickAllowLists(this.options), clock.now());
   }
 
   private isPublished(): boolean {
     const signed = this.deps.rules.nodes.get(this.deps.signer.peerId);
-    return JSON.stringify(listsOf(signed)) === JSON.stringify(listsOf(this.options));
+    return JSON.stringify(pickAllowLists(signed)) === JSON.stringify(pickAllowLists(this.options));
   }
 }
 
-function listsOf({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeRule> = {}) {
+function pickAllowLists({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeRule> = {}) {
   return { maySendTo, mayHoldFrom, hosts };
 }

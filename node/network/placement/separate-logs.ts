@@ -1,7 +1,7 @@
 /**
- * Replicates the accounts that cannot simply follow this node's journal. A journal mixes all accounts, so a push leaves out
- * the entries that its receiver may not have. The receiver's position then says nothing about such an account. From then on
- * the account is compared with, and counted at, holders that its own rules allow.
+ * Replicates the accounts that placement rules exclude from journal replication. A journal mixes all accounts, so a
+ * push omits the entries that its receiver may not hold, and the receiver's journal position no longer covers those
+ * accounts. From then on, each of them is synchronised and counted separately, with holders that its rules allow.
  */
 import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
@@ -22,7 +22,7 @@ import type { LogPartner } from '../replication/second-holder.js';
 
 const SEPARATE_NAMESPACE = 'placement.separate';
 const OFFER_MS = 10 * 60_000;
-const ACCOUNTS_AT_ONCE = 8;
+const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
 
 export interface SeparateLogsDeps {
@@ -32,7 +32,7 @@ export interface SeparateLogsDeps {
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
   lane: SegmentLane;
   holders: Holders;
-  /** The peer's present store. What an earlier store confirmed does not count. */
+  /** Returns the peer's current store id. Confirmations from an earlier store are invalid. */
   storeOf(peer: string): string | undefined;
   isPaused(): boolean;
   clock: Clock;
@@ -45,19 +45,19 @@ interface Confirmation {
   journal: { writer: string; last: number } | undefined;
 }
 
-interface Copies {
+interface ReplicationState {
   /** Counts the account's changes since this process began to watch it. */
   change: number;
   confirmed: Map<string, Confirmation>;
-  /** The peers to which it is being sent, each with the number of failures in a row. */
+  /** The peers to which the account's log is being sent, each with its number of consecutive failures. */
   sending: Map<string, number>;
 }
 
 export class SeparateLogs implements Part {
-  /** Accounts of which a push has left entries out. */
+  /** The accounts whose entries were omitted from at least one journal push. */
   private readonly withheld = new Set<string>();
-  private readonly served = new Map<string, Copies>();
-  /** Accounts with the same rules have the same holders, which are chosen once. */
+  private readonly served = new Map<string, ReplicationState>();
+  /** Cache of the chosen holders for each set of placement rules, shared by the accounts with those rules. */
   private readonly chosen = new Map<string, string[]>();
   private readonly limits = new Map<string, Limit>();
   private readonly progressed = new Listeners();
@@ -92,7 +92,7 @@ export class SeparateLogs implements Part {
     return this.withheld.has(account) || this.isOutsideJournal(account);
   }
 
-  /** A node that may not hold this institution's own users would be of no use as a log partner. */
+  /** Whether the peer can be a log partner, which requires that it may hold this institution's users. */
   mayFollow(peer: string): boolean {
     return this.deps.policy.mayPlace(this.deps.policy.ownUsers, peer);
   }
@@ -101,12 +101,18 @@ export class SeparateLogs implements Part {
     return this.deps.policy.rules.onChange(listener);
   }
 
-  /** An account that was ever local-only stays out of all pushes, because its former holders have erased their entries. */
+  /**
+   * Whether the account is omitted from all journal pushes. True if it was ever local-only, because former holders
+   * erased its entries.
+   */
   isOutsideJournal(account: string): boolean {
     return this.deps.policy.ruleOf(account) !== undefined;
   }
 
-  /** Whether the account must be kept from the peer. A true result is on disk before the peer's position can pass its entries. */
+  /**
+   * Whether the account's entries must be omitted from pushes to the peer. A true result is persisted before it is
+   * returned.
+   */
   async withholds(account: string, peer: string): Promise<boolean> {
     const { policy, store } = this.deps;
     await policy.learn(account);
@@ -119,7 +125,7 @@ export class SeparateLogs implements Part {
     return true;
   }
 
-  /** The log with a journal in which the positions of some accounts are empty, like those of erased ones. */
+  /** Returns a view of the log whose journal marks the entries of the excluded accounts as erased. */
   without(isLeftOut: (account: string) => boolean | Promise<boolean>): Pick<AccountLog, 'journal' | 'read'> {
     const { log, policy } = this.deps;
     const filter = async (items: JournalItem[]): Promise<JournalItem[]> => {
@@ -136,29 +142,31 @@ export class SeparateLogs implements Part {
 
   isSafe(account: string, copies: number, domainOf: DomainOf): boolean {
     const counted = this.deps.policy.isLocalOnly(account) ? siblingDomains(this.deps.holders) : domainOf;
-    const peers = [...(this.served.get(account)?.confirmed.keys() ?? [])].filter((peer) => this.isAt(account, peer));
+    const peers = [...(this.served.get(account)?.confirmed.keys() ?? [])].filter((peer) =>
+      this.isUpToDateAt(account, peer),
+    );
     return new Set(peers.flatMap((peer) => counted(peer) ?? [])).size >= copies;
   }
 
-  /** How many accounts lack copies of their latest change. */
+  /** Counts the separately replicated accounts whose latest change has too few copies. */
   atRisk(copies: number, domainOf: DomainOf): number {
     return [...this.served.keys()].filter((account) => !this.isSafe(account, copies, domainOf)).length;
   }
 
-  /** How many accounts have no copy and no holder to send one to. A stop does not wait for them. */
+  /** Counts the accounts that have no copy and no allowed holder. A shutdown does not wait for them. */
   unplaceable(domainOf: DomainOf): number {
     return [...this.served.keys()].filter((one) => this.holdersFor(one).length === 0 && !this.isSafe(one, 1, domainOf))
       .length;
   }
 
-  /** Whether the peer has all of these accounts that it may have. */
+  /** Whether the peer has the latest entries of every separately replicated account that it may hold. */
   areAt(peer: string): boolean {
     return [...this.served.keys()].every(
-      (account) => this.isAt(account, peer) || !this.deps.policy.mayPlace(account, peer),
+      (account) => this.isUpToDateAt(account, peer) || !this.deps.policy.mayPlace(account, peer),
     );
   }
 
-  /** The account's holders, for a write that waits for one. */
+  /** Returns the replication progress of the account's holders, for a write that waits for one of them. */
   progress(account: string): LogPartner[] {
     const copies = this.served.get(account);
     if (this.deps.isPaused() || this.background.signal.aborted) return [];
@@ -177,7 +185,7 @@ export class SeparateLogs implements Part {
     return this.progressed.add(listener);
   }
 
-  /** The holders, the rules or the options have changed. */
+  /** Re-evaluates all separately replicated accounts after the holders, rules or options have changed. */
   reviewAll(): void {
     this.chosen.clear();
     for (const account of [...this.withheld, ...this.deps.policy.rules.accounts.keys()]) this.review(account);
@@ -188,7 +196,11 @@ export class SeparateLogs implements Part {
       this.served.delete(account);
       return;
     }
-    const copies: Copies = this.served.get(account) ?? { change: 0, confirmed: new Map(), sending: new Map() };
+    const copies: ReplicationState = this.served.get(account) ?? {
+      change: 0,
+      confirmed: new Map(),
+      sending: new Map(),
+    };
     this.served.set(account, copies);
     if (hasChanged) copies.change += 1;
     for (const peer of this.holdersFor(account)) {
@@ -198,7 +210,7 @@ export class SeparateLogs implements Part {
     }
   }
 
-  private isAt(account: string, peer: string): boolean {
+  private isUpToDateAt(account: string, peer: string): boolean {
     const copies = this.served.get(account);
     const confirmed = copies?.confirmed.get(peer);
     return (
@@ -206,12 +218,15 @@ export class SeparateLogs implements Part {
     );
   }
 
-  private isDue(account: string, copies: Copies, peer: string): boolean {
+  private isDue(account: string, copies: ReplicationState, peer: string): boolean {
     if (this.deps.isPaused() || this.served.get(account) !== copies) return false;
-    return !this.isAt(account, peer) && this.holdersFor(account).includes(peer);
+    return !this.isUpToDateAt(account, peer) && this.holdersFor(account).includes(peer);
   }
 
-  /** A local-only account goes to every sibling, since any of them may become its home or hold its files. */
+  /**
+   * Chooses the holders of an account's log. A local-only account goes to every node of its institution, since any may
+   * become its home or hold its files.
+   */
   private holdersFor(account: string): string[] {
     const { policy, holders } = this.deps;
     const isLocal = policy.isLocalOnly(account);
@@ -233,9 +248,9 @@ export class SeparateLogs implements Part {
     return peers;
   }
 
-  private async send(account: string, copies: Copies, peer: string, signal: AbortSignal): Promise<void> {
+  private async send(account: string, copies: ReplicationState, peer: string, signal: AbortSignal): Promise<void> {
     const { log, lane, clock, logger, storeOf } = this.deps;
-    const limit = this.limits.get(peer) ?? new Limit(ACCOUNTS_AT_ONCE);
+    const limit = this.limits.get(peer) ?? new Limit(CONCURRENT_ACCOUNTS_MAX);
     this.limits.set(peer, limit);
     const offer = async () => {
       const { change } = copies;
@@ -250,7 +265,10 @@ export class SeparateLogs implements Part {
         failures = 0;
       } catch (error) {
         if (failures++ === 0)
-          logger.info({ account, peer, reason: describeError(error) }, 'a holder did not take a log yet');
+          logger.info(
+            { account, peer, reason: describeError(error) },
+            'failed to send a restricted account log to a holder; will retry',
+          );
       }
       copies.sending.set(peer, failures);
       this.progressed.tell();

@@ -1,4 +1,7 @@
-/** The reasons why a node cannot go back to 0.2.0, which would send its whole journal to any log partner. */
+/**
+ * Lists the placement-related reasons why a node cannot be downgraded to 0.2.0, which sends its whole journal to any
+ * log partner.
+ */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { journalRow, segmentRow } from '../../../protocol/log/rows.js';
 import { EVICTED_NAMESPACE } from '../../../protocol/placement/eviction.js';

@@ -1,27 +1,30 @@
-/** How much of the line copies of data may use, and when: the operator's caps and hours, unless a drain sets them aside. */
+/** Applies the operator's bandwidth limits and hours to replication, unless `drain --now` overrides them. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
 import type { Pacer } from './holders.js';
 import { isWithin, MINUTE_MS } from './hours.js';
 
 export interface CopyLimits {
-  /** When more than the first copy is sent; see hours.ts. */
+  /** The hours during which copies beyond the first are sent (see hours.ts). */
   hours?: string | null;
-  /** To all holders together. */
+  /** The bandwidth limit for replication to all holders combined. */
   maxBytesPerSecond?: number | null;
-  /** For copies that replace lost ones, within `maxBytesPerSecond`. */
+  /** The bandwidth limit for replacing lost copies. Repairs also count against `maxBytesPerSecond`. */
   repairBytesPerSecond?: number | null;
-  /** While users ask: encrypting and verifying at full speed takes the processors, here and at the gateway, that answer them. */
+  /**
+   * The bandwidth limit while users send requests. Encrypting and verifying at full speed would slow down this node and
+   * the gateway.
+   */
   busyBytesPerSecond?: number | null;
 }
 
 export class Allowance {
-  /** `drain --now`: no cap and no hours hold. */
+  /** Whether `drain --now` overrides all bandwidth limits and hours. */
   isUrgent = false;
   private all: Throttle | undefined;
   private repairsOut: Throttle | undefined;
   private busy: Throttle | undefined;
-  /** When the next fetch for a repair may begin. */
+  /** The earliest monotonic time at which the next repair fetch may start. */
   private fetchAtMs = 0;
 
   constructor(
@@ -32,7 +35,10 @@ export class Allowance {
     this.renew();
   }
 
-  /** The limits have changed. What was owed under the former ones is forgotten; pacers that were given out keep them. */
+  /**
+   * Recreates the throttles after the limits have changed, dropping any accumulated delay. Existing pacers retain the
+   * old limits.
+   */
   renew(): void {
     const { clock, limits } = this;
     this.fetchAtMs = 0;
@@ -47,12 +53,18 @@ export class Allowance {
     return this.isUrgent || !hours || isWithin(hours, new Date(this.clock.now()));
   }
 
-  /** The hours are looked at every minute, because clocks are set. Undefined: there are none. */
+  /**
+   * Returns the delay until the replication hours are next checked (each minute, as the clock may change), or undefined
+   * if none are set.
+   */
   nextLookMs(): number | undefined {
     return this.limits.hours ? MINUTE_MS - (this.clock.now() % MINUTE_MS) : undefined;
   }
 
-  /** Decides anew for each part, so that a push under way speeds up when it becomes urgent. Undefined: no cap holds. */
+  /**
+   * Returns a rate limiter for a push, or undefined if no limit is set. It decides per chunk, so a push speeds up once
+   * it becomes urgent.
+   */
   pacer(isRepair: boolean): Pacer | undefined {
     const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
     const { busy } = this;
@@ -66,12 +78,18 @@ export class Allowance {
     };
   }
 
-  /** Until the next blob may be fetched for a repair. It comes whole, so the cap holds on average. */
+  /**
+   * Returns the delay until the next blob may be fetched for a repair. Blobs are fetched unthrottled, so the limit
+   * applies on average.
+   */
   fetchInMs(): number {
     return this.isUrgent ? 0 : Math.max(0, this.fetchAtMs - this.clock.monotonic());
   }
 
-  /** Returns what takes the charge back. A fetch that fails keeps its chunks, and the one that ends the blob pays for all. */
+  /**
+   * Charges a repair fetch against the limit, and returns a refund function. Failed fetches are refunded; the one that
+   * completes the blob pays in full.
+   */
   chargeFetch(bytes: number): () => void {
     const { repairBytesPerSecond } = this.limits;
     const ms = repairBytesPerSecond && !this.isUrgent ? (bytes * 1000) / repairBytesPerSecond : 0;

@@ -1,6 +1,6 @@
 /**
- * Blobs that may lack copies and are to be looked at: first those that a change has named, then what is found on the disk,
- * what the fewest institutions have first. Only some are in memory at a time, however many there are.
+ * The queue of blobs that may be under-replicated. It yields recently changed blobs first, then scans the ledger on
+ * disk, starting with the blobs that have the fewest copies. Memory use is limited regardless of the number of blobs.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { confirmedOf, type LackingSet, type Ledger } from './ledger.js';
@@ -12,38 +12,41 @@ export interface LackingBlob extends Confirmed {
 }
 
 export interface SetToWalk extends LackingSet {
-  /** Whether any holder could take one more copy of its blobs. */
+  /** Whether any holder could accept another copy of the blobs in this holder set. */
   canBeTaken(): boolean;
 }
 
-interface Walk {
+interface Scan {
   sets: LackingSet[];
-  /** Where the next slice of the first of them goes on. */
+  /** The cursor at which the scan of the first holder set resumes. */
   after?: string;
-  /** Of the first of them nothing was missing here yet. */
+  /** Whether every blob scanned so far in the first holder set is stored on this node. */
   isHere: boolean;
 }
 
-/** More are not remembered by name: the disk knows them. */
-const NAMED_MAX = 10_000;
-/** Sets of holders that are remembered as settled. */
+/** Maximum number of changed blob ids held in memory. Further ones are found by scanning the ledger. */
+const CHANGED_IDS_MAX = 10_000;
+/** Maximum number of holder sets cached as fully scanned. */
 const SETTLED_MAX = 10_000;
 
 export class Backlog {
   private readonly named = new Set<BlobId>();
-  private walk: Walk | undefined;
+  private walk: Scan | undefined;
   private isDue = true;
-  private looking = 0;
-  /** The last walk left out what nobody can take. */
+  private pendingLookups = 0;
+  /** Whether the last scan skipped blobs that no holder can accept. */
   hasSkipped = false;
-  /** Sets walked to their end, of which every blob is here: only a holder that can take more is a reason to walk them again. */
+  /**
+   * The fully scanned holder sets whose blobs are all on this node. They are rescanned only if a holder can accept more
+   * copies.
+   */
   private readonly settled = new Set<string>();
 
   constructor(
     private readonly deps: {
       ledger: Pick<Ledger, 'find' | 'slice'>;
       blobs: { has(blob: BlobId): boolean };
-      /** The sets whose blobs are to be copied now, the rarest first. */
+      /** Returns the holder sets whose blobs should be replicated now, those with the fewest copies first. */
       sets: () => SetToWalk[];
     },
   ) {}
@@ -52,14 +55,14 @@ export class Backlog {
     return this.named.size > 0;
   }
 
-  /** Nothing waits, and nothing is being looked up. */
+  /** Whether no blob is queued and no scan or lookup is pending. */
   get isEmpty(): boolean {
-    return this.named.size === 0 && this.walk === undefined && !this.isDue && this.looking === 0;
+    return this.named.size === 0 && this.walk === undefined && !this.isDue && this.pendingLookups === 0;
   }
 
   add(blobs: Iterable<BlobId>): void {
     for (const blob of blobs) {
-      if (this.named.size < NAMED_MAX) {
+      if (this.named.size < CHANGED_IDS_MAX) {
         this.named.add(blob);
         continue;
       }
@@ -68,23 +71,26 @@ export class Backlog {
     }
   }
 
-  /** All that lacks copies is looked at again. */
+  /** Restarts the scan of all under-replicated blobs. */
   restart(): void {
     this.walk = undefined;
     this.isDue = true;
   }
 
-  /** May be none though more wait: see `isEmpty`. */
+  /**
+   * Returns up to `limit` blobs to check. The result can be empty while more are pending; use `isEmpty` to detect the
+   * end.
+   */
   async next(limit: number): Promise<LackingBlob[]> {
-    this.looking += 1;
+    this.pendingLookups += 1;
     try {
-      return this.named.size > 0 ? await this.nextNamed(limit) : await this.nextFound(limit);
+      return this.named.size > 0 ? await this.nextChanged(limit) : await this.nextScanned(limit);
     } finally {
-      this.looking -= 1;
+      this.pendingLookups -= 1;
     }
   }
 
-  private async nextNamed(limit: number): Promise<LackingBlob[]> {
+  private async nextChanged(limit: number): Promise<LackingBlob[]> {
     const blobs: BlobId[] = [];
     for (const blob of this.named) {
       if (blobs.length >= limit) break;
@@ -95,7 +101,7 @@ export class Backlog {
     return [...found].map(([blob, tracked]) => ({ blob, size: tracked.size, ...confirmedOf(tracked) }));
   }
 
-  private async nextFound(limit: number): Promise<LackingBlob[]> {
+  private async nextScanned(limit: number): Promise<LackingBlob[]> {
     const { ledger, blobs } = this.deps;
     if (this.isDue && this.walk?.after === undefined) {
       this.isDue = false;

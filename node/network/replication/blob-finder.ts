@@ -1,7 +1,7 @@
 /**
- * Blobs that this node became answerable for without having had them in its hands: an account taken over. First holders
- * are asked what they have, because the former home has placed its copies; only what then lacks copies is brought here to
- * be placed anew. Asking costs one question for thousands of blobs, bringing costs the bytes.
+ * Locates blobs that this node is responsible for but does not store, typically after an account takeover. It first
+ * queries the holders, because the former home has already placed copies, and fetches only the blobs that are still
+ * under-replicated. One query covers thousands of blobs, which is far cheaper than fetching them.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { isBatched } from '../../../protocol/blobs/fetch-many.js';
@@ -18,16 +18,16 @@ import { type BlobLane, canReach, type Holder, type Holders, reachableHolders } 
 import type { Ledger } from './ledger.js';
 import { likelyHolders } from './placement.js';
 
-const ASKED_AT_ONCE = 4096;
-const ASK_MS = 20_000;
-/** Up to so many holders are all asked about every blob; and no more are asked at a time. */
-const HOLDERS_ASKED_MAX = 32;
-/** Among more, the repository and so many nodes: those with whom the blob would be placed. */
+const QUERY_BATCH_SIZE = 4096;
+const QUERY_TIMEOUT_MS = 20_000;
+/** Maximum number of holders queried concurrently. Up to this many holders, all are queried about every blob. */
+const HOLDERS_QUERIED_MAX = 32;
+/** Number of likely holders queried per blob in a large network, in addition to the repository. */
 const LIKELY_MAX = 16;
-/** Each holder costs a hash for each blob. After so many, everything else has its turn. */
+/** Number of placement hashes (one per holder and blob) to compute before yielding to the event loop. */
 const HASHES_PER_TURN = 5000;
-const FETCHES_AT_ONCE = 4;
-/** Small blobs share streams, so each takes only this part of a place. */
+const CONCURRENT_FETCHES_MAX = 4;
+/** The fraction of a fetch slot that a small blob uses, since small blobs share streams. */
 const SMALL_SHARE = 1 / 32;
 const WAITING_MAX = 20_000;
 
@@ -41,160 +41,168 @@ export interface BlobFinderDeps {
   logger: Logger;
   background: Background;
   allowance: Pick<Allowance, 'fetchInMs' | 'chargeFetch'>;
-  /** Still lacks copies, and this node is answerable for it. */
+  /** Whether this node is still responsible for the blob and it is still under-replicated. */
   isWanted: (blob: BlobId) => boolean | Promise<boolean>;
-  /** Asked for, or brought: to be looked at again. */
+  /** Called with blobs whose query or fetch has finished, so that the replicator checks them again. */
   onFound: (blobs: readonly BlobId[]) => void;
 }
 
 export class BlobFinder {
-  private readonly toAsk = new Set<BlobId>();
-  private asking = false;
-  /** Asked for since the holders last changed, and not here. */
-  private readonly asked = new Set<BlobId>();
-  private readonly toBring = new Map<BlobId, number | undefined>();
-  /** These wait for the cap of repairs, with their sizes, and take no place from others meanwhile. */
+  private readonly toQuery = new Set<BlobId>();
+  private isQuerying = false;
+  /** The missing blobs that have been queried since the holders last changed. */
+  private readonly queried = new Set<BlobId>();
+  private readonly toFetch = new Map<BlobId, number | undefined>();
+  /** The blobs, with their sizes, that wait for the repair bandwidth limit. They use no fetch slot while waiting. */
   private readonly toRepair = new Map<BlobId, number>();
   private readonly fetching = new Set<BlobId>();
-  private placesTaken = 0;
-  /** Could not be fetched; tried again by and by. */
-  private readonly resting = new Map<BlobId, { failures: number; until: number; repairBytes: number | undefined }>();
-  private restsUntil = Number.POSITIVE_INFINITY;
+  private slotsUsed = 0;
+  /** The blobs whose fetch failed, with their backoff state. */
+  private readonly backoffs = new Map<BlobId, { failures: number; until: number; repairBytes: number | undefined }>();
+  private nextRetryAt = Number.POSITIVE_INFINITY;
 
   constructor(
     private readonly deps: BlobFinderDeps,
     private readonly options: { fetchDeadlineMs: number },
   ) {}
 
-  /** Whether what holders have of it is just being found out. */
+  /** Whether a query for the blob's holders is pending. */
   isAsking(blob: BlobId): boolean {
-    return this.toAsk.has(blob);
+    return this.toQuery.has(blob);
   }
 
   get waiting(): number {
-    return this.toAsk.size + this.toBring.size + this.toRepair.size;
+    return this.toQuery.size + this.toFetch.size + this.toRepair.size;
   }
 
-  /** So many wait that no more should be looked for. */
+  /** Whether so many blobs are queued that callers should add no more. */
   get isFull(): boolean {
     return this.waiting >= WAITING_MAX;
   }
 
   ask(blobs: Iterable<BlobId>): void {
-    for (const blob of blobs) this.toAsk.add(blob);
+    for (const blob of blobs) this.toQuery.add(blob);
   }
 
-  /** Not here: holders are asked first, then it is brought. `repairBytes` is its size, if the cap of repairs holds for it. */
+  /**
+   * Queues a missing blob: first for a holder query, then for fetching. `repairBytes` is its size if the repair limit
+   * applies.
+   */
   find(blob: BlobId, repairBytes?: number, size?: number): void {
-    const rest = this.resting.get(blob);
-    if (rest !== undefined) rest.repairBytes = repairBytes;
-    if (this.fetching.has(blob) || rest !== undefined) return;
-    if (this.asked.has(blob)) this.queue(blob, repairBytes, size);
-    else this.toAsk.add(blob);
+    const backoff = this.backoffs.get(blob);
+    if (backoff !== undefined) backoff.repairBytes = repairBytes;
+    if (this.fetching.has(blob) || backoff !== undefined) return;
+    if (this.queried.has(blob)) this.queue(blob, repairBytes, size);
+    else this.toQuery.add(blob);
   }
 
-  /** Other holders are there now. */
+  /** Clears the query results and fetch queues after the holders have changed. */
   forgetAsked(): void {
-    this.asked.clear();
-    this.toBring.clear();
+    this.queried.clear();
+    this.toFetch.clear();
     this.toRepair.clear();
-    this.resting.clear();
-    this.restsUntil = Number.POSITIVE_INFINITY;
+    this.backoffs.clear();
+    this.nextRetryAt = Number.POSITIVE_INFINITY;
   }
 
-  /** Begins what can be begun. Milliseconds until there is something to begin by itself; undefined: nothing waits. */
+  /**
+   * Starts the queries and fetches that are due. Returns the delay in ms until the next one, or undefined if none is
+   * scheduled.
+   */
   step(): number | undefined {
-    if (this.toAsk.size > 0 && !this.asking) {
-      this.asking = true;
-      this.deps.background.run('ask holders for blobs', (signal) => this.askAll(signal));
+    if (this.toQuery.size > 0 && !this.isQuerying) {
+      this.isQuerying = true;
+      this.deps.background.run('ask holders for blobs', (signal) => this.queryAll(signal));
     }
-    this.wakeRested();
-    for (const [blob, size] of this.toBring) {
-      if (this.placesTaken >= FETCHES_AT_ONCE) break;
-      this.toBring.delete(blob);
+    this.requeueAfterBackoff();
+    for (const [blob, size] of this.toFetch) {
+      if (this.slotsUsed >= CONCURRENT_FETCHES_MAX) break;
+      this.toFetch.delete(blob);
       if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
-      else this.bring(blob, size);
+      else this.startFetch(blob, size);
     }
-    const waitMs = Math.min(this.bringRepairs(), this.restsUntil - this.deps.clock.monotonic());
+    const waitMs = Math.min(this.startRepairFetches(), this.nextRetryAt - this.deps.clock.monotonic());
     return Number.isFinite(waitMs) ? Math.max(0, waitMs) : undefined;
   }
 
   private queue(blob: BlobId, repairBytes: number | undefined, size?: number): void {
     if (repairBytes === undefined) {
       this.toRepair.delete(blob);
-      this.toBring.set(blob, size);
+      this.toFetch.set(blob, size);
     } else {
-      this.toBring.delete(blob);
+      this.toFetch.delete(blob);
       this.toRepair.set(blob, repairBytes);
     }
   }
 
-  /** Milliseconds until the cap lets the next one come. */
-  private bringRepairs(): number {
+  /** Starts the repair fetches that the bandwidth limit allows, and returns the delay in ms until the next one. */
+  private startRepairFetches(): number {
     for (const [blob, bytes] of this.toRepair) {
-      if (this.placesTaken >= FETCHES_AT_ONCE) break;
+      if (this.slotsUsed >= CONCURRENT_FETCHES_MAX) break;
       const waitMs = this.deps.allowance.fetchInMs();
       if (waitMs > 0) return waitMs;
       this.toRepair.delete(blob);
       if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
-      else this.bring(blob, bytes, bytes);
+      else this.startFetch(blob, bytes, bytes);
     }
     return Number.POSITIVE_INFINITY;
   }
 
-  private async askAll(signal: AbortSignal): Promise<void> {
+  private async queryAll(signal: AbortSignal): Promise<void> {
     try {
-      while (this.toAsk.size > 0 && !signal.aborted) {
-        const blobs = firstOf(this.toAsk, ASKED_AT_ONCE);
-        const places = new Limit(HOLDERS_ASKED_MAX);
-        const questions = await this.questions(blobs, signal);
-        await Promise.all([...questions].map(([peer, some]) => places.run(() => this.askOne(peer, some, signal))));
+      while (this.toQuery.size > 0 && !signal.aborted) {
+        const blobs = firstOf(this.toQuery, QUERY_BATCH_SIZE);
+        const semaphore = new Limit(HOLDERS_QUERIED_MAX);
+        const questions = await this.queryPlan(blobs, signal);
+        await Promise.all(
+          [...questions].map(([peer, batch]) => semaphore.run(() => this.queryOne(peer, batch, signal))),
+        );
         for (const blob of blobs) {
-          this.toAsk.delete(blob);
-          if (!this.deps.blobs.has(blob)) this.asked.add(blob);
+          this.toQuery.delete(blob);
+          if (!this.deps.blobs.has(blob)) this.queried.add(blob);
         }
         this.deps.onFound(blobs);
       }
     } finally {
-      this.asking = false;
+      this.isQuerying = false;
     }
   }
 
-  /** Which holder is asked about which of them. */
-  private async questions(blobs: readonly BlobId[], signal: AbortSignal): Promise<Map<string, readonly BlobId[]>> {
+  /** Chooses which blobs to query each holder about. */
+  private async queryPlan(blobs: readonly BlobId[], signal: AbortSignal): Promise<Map<string, readonly BlobId[]>> {
     const holders = reachableHolders(this.deps.holders);
-    if (holders.length <= HOLDERS_ASKED_MAX) return new Map(holders.map(({ peer }) => [peer, blobs]));
+    if (holders.length <= HOLDERS_QUERIED_MAX) return new Map(holders.map(({ peer }) => [peer, blobs]));
     const questions = new Map<string, BlobId[]>();
     const blobsPerTurn = Math.ceil(HASHES_PER_TURN / holders.length);
     for (const [index, blob] of blobs.entries()) {
       if (signal.aborted) break;
-      for (const { peer } of toBeAsked(blob, holders)) {
-        const some = questions.get(peer) ?? [];
-        some.push(blob);
-        questions.set(peer, some);
+      for (const { peer } of chooseHoldersToQuery(blob, holders)) {
+        const batch = questions.get(peer) ?? [];
+        batch.push(blob);
+        questions.set(peer, batch);
       }
       if ((index + 1) % blobsPerTurn === 0) await nextTurn();
     }
     return questions;
   }
 
-  private async askOne(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<void> {
+  private async queryOne(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { clock, lane, ledger } = this.deps;
     try {
-      const { storeId, held } = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, blobs, limit));
+      const { storeId, held } = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
       await ledger.confirmBlobs(peer, storeId, held);
     } catch (error) {
       if (!signal.aborted) {
-        this.deps.logger.info({ peer, reason: describeError(error) }, 'a holder could not be asked what it has');
+        this.deps.logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
       }
     }
   }
 
-  private bring(blob: BlobId, size: number | undefined, repairBytes?: number): void {
+  private startFetch(blob: BlobId, size: number | undefined, repairBytes?: number): void {
     // The ledger records an unknown size as 0.
     const share = isBatched(size || undefined) ? SMALL_SHARE : 1;
-    this.placesTaken += share;
+    this.slotsUsed += share;
     this.fetching.add(blob);
     const refund = repairBytes === undefined ? undefined : this.deps.allowance.chargeFetch(repairBytes);
     this.deps.background.run(`fetch ${blob}`, async (signal) => {
@@ -206,62 +214,65 @@ export class BlobFinder {
             lane.fetch(blob, limit, undefined, spared),
           );
         } else refund?.();
-        this.asked.delete(blob);
-        this.resting.delete(blob);
+        this.queried.delete(blob);
+        this.backoffs.delete(blob);
       } catch (error) {
         if (signal.aborted) return;
         refund?.();
-        const failures = (this.resting.get(blob)?.failures ?? 0) + 1;
+        const failures = (this.backoffs.get(blob)?.failures ?? 0) + 1;
         const until = this.deps.clock.monotonic() + backoffMs(failures, this.deps.random.float());
-        this.resting.set(blob, { failures, until, repairBytes });
-        this.restsUntil = Math.min(this.restsUntil, until);
+        this.backoffs.set(blob, { failures, until, repairBytes });
+        this.nextRetryAt = Math.min(this.nextRetryAt, until);
         logger[spared.size > 0 ? 'debug' : 'warn'](
           { blob, reason: describeError(error), failures },
-          'a blob could not be fetched',
+          'failed to fetch a blob',
         );
       } finally {
         this.fetching.delete(blob);
-        this.placesTaken -= share;
+        this.slotsUsed -= share;
         this.deps.onFound([blob]);
       }
     });
   }
 
-  private wakeRested(): void {
+  private requeueAfterBackoff(): void {
     const now = this.deps.clock.monotonic();
-    if (this.restsUntil > now) return;
-    this.restsUntil = Number.POSITIVE_INFINITY;
-    for (const [blob, { until, repairBytes }] of this.resting) {
-      if (until > now) this.restsUntil = Math.min(this.restsUntil, until);
+    if (this.nextRetryAt > now) return;
+    this.nextRetryAt = Number.POSITIVE_INFINITY;
+    for (const [blob, { until, repairBytes }] of this.backoffs) {
+      if (until > now) this.nextRetryAt = Math.min(this.nextRetryAt, until);
       else if (!this.fetching.has(blob)) this.queue(blob, repairBytes);
     }
   }
 }
 
-/** A node that drains sends its copies itself, within its caps and hours. A background fetch from it would get around those. */
+/**
+ * Returns the reachable peers that are not serving, such as draining nodes. Background fetches avoid them, so as not to
+ * bypass their bandwidth limits and hours.
+ */
 export function sparedPeers(holders: Holders): Set<string> {
   const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
   return new Set(leavers.map(({ peer }) => peer));
 }
 
-/** Whether a holder says now that it has the blob. One that does not answer has not said so. */
+/** Queries the holders and returns whether any has the blob. A holder that does not respond counts as not having it. */
 export async function isHeldElsewhere(
   { lane, holders, clock }: Pick<BlobFinderDeps, 'lane' | 'holders' | 'clock'>,
   blob: BlobId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (const { peer } of toBeAsked(blob, reachableHolders(holders))) {
-    const answer = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
+  for (const { peer } of chooseHoldersToQuery(blob, reachableHolders(holders))) {
+    const response = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
       () => undefined,
     );
     signal.throwIfAborted();
-    if (answer?.held.includes(blob)) return true;
+    if (response?.held.includes(blob)) return true;
   }
   return false;
 }
 
-function toBeAsked(blob: BlobId, holders: readonly Holder[]): readonly Holder[] {
-  if (holders.length <= HOLDERS_ASKED_MAX) return holders;
+function chooseHoldersToQuery(blob: BlobId, holders: readonly Holder[]): readonly Holder[] {
+  if (holders.length <= HOLDERS_QUERIED_MAX) return holders;
   return [...holders.filter(({ kind }) => kind === 'repository'), ...likelyHolders(blob, holders, LIKELY_MAX)];
 }
 

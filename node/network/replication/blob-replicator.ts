@@ -1,13 +1,11 @@
 /**
- * Brings every tracked blob to `copies` confirmed holders. A blob is looked at when something about it changed: it was
- * tracked, confirmed, refused, or it lacks copies and the holders are others; never because something else happened.
- * Looking at it means placing what it needs (repair.ts, placement.ts) into the queues of holders (pushes.ts). Repairs have a
- * backlog and queues of their own, because they are slow on purpose.
- *
- *   backlog → queued → on its way → confirmed          (each change of the ledger: looked at again)
- *   backlog → parked (no holder fits now) → backlog    (holders changed, one has more room, or a minute after a refusal)
- *
- * What waits is on the disk (backlog.ts); so much of it is queued at a time that no holder that is free waits.
+ * Replicates every tracked blob to `copies` confirmed holders. A blob is checked only when it is tracked, confirmed or
+ * rejected, or when it lacks copies and the holders change. The check decides which copies it needs (repair.ts,
+ * placement.ts) and queues them for holders (pushes.ts). Repairs are throttled, so they have their own backlog and
+ * queues.
+ * backlog → queued → in transfer → confirmed (rechecked at each ledger change)
+ * backlog → parked (no suitable holder) → backlog (holders changed, space was freed, or a minute after a rejection)
+ * The backlog is on disk (backlog.ts). Only enough of it is queued in memory to keep every holder busy.
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
 import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
@@ -29,11 +27,13 @@ import { isToCopy, type Need, needOf, type Situation } from './repair.js';
 export interface BlobReplicatorOptions extends CopyLimits {
   copies: number;
   maySendTo: readonly string[] | null;
-  /** One push, whatever its size. */
+  /** Timeout of one push, regardless of its size. */
   pushDeadlineMs: number;
 }
 
-/** What lacks only the copies of holders that may come back, and what is to be copied because copies were lost. */
+/**
+ * Totals of blobs with missing copies: `awaited` if their holders may return, and `due` if the copies must be replaced.
+ */
 export type RepairCount = Record<'awaited' | 'due', { objects: number; bytes: number }>;
 
 export interface SentCount {
@@ -41,26 +41,26 @@ export interface SentCount {
   failures: number;
 }
 
-/** Placed in one go; then everything else has its turn. */
+/** Number of blobs to assign to holders before yielding to the event loop. */
 const BLOBS_PER_ROUND = 1000;
-/** Queued or on their way at a time, to all holders. */
+/** Maximum number of blobs that are queued or in transfer, over all holders. */
 const QUEUED_MAX = 20_000;
-/** Repairs leave room for others among the blobs that are looked for elsewhere. */
-const SOUGHT_FOR_REPAIR_MAX = 5000;
-/** A node with so many before it is left out while others fit, so that slow ones do not fill the queues. */
+/** Length of the blob finder's queue at which no more repairs are added, to leave capacity for other blobs. */
+const REPAIR_LOOKUPS_MAX = 5000;
+/** Queue length at which a node is skipped if other holders are suitable, so that slow nodes do not fill the queues. */
 const QUEUED_FOR_NODE_MAX = 2000;
-/** What a holder refused is offered again after this, if nothing changes before. */
+/** Delay before rejected blobs are offered again, unless the holders change sooner. */
 const PARKED_MS = 60_000;
-/** And so what nobody has room for. */
-const ROOM_MS = 600_000;
-/** After the ledger could not be read. */
+/** Delay before retrying blobs for which no holder has free space. */
+const NO_SPACE_RETRY_MS = 600_000;
+/** Delay before retrying after the ledger could not be read. */
 const RETRY_MS = 2000;
-/** Refusals remembered of one holder; one that refuses more is left alone until they are forgotten. */
+/** Maximum number of rejections stored per holder. A holder that reaches it is skipped until they are cleared. */
 const REFUSALS_MAX = 10_000;
-/** More room than before by so much is worth another look. */
-const ROOM_STEP_BYTES = 2 ** 20;
+/** Minimum increase in a holder's free space that triggers a retry of the parked blobs. */
+const FREE_SPACE_STEP_BYTES = 2 ** 20;
 
-/** What is the same for all blobs of one round. */
+/** The holders and settings shared by all blobs in one placement round. */
 interface Round extends Situation {
   serving: Holder[];
   domainOf: DomainOf;
@@ -79,18 +79,18 @@ export class BlobReplicator implements Part {
   readonly allowance: Allowance;
   private readonly usual: Track;
   private readonly repairs: Track;
-  /** Something was looked at that no holder takes now. */
+  /** Whether some blob is parked because no holder can currently accept it. */
   private hasParked = false;
   private parkedUntil = Number.POSITIVE_INFINITY;
-  /** Holder → blobs that it refused, until it changes or a minute passed. */
+  /** The blobs that each holder rejected, with the reasons. Cleared when the holders change, or after a minute. */
   private readonly refused = new Map<string, Map<BlobId, string>>();
-  /** Who is there, and how much room each had when it was last looked at. */
+  /** The holders as of the last check, used to detect changes. */
   private known = new Map<string, Holder>();
-  private readonly room = new Map<string, number>();
+  private readonly lastFreeBytes = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
   private paused: boolean;
   private copies: number;
-  /** Within the hours, or in a hurry. */
+  /** Whether full replication is allowed now: within the replication hours, or in an urgent drain. */
   private isOpen = true;
   private isLeaving = false;
 
@@ -101,7 +101,7 @@ export class BlobReplicator implements Part {
       lane: BlobLane;
       holders: Holders;
       blobRules?: Pick<BlobRules, 'of' | 'policy'>;
-      /** Whether users are asking this node at the moment. */
+      /** Whether users are currently sending requests to this node. */
       isAsked?: () => boolean;
       clock: Clock;
       random: Random;
@@ -129,7 +129,7 @@ export class BlobReplicator implements Part {
   }
 
   async start(): Promise<void> {
-    this.noteHolders();
+    this.updateHolders();
     this.recount();
     this.releases.push(
       this.deps.ledger.onChange(({ blobs, holder }) => {
@@ -153,7 +153,10 @@ export class BlobReplicator implements Part {
     this.wakeup.wake();
   }
 
-  /** Pushes under way are interrupted, and go on where they stood if the new options allow it. A drain keeps its number of copies. */
+  /**
+   * Applies changed options. Pushes in progress are interrupted, and resume if still allowed. A drain retains its
+   * number of copies.
+   */
   optionsChanged(): void {
     if (!this.isLeaving) this.copies = this.options.copies;
     this.allowance.renew();
@@ -161,7 +164,7 @@ export class BlobReplicator implements Part {
     this.recount();
   }
 
-  /** Charges bytes that another service sends, such as the files of bundles, to the same caps as the copies. */
+  /** Counts bytes that another service sends, such as bundle files, against the replication bandwidth limits. */
   pace(bytes: number): Promise<void> | undefined {
     return this.allowance.pacer(false)?.(bytes);
   }
@@ -170,13 +173,13 @@ export class BlobReplicator implements Part {
     return this.paused;
   }
 
-  /** Nothing is on its way or about to be, and what is left has no holder that takes it now. */
+  /** Whether replication is stalled: nothing is queued or in transfer, and no holder accepts the remaining blobs. */
   isStuck(): boolean {
     const { backlog, pushes } = this.usual;
     return (this.hasParked || backlog.hasSkipped) && backlog.isEmpty && pushes.size === 0;
   }
 
-  /** A drain may be agreed with more or fewer copies than this node wants otherwise. `isUrgent`: no cap and no hours hold. */
+  /** Overrides the target number of copies for a drain. `isUrgent` ignores the bandwidth limits and hours. */
   setCopies(copies: number, isUrgent = false, isLeaving = isUrgent): void {
     this.copies = copies;
     this.allowance.isUrgent = isUrgent;
@@ -184,18 +187,21 @@ export class BlobReplicator implements Part {
     this.recount();
   }
 
-  /** What goes to all holders together, measured since the start; undefined before enough was sent to tell. */
+  /** Returns the combined transfer rate to all holders since startup, or undefined until enough data has been sent. */
   bytesPerSecond(): number | undefined {
     return this.usual.pushes.bytesPerSecond();
   }
 
-  /** Since the start. */
+  /** Returns the bytes replicated and the number of failed pushes since startup. */
   sent(): SentCount {
     const [usual, repairs] = [this.usual.pushes.sent, this.repairs.pushes.sent];
     return { bytes: { copy: usual.bytes, repair: repairs.bytes }, failures: usual.failures + repairs.failures };
   }
 
-  /** Costs as much as there are sets of holders that lack copies. */
+  /**
+   * Counts the blobs that wait for an absent holder or need repair. Linear in the number of under-replicated holder
+   * sets.
+   */
   repairCount(): RepairCount {
     const round = { ...this.round(), copies: this.copies };
     const count = { awaited: { objects: 0, bytes: 0 }, due: { objects: 0, bytes: 0 } };
@@ -209,18 +215,18 @@ export class BlobReplicator implements Part {
     return count;
   }
 
-  /** Who refused what, for the status page. */
+  /** Lists the blobs that holders recently rejected, with the reasons. */
   refusals(): { peer: string; blob: BlobId; reason: string }[] {
     return [...this.refused].flatMap(([peer, blobs]) => [...blobs].map(([blob, reason]) => ({ peer, blob, reason })));
   }
 
-  /** Blobs of an account that came here: who has them is asked before anything is sent. */
+  /** Queries the holders about the blobs of an adopted account, so that existing copies are not sent again. */
   survey(blobs: Iterable<BlobId>): void {
     this.finder.ask(blobs);
     this.wakeup.wake();
   }
 
-  /** Looks again at everything that lacks copies: the holders are others, or the wanted number. */
+  /** Rechecks all under-replicated blobs, after the holders or the target number of copies have changed. */
   recount(): void {
     this.refused.clear();
     for (const { pushes } of this.tracks) pushes.clear();
@@ -241,7 +247,7 @@ export class BlobReplicator implements Part {
       },
       this.options,
     );
-    return { backlog: new Backlog({ ...deps, sets: () => this.setsToWalk(isRepair) }), pushes };
+    return { backlog: new Backlog({ ...deps, sets: () => this.setsToScan(isRepair) }), pushes };
   }
 
   private get tracks(): Track[] {
@@ -252,36 +258,40 @@ export class BlobReplicator implements Part {
     for (const { backlog } of this.tracks) backlog.restart();
   }
 
-  /** Looks at these blobs again. */
+  /** Queues these blobs for another replication check. */
   changed(blobs: Iterable<BlobId>): void {
     this.usual.backlog.add(blobs);
     this.wakeup.wake();
   }
 
-  /** The peer book speaks each second; only who is there and whom it can be given to matters, and room that came free. */
+  /**
+   * Handles a peer book update. These arrive every second, so only changes in holder availability or free space trigger
+   * a recheck.
+   */
   private holdersChanged(): void {
-    const isSame = this.noteHolders();
+    const isSame = this.updateHolders();
     if (!isSame) {
       for (const { pushes } of this.tracks) pushes.forgetFailures();
       this.recount();
-    } else if (this.noteRoom()) this.unpark();
+    } else if (this.updateFreeSpace()) this.unpark();
   }
 
-  private noteHolders(): boolean {
+  private updateHolders(): boolean {
     const holders = this.deps.holders.list();
-    const isSame = holders.length === this.known.size && holders.every((one) => isAlike(one, this.known.get(one.peer)));
+    const isSame =
+      holders.length === this.known.size && holders.every((one) => isUnchanged(one, this.known.get(one.peer)));
     if (isSame) return true;
     this.known = new Map(holders.map((holder) => [holder.peer, holder]));
-    this.noteRoom();
+    this.updateFreeSpace();
     return false;
   }
 
-  private noteRoom(): boolean {
+  private updateFreeSpace(): boolean {
     let isMore = false;
     for (const { peer, freeBytes } of this.deps.holders.list()) {
-      const before = this.room.get(peer);
-      if (before !== undefined && freeBytes > before * 1.1 + ROOM_STEP_BYTES) isMore = true;
-      if (before === undefined || freeBytes < before || isMore) this.room.set(peer, freeBytes);
+      const before = this.lastFreeBytes.get(peer);
+      if (before !== undefined && freeBytes > before * 1.1 + FREE_SPACE_STEP_BYTES) isMore = true;
+      if (before === undefined || freeBytes < before || isMore) this.lastFreeBytes.set(peer, freeBytes);
     }
     return isMore;
   }
@@ -299,13 +309,13 @@ export class BlobReplicator implements Part {
       let next: number | undefined;
       try {
         if (!this.paused) {
-          this.lookAtHours();
+          this.checkHours();
           if (this.parkedUntil <= this.deps.clock.monotonic()) this.unpark();
-          const isDone = await this.placeSome();
-          const rests = this.tracks.map(({ pushes }) => pushes.step());
+          const isDone = await this.placeBatch();
+          const delays = this.tracks.map(({ pushes }) => pushes.step());
           next = earliest(
             this.finder.step(),
-            ...rests,
+            ...delays,
             this.allowance.nextLookMs(),
             this.parkedUntil - this.deps.clock.monotonic(),
           );
@@ -316,7 +326,7 @@ export class BlobReplicator implements Part {
         }
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.logger.error({ err: error }, 'what lacks copies could not be looked up; tried again');
+        this.deps.logger.error({ err: error }, 'failed to look up under-replicated blobs; will retry');
         this.restart();
         next = RETRY_MS;
       }
@@ -324,27 +334,27 @@ export class BlobReplicator implements Part {
     }
   }
 
-  private lookAtHours(): void {
+  private checkHours(): void {
     if (this.isOpen === this.allowance.isOpen()) return;
     this.isOpen = !this.isOpen;
-    // One large blob could take all day. First copies go on where they stood.
+    // Interrupt pushes when the replication hours end, since a large blob could take all day. First copies then resume.
     if (!this.isOpen) for (const { pushes } of this.tracks) pushes.interrupt();
     this.recount();
   }
 
-  /** True when there is nothing to look at now. */
-  private async placeSome(): Promise<boolean> {
+  /** Assigns one batch of the backlog to holders. Returns true if there is nothing to process at the moment. */
+  private async placeBatch(): Promise<boolean> {
     const { usual, finder } = this;
     const track = this.tracks.find((one) => {
       if (one.backlog.isEmpty || one.pushes.size >= QUEUED_MAX) return false;
-      return one === usual ? one.backlog.hasNamed || !finder.isFull : finder.waiting < SOUGHT_FOR_REPAIR_MAX;
+      return one === usual ? one.backlog.hasNamed || !finder.isFull : finder.waiting < REPAIR_LOOKUPS_MAX;
     });
     if (track === undefined) return true;
     const found = await track.backlog.next(BLOBS_PER_ROUND);
     const rules = await this.deps.blobRules?.of(found.map(({ blob }) => blob));
     const common = this.round();
     for (const one of found) {
-      const round = underRule(common, rules?.get(one.blob));
+      const round = applyRule(common, rules?.get(one.blob));
       const need = needOf(one, round);
       if (!isToCopy(need) || finder.isAsking(one.blob)) continue;
       const right = need.is === 'repair' ? this.repairs : usual;
@@ -357,14 +367,15 @@ export class BlobReplicator implements Part {
 
   private place({ blob, size }: LackingBlob, need: Need, round: Round, pushes: Pushes): void {
     const { serving, domainOf, rule } = round;
-    // It began as a repair and cannot wait any more: its last other copy went as well, or this node leaves.
+    // Move the blob out of the throttled repair queue if it has become urgent: its last remote copy is lost, or this
+    // node drains.
     if (need.is !== 'repair') this.repairs.pushes.withdraw(blob);
-    const onTheirWay = this.tracks.flatMap((track) => track.pushes.peersOf(blob));
-    const placedDomains = new Set([...need.have, ...onTheirWay.flatMap((peer) => domainOf(peer) ?? [])]);
+    const inFlight = this.tracks.flatMap((track) => track.pushes.peersOf(blob));
+    const placedDomains = new Set([...need.have, ...inFlight.flatMap((peer) => domainOf(peer) ?? [])]);
     if (placedDomains.size >= need.wanted) return;
     const request = { ...this.request(blob, need), placedDomains, sizeBytes: size, owners: rule?.institutions };
     if (rule?.localTo !== undefined) request.maySendTo = null;
-    // Placed over everybody, so that a busy holder is waited for rather than passed over; but not for ever.
+    // Include busy holders in the placement, unless they keep failing or their queue is too long.
     const allowed = rule === undefined ? serving : serving.filter(({ peer }) => rule.whyNot(peer) === undefined);
     const open = allowed.filter(({ peer }) => !this.hasRefused(peer, blob) && !pushes.isFailing(peer));
     const free = open.filter(({ peer, kind }) => kind === 'repository' || pushes.queuedFor(peer) < QUEUED_FOR_NODE_MAX);
@@ -374,8 +385,9 @@ export class BlobReplicator implements Part {
     for (const holder of placement.chosen) pushes.add(holder, blob, size, isRarest);
     if (placement.missing === 0) return;
     this.hasParked = true;
-    // Where nobody refuses or rests, only others or more room help: these are heard of, but for a little more room.
-    this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : ROOM_MS);
+    // Without rejections or failures, only new holders or free space can help. Those trigger a recheck, so retry
+    // rarely.
+    this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : NO_SPACE_RETRY_MS);
   }
 
   private request(key: string, { have, wanted }: Need): PlacementRequest {
@@ -383,12 +395,12 @@ export class BlobReplicator implements Part {
     return { key, sizeBytes: 0, copies: wanted, ownDomain: this.deps.holders.domain, placedDomains: have, maySendTo };
   }
 
-  private setsToWalk(isRepair: boolean): SetToWalk[] {
+  private setsToScan(isRepair: boolean): SetToWalk[] {
     const round = this.round();
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = needOf(set, round);
       if (!isToCopy(need) || (need.is === 'repair') !== isRepair) return [];
-      // The owners are not known here, and `maySendTo` does not exclude their institutions.
+      // Ignore `maySendTo`: it does not apply to the owners' institutions, and a holder set's owners are unknown.
       const request = { ...this.request('', need), ...(this.deps.blobRules && { maySendTo: null }) };
       const canBeTaken = () =>
         this.deps.blobRules?.policy.hasLocalOnly || place(request, round.serving).chosen.length > 0;
@@ -407,7 +419,7 @@ export class BlobReplicator implements Part {
 
   private refuse(peer: string, blob: BlobId, reason: string): void {
     const blobs = this.refused.get(peer) ?? new Map<BlobId, string>();
-    if (blobs.size === 0) this.deps.logger.warn({ peer, blob, reason }, 'a holder refuses blobs');
+    if (blobs.size === 0) this.deps.logger.warn({ peer, blob, reason }, 'a holder rejected blobs');
     if (blobs.size < REFUSALS_MAX) blobs.set(blob, reason);
     this.refused.set(peer, blobs);
     this.offerAgain(PARKED_MS);
@@ -418,9 +430,10 @@ export class BlobReplicator implements Part {
     const round = this.round();
     const isWanted = (blob: BlobId, rule?: BlobRule) => {
       const one = tracked.get(blob);
-      return one && isToCopy(needOf(confirmedOf(one), underRule(round, rule)));
+      return one && isToCopy(needOf(confirmedOf(one), applyRule(round, rule)));
     };
-    // Outside copies of a local-only blob do not count. If it were dropped here, it would be placed again at once.
+    // Outside copies of a local-only blob do not count, so apply its rule, or it would be dropped and immediately
+    // queued again.
     const rules = await this.deps.blobRules?.of(blobs.filter((blob) => !isWanted(blob)));
     return blobs.filter((blob) => isWanted(blob, rules?.get(blob)));
   }
@@ -431,15 +444,15 @@ export class BlobReplicator implements Part {
     const all = (isLeaving ? withoutAway(this.deps.holders) : this.deps.holders).list();
     const serving = all.filter((holder) => whyNoHolder(holder, ownDomain) === undefined);
     const domains = new Map(serving.map(({ peer, domain }) => [peer, domain]));
-    // Outside the hours only what nobody else has is copied, once.
+    // Outside the replication hours, only first copies are sent.
     const copies = this.isOpen ? this.copies : Math.min(1, this.copies);
     const holders = new Map(all.map((holder) => [holder.peer, holder]));
     return { holders, serving, ownDomain, copies, isLeaving, domainOf: (peer) => domains.get(peer) };
   }
 }
 
-/** The round for one blob. A local-only blob has only its institution's nodes as holders. */
-function underRule(round: Round, rule: BlobRule | undefined): Round {
+/** Applies a blob's placement rule to the round. The only holders of a local-only blob are its institution's nodes. */
+function applyRule(round: Round, rule: BlobRule | undefined): Round {
   if (rule === undefined) return round;
   if (rule.localTo === undefined) return { ...round, rule };
   const nodes = nodesOf(rule.localTo, [...round.holders.values()]);
@@ -448,8 +461,8 @@ function underRule(round: Round, rule: BlobRule | undefined): Round {
   return { ...round, rule, serving, domainOf, holders: new Map(nodes.map((node) => [node.peer, node])) };
 }
 
-/** Whether a holder counts, and can be given something, as it did before. */
-function isAlike(now: Holder, before: Holder | undefined): boolean {
+/** Whether a holder is unchanged in every property that affects counting or sending copies. */
+function isUnchanged(now: Holder, before: Holder | undefined): boolean {
   if (before === undefined || canReach(now) !== canReach(before)) return false;
   return (
     now.domain === before.domain &&

@@ -1,20 +1,15 @@
 /**
- * The blobs of the ledger on the disk, with an index by who has confirmed them. Memory has a line for each set of holders
- * and none for a blob.
- *
- * | namespace      | key              | value                                                          |
- * |----------------|------------------|----------------------------------------------------------------|
- * | ledger.blobs   | blob             | JSON: size, since, by: number of the holder and time, for each |
- * | ledger.holders | number           | JSON: peer, storeId; without its row a number counts for nobody |
- * | ledger.sets    | set              | JSON: blobs, bytes                                             |
- * | ledger.index   | set/since/blob   | size                                                           |
- * | ledger.own     | index, holder    | the index is complete · the highest number ever given          |
- *
- * A holder that lost its store loses its number, which is one row, however much it had confirmed. Sets and index follow
- * from the blobs: they are made anew when they are not complete, or when an earlier version has written here, which
- * noted confirmations as rows of their own (`ledger.confirmed`: blob/peer, JSON: storeId, at).
- *
- * Each change reads what it changes, so changes are made one after the other; those that wait go into one batch.
+ * Stores the ledger's blobs on disk, indexed by the set of holders that confirmed them. Memory use grows with the
+ * number of holder sets, not of blobs. The namespaces, as key → value:
+ * - `ledger.blobs`: blob → JSON: size, since, by (holder number and time of each confirmation)
+ * - `ledger.holders`: number → JSON: peer, storeId. A number without a row counts as no holder.
+ * - `ledger.sets`: set → JSON: blobs, bytes
+ * - `ledger.index`: set/since/blob → size
+ * - `ledger.own`: `index` → marks the index as complete; `holder` → the highest number ever assigned
+ * Invalidating a holder's store deletes one row, however many blobs it had confirmed. Sets and index are derived from
+ * the blobs. They are rebuilt if incomplete, or if an earlier version has written its one row per confirmation
+ * (`ledger.confirmed`: blob/peer → JSON: storeId, at).
+ * Each change is a read-modify-write, so changes are serialised, and waiting ones share a batch.
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -27,26 +22,26 @@ export interface BlobRow {
   by: readonly (readonly [holder: number, at: number])[];
 }
 
-/** No holder has the number 0. In a row it stands for all copies that the blob has lost. */
+/** A pseudo-confirmation, with the unused holder number 0, that marks a blob as having lost at least one copy. */
 export const LOST = [0, 0] as const;
 
-/** The row's holders without those that are gone, and with the mark of that loss. */
+/** Returns a row's confirmations without the lost holders, adding the lost-copy marker if any was removed. */
 export function without({ by }: BlobRow, isGone: (holder: number) => boolean): BlobRow['by'] {
   const left = by.filter(([holder]) => holder !== LOST[0] && !isGone(holder));
   return left.length === by.length ? by : [LOST, ...left];
 }
 
-/** Undefined: not there, or to be deleted. Returns the same row when nothing is to change. */
+/** Computes a blob's new ledger row. Undefined means no row; returning the same object means no change. */
 export type Edit = (row: BlobRow | undefined, blob: BlobId) => BlobRow | undefined;
 
 export interface IndexedBlob {
   blob: BlobId;
   size: number;
-  /** Where the next slice goes on. */
+  /** The blob's index key, used as the cursor for the next page. */
   key: string;
 }
 
-interface Waiting {
+interface PendingChange {
   blobs: readonly BlobId[];
   edit: Edit;
   also: readonly StoreOp[];
@@ -71,18 +66,18 @@ const NS_INDEX = 'ledger.index';
 const NS_OWN = 'ledger.own';
 const NS_CONFIRMED = 'ledger.confirmed';
 const COMPLETE = { ns: NS_OWN, key: 'index' };
-/** Rows in one batch, or read at once. */
-const ROWS_AT_ONCE = 4096;
+/** Maximum number of rows written in one batch or read concurrently. */
+const ROWS_PER_BATCH = 4096;
 
 export class BlobTable {
   private readonly holders = new Map<number, { peer: string; storeId: string }>();
   private highest = 0;
   readonly sets = new HolderSets(this.holders);
   private readonly numbering = new Map<string, Promise<number>>();
-  private waiting: Waiting[] = [];
+  private waiting: PendingChange[] = [];
   private flushing: Promise<void> | undefined;
-  /** A write failed: it may be there all the same, once the store was opened again. */
-  private isDoubtful = false;
+  /** Whether memory may differ from the store, because a failed write can still appear after the store is reopened. */
+  private needsReload = false;
 
   constructor(private readonly store: Store) {}
 
@@ -92,13 +87,16 @@ export class BlobTable {
     if (isOld) {
       await this.store.commit([{ ...COMPLETE, delete: true }]);
       await this.load();
-      await this.takeOver();
+      await this.migrateOldRows();
     }
     if (!isComplete || isOld) await this.index();
     await this.load();
   }
 
-  /** In place of the start: leaves the rows as format 1 has them. Cut short anywhere, `start` takes them over again. */
+  /**
+   * Converts the rows to data folder format 1 for a downgrade; called instead of `start`. If interrupted, `start`
+   * converts them back.
+   */
   async giveBack(): Promise<void> {
     await this.start();
     let ops: StoreOp[] = [{ ...COMPLETE, delete: true }];
@@ -107,7 +105,7 @@ export class BlobTable {
         const holder = this.holders.get(number);
         if (holder) ops.push(json(NS_CONFIRMED, `${blob}/${holder.peer}`, { storeId: holder.storeId, at }));
       }
-      if (ops.push(json(NS_BLOBS, blob, { size, since })) < ROWS_AT_ONCE) continue;
+      if (ops.push(json(NS_BLOBS, blob, { size, since })) < ROWS_PER_BATCH) continue;
       await this.store.commit(ops);
       ops = [];
     }
@@ -115,12 +113,15 @@ export class BlobTable {
     for (const ns of [NS_INDEX, NS_SETS, NS_HOLDERS]) await this.clear(ns);
   }
 
-  /** Before the start: nobody's word counts any more. */
+  /** Deletes all holders' blob confirmations. Must be called before `start`. */
   async forgetHolders(): Promise<void> {
     for (const ns of [NS_HOLDERS, NS_CONFIRMED]) await this.clear(ns);
   }
 
-  /** Who has confirmed something out of which store; one peer twice only until its older store lapses. */
+  /**
+   * Lists the peers and store ids that have confirmations. A peer appears twice only until its older store is
+   * invalidated.
+   */
   stores(): Iterable<{ peer: string; storeId: string }> {
     return this.holders.values();
   }
@@ -129,7 +130,7 @@ export class BlobTable {
     return this.holders.get(number);
   }
 
-  /** The number of a holder with that store: a new one the first time. */
+  /** Returns the holder number for a peer and store id, assigning one at first use. */
   async number(peer: string, storeId: string): Promise<number> {
     for (const [number, one] of this.holders) if (one.peer === peer && one.storeId === storeId) return number;
     const name = `${storeId}/${peer}`;
@@ -138,7 +139,7 @@ export class BlobTable {
     return numbering;
   }
 
-  /** Those of a peer's stores but one. */
+  /** Returns the holder numbers of all of a peer's stores, except the store `except`. */
   numbersOf(peer: string, except: string | undefined): number[] {
     return [...this.holders].flatMap(([number, one]) => (one.peer === peer && one.storeId !== except ? [number] : []));
   }
@@ -147,7 +148,7 @@ export class BlobTable {
     return numbers.map((number) => ({ ns: NS_HOLDERS, key: String(number), delete: true }));
   }
 
-  /** After `forgetOps` were written. */
+  /** Removes the holder numbers from memory. Call it after committing `forgetOps`. */
   forget(numbers: readonly number[]): void {
     for (const number of numbers) this.holders.delete(number);
   }
@@ -155,9 +156,9 @@ export class BlobTable {
   async rows(blobs: Iterable<BlobId>): Promise<Map<BlobId, BlobRow>> {
     const rows = new Map<BlobId, BlobRow>();
     const ids = [...new Set(blobs)];
-    for (let first = 0; first < ids.length; first += ROWS_AT_ONCE) {
+    for (let first = 0; first < ids.length; first += ROWS_PER_BATCH) {
       await Promise.all(
-        ids.slice(first, first + ROWS_AT_ONCE).map(async (blob) => {
+        ids.slice(first, first + ROWS_PER_BATCH).map(async (blob) => {
           const bytes = await this.store.get(NS_BLOBS, blob);
           if (bytes !== undefined) rows.set(blob, blobShape.parse(readJson(bytes)));
         }),
@@ -170,9 +171,9 @@ export class BlobTable {
     for await (const [blob, bytes] of this.store.iterate(NS_BLOBS)) yield [blob, blobShape.parse(readJson(bytes))];
   }
 
-  /** Blobs of one set, the oldest first. */
+  /** Returns one page of a holder set's blobs, oldest first. */
   async slice(set: string, limit: number, after?: string): Promise<IndexedBlob[]> {
-    const range = { ...(after === undefined ? { gte: `${set}/` } : { gt: after }), lt: endOf(set), limit };
+    const range = { ...(after === undefined ? { gte: `${set}/` } : { gt: after }), lt: getRangeEnd(set), limit };
     const found: IndexedBlob[] = [];
     for await (const [key, bytes] of this.store.iterate(NS_INDEX, range)) {
       found.push({ blob: key.slice(set.length + 2 + SINCE_DIGITS), size: Number(Buffer.from(bytes).toString()), key });
@@ -180,7 +181,10 @@ export class BlobTable {
     return found;
   }
 
-  /** Resolves, with those that changed, when it is on the disk; `also` goes into the same batch. */
+  /**
+   * Applies `edit` to the blobs' rows, and returns the changed blobs once they are on disk. `also` is committed in the
+   * same batch.
+   */
   change(blobs: readonly BlobId[], edit: Edit, also: readonly StoreOp[] = []): Promise<BlobId[]> {
     return new Promise((resolve, reject) => {
       this.waiting.push({ blobs, edit, also, resolve, reject });
@@ -190,10 +194,10 @@ export class BlobTable {
 
   private async flush(): Promise<void> {
     while (this.waiting.length > 0) {
-      const group: Waiting[] = [];
+      const group: PendingChange[] = [];
       let rows = 0;
-      while (this.waiting.length > 0 && rows < ROWS_AT_ONCE) {
-        const next = this.waiting.shift() as Waiting;
+      while (this.waiting.length > 0 && rows < ROWS_PER_BATCH) {
+        const next = this.waiting.shift() as PendingChange;
         group.push(next);
         rows += next.blobs.length;
       }
@@ -201,19 +205,19 @@ export class BlobTable {
         const changed = await this.apply(group);
         for (const [index, { resolve }] of group.entries()) resolve(changed[index] ?? []);
       } catch (error) {
-        this.isDoubtful = true;
+        this.needsReload = true;
         for (const { reject } of group) reject(error);
       }
     }
     this.flushing = undefined;
   }
 
-  private async apply(group: readonly Waiting[]): Promise<BlobId[][]> {
-    if (this.isDoubtful) {
-      // A write opens the store again; only then is what it has the truth.
+  private async apply(group: readonly PendingChange[]): Promise<BlobId[][]> {
+    if (this.needsReload) {
+      // A write reopens the store, and only then can its contents be trusted.
       await this.store.commit([{ ...COMPLETE, value: '1' }]);
       await this.load();
-      this.isDoubtful = false;
+      this.needsReload = false;
     }
     const before = await this.rows(group.flatMap(({ blobs }) => blobs));
     const after = new Map<BlobId, BlobRow | undefined>(before);
@@ -248,9 +252,12 @@ export class BlobTable {
     return changed;
   }
 
-  /** The first from there on: LevelDB is slow to pass over the many rows before it that went. */
+  /**
+   * Returns a set's first index position at or after `from`. Starting there avoids LevelDB's slow scan over deleted
+   * rows.
+   */
   private async oldest(set: string, from: string): Promise<string> {
-    const range = { gte: `${set}/${from}`, lt: endOf(set), limit: 1 };
+    const range = { gte: `${set}/${from}`, lt: getRangeEnd(set), limit: 1 };
     for await (const [key] of this.store.iterate(NS_INDEX, range)) return key.slice(set.length + 1);
     return from;
   }
@@ -263,7 +270,7 @@ export class BlobTable {
     const holders: [number, z.output<typeof holderShape>][] = [];
     for await (const [number, bytes] of this.store.iterate(NS_HOLDERS))
       holders.push([Number(number), holderShape.parse(readJson(bytes))]);
-    // In one turn: nobody counts the half of it.
+    // Replace the state synchronously, so that no reader sees it partly loaded.
     this.highest = Math.max(this.highest, highest);
     this.holders.clear();
     for (const [number, holder] of holders) this.holders.set(number, holder);
@@ -271,25 +278,25 @@ export class BlobTable {
     for (const set of sets) this.sets.put(set);
   }
 
-  /** Makes sets and index anew. */
+  /** Rebuilds the holder sets and the index from the blob rows. */
   private async index(): Promise<void> {
     for (const ns of [NS_INDEX, NS_SETS]) await this.clear(ns);
     const totals = new Totals(() => undefined);
     let ops: StoreOp[] = [];
     for await (const [blob, row] of this.all()) {
       totals.add(blob, row);
-      if (ops.push(indexRow(blob, row)) < ROWS_AT_ONCE) continue;
+      if (ops.push(indexRow(blob, row)) < ROWS_PER_BATCH) continue;
       await this.store.commit(ops);
       ops = [];
     }
     await this.store.commit([...ops, ...totals.ops(), { ...COMPLETE, value: '1' }]);
   }
 
-  /** What an earlier version noted, each row gone in the batch in which it is taken over. */
-  private async takeOver(): Promise<void> {
+  /** Migrates the confirmation rows of an earlier version. Each is deleted in the batch that converts it. */
+  private async migrateOldRows(): Promise<void> {
     let found = new Map<BlobId, [number, number][]>();
     let old: StoreOp[] = [];
-    const take = async () => {
+    const migrateBatch = async () => {
       const rows = await this.rows(found.keys());
       const merged = [...rows].map(([blob, row]) =>
         json(NS_BLOBS, blob, { ...row, by: [...new Map([...row.by, ...(found.get(blob) ?? [])])] }),
@@ -305,15 +312,15 @@ export class BlobTable {
       const by = found.get(blob) ?? [];
       by.push([await this.number(key.slice(slash + 1), storeId), at]);
       found.set(blob, by);
-      if (old.push({ ns: NS_CONFIRMED, key, delete: true }) >= ROWS_AT_ONCE) await take();
+      if (old.push({ ns: NS_CONFIRMED, key, delete: true }) >= ROWS_PER_BATCH) await migrateBatch();
     }
-    await take();
+    await migrateBatch();
   }
 
   private async clear(ns: string): Promise<void> {
     let ops: StoreOp[] = [];
     for await (const [key] of this.store.iterate(ns)) {
-      if (ops.push({ ns, key, delete: true }) < ROWS_AT_ONCE) continue;
+      if (ops.push({ ns, key, delete: true }) < ROWS_PER_BATCH) continue;
       await this.store.commit(ops);
       ops = [];
     }
@@ -329,7 +336,7 @@ export class BlobTable {
   }
 }
 
-/** What sets will have once the batch is written. */
+/** Accumulates the totals that the holder sets will have once a batch is written. */
 class Totals {
   readonly changed = new Map<string, HolderSet & { isOldestGone: boolean }>();
 
@@ -339,9 +346,9 @@ class Totals {
     const set = this.of(row);
     set.blobs += 1;
     set.bytes += row.size;
-    const place = placeOf(blob, row);
-    if (place >= set.oldest) return;
-    set.oldest = place;
+    const sortKey = getSortKey(blob, row);
+    if (sortKey >= set.oldest) return;
+    set.oldest = sortKey;
     set.isOldestGone = false;
   }
 
@@ -349,7 +356,7 @@ class Totals {
     const set = this.of(row);
     set.blobs -= 1;
     set.bytes -= row.size;
-    set.isOldestGone ||= placeOf(blob, row) === set.oldest;
+    set.isOldestGone ||= getSortKey(blob, row) === set.oldest;
   }
 
   ops(): StoreOp[] {
@@ -359,7 +366,7 @@ class Totals {
   }
 
   private of(row: BlobRow): HolderSet & { isOldestGone: boolean } {
-    const name = setOf(row);
+    const name = getSetName(row);
     const known = this.changed.get(name);
     if (known !== undefined) return known;
     const before = this.before(name) ?? { name, blobs: 0, bytes: 0, oldest: LAST };
@@ -370,10 +377,10 @@ class Totals {
 }
 
 const SINCE_DIGITS = 15;
-/** After every place in a set. */
+/** A sentinel that sorts after every index position. */
 const LAST = '~';
 
-function setOf({ by }: BlobRow): string {
+function getSetName({ by }: BlobRow): string {
   return by
     .map(([holder]) => holder)
     .sort((a, b) => a - b)
@@ -381,20 +388,20 @@ function setOf({ by }: BlobRow): string {
 }
 
 function indexKey(blob: BlobId, row: BlobRow): string {
-  return `${setOf(row)}/${placeOf(blob, row)}`;
+  return `${getSetName(row)}/${getSortKey(blob, row)}`;
 }
 
 function indexRow(blob: BlobId, row: BlobRow): StoreOp {
   return { ns: NS_INDEX, key: indexKey(blob, row), value: String(row.size) };
 }
 
-/** Among the blobs of its set. */
-function placeOf(blob: BlobId, { since }: BlobRow): string {
+/** Returns a blob's sort key within its holder set: the time it was accepted, then its id. */
+function getSortKey(blob: BlobId, { since }: BlobRow): string {
   return `${String(Math.max(0, Math.trunc(since))).padStart(SINCE_DIGITS, '0')}/${blob}`;
 }
 
-/** The first key after those of a set: "0" follows "/". */
-function endOf(set: string): string {
+/** Returns the exclusive upper limit of a set's index keys ("0" sorts directly after "/"). */
+function getRangeEnd(set: string): string {
   return `${set}0`;
 }
 

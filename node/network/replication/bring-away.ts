@@ -1,7 +1,7 @@
 /**
- * Before an orderly stop: what nobody else has goes to others, so that users who go on elsewhere miss nothing. Waits for the
- * replicators, which send it anyway, and no longer than somebody can take it. A machine that is lost is another matter:
- * that needs more copies, and takes as long as it takes.
+ * Waits before a graceful stop until all data has at least one copy on a peer, so that users who continue on other
+ * nodes miss nothing. The replicators do the sending; the wait ends early if no holder can accept more. It does not
+ * wait for the full number of copies.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -16,17 +16,17 @@ export interface BringAwayDeps {
   ledger: Pick<Ledger, 'onChange'>;
   holders: Holders;
   isPaused: () => boolean;
-  /** No holder takes any of the files that are left. */
+  /** Whether no holder accepts any of the remaining files. */
   isStuck: () => boolean;
-  /** How many of the changes that are left have no allowed holder. */
+  /** Counts the remaining changes that have no allowed holder. */
   unplaceable?: () => number;
   clock: Clock;
   logger: Logger;
 }
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
-/** True when others have everything. */
+/** Waits up to `waitMs` until peers have all data that exists only on this node. Returns whether they do. */
 export async function bringAway(
   deps: BringAwayDeps,
   {
@@ -39,19 +39,19 @@ export async function bringAway(
   const limit = startDeadline(clock, waitMs, signal);
   const wakeup = new Wakeup(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
-  const canGo = ({ changes }: { changes: number }) =>
+  const canProgress = ({ changes }: { changes: number }) =>
     !deps.isPaused() &&
     (changes > (deps.unplaceable?.() ?? 0) || !deps.isStuck()) &&
     holders.list().some((holder) => holder.serving && canReach(holder));
   try {
     let left = replication.onlyHere();
-    while (left.changes + left.objects > 0 && canGo(left) && !limit.signal.aborted) {
+    while (left.changes + left.objects > 0 && canProgress(left) && !limit.signal.aborted) {
       onLeft?.(left);
-      await wakeup.wait(limit.signal, LOOK_MS);
+      await wakeup.wait(limit.signal, POLL_MS);
       left = replication.onlyHere();
     }
     if (left.changes + left.objects === 0) return true;
-    logger.warn(left, 'these changes and files are on this node alone: their users see them again when it is back');
+    logger.warn(left, 'some changes and files exist only on this node and are unavailable until it is back');
     return false;
   } finally {
     limit.cancel();

@@ -1,4 +1,6 @@
-/** Nobody while this node is alone; the network's members from the moment it has joined. */
+/**
+ * A holder list that is empty on a standalone node, and delegates to the network's members once the node has joined.
+ */
 
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { type Holder, type Holders, holderOf } from './holders.js';

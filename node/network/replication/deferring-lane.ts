@@ -1,9 +1,8 @@
 /**
- * Keeps a journal flowing to a partner of 0.2.0 while that partner cannot reach the coordinator.
- *
- * Such a partner asks the directory before it stores a new segment of an institution's log, and refuses the whole push if it
- * cannot. The users' entries are then sent ahead, without advancing the partner's position, so nothing counts as confirmed that
- * is not there. Once the partner accepts the segment, the journal continues from its real position.
+ * Keeps journal replication to a 0.2.0 log partner working while that partner cannot reach the coordinator. Such a
+ * partner queries the directory before storing a new segment of an institution's log, and rejects the whole push if
+ * that fails. The users' entries are then sent separately, without advancing the partner's position, so that nothing is
+ * falsely confirmed. Once the partner accepts the segment, replication resumes from its real position.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -22,7 +21,10 @@ export class DeferringLane {
     private readonly deps: { lane: LogLane; background: Background; clock: Clock; onResumed: (peer: string) => void },
   ) {}
 
-  /** How far the users' entries have been sent ahead. Undefined while nothing is deferred. */
+  /**
+   * Returns the journal position up to which users' entries were sent ahead of a deferred segment, or undefined if none
+   * is deferred.
+   */
   sentAhead(peer: string, writer: string): number | undefined {
     return this.ahead.get(`${peer}/${writer}`)?.position;
   }
@@ -38,20 +40,20 @@ export class DeferringLane {
       try {
         return await lane.push(peer, push, signal);
       } catch (error) {
-        if (!isDomainError(error, 'directory/away') || partOf(push, 'institution').runs.length === 0) throw error;
+        if (!isDomainError(error, 'directory/away') || extractPart(push, 'institution').runs.length === 0) throw error;
         ahead = this.defer(peer, push);
       }
     }
-    const answer = await lane.push(peer, partOf(push, 'users'), signal);
+    const response = await lane.push(peer, extractPart(push, 'users'), signal);
     ahead.position = push.through;
-    return { ...answer, sentAhead: push.through };
+    return { ...response, sentAhead: push.through };
   }
 
   private defer(peer: string, push: LogPush): { position: number } {
     const { lane, background, clock, onResumed } = this.deps;
     const name = `${peer}/${push.writer}`;
     const ahead = { position: push.after };
-    const deferred = partOf(push, 'institution');
+    const deferred = extractPart(push, 'institution');
     this.ahead.set(name, ahead);
     background.run("offer an institution's log to an older partner", async (signal) => {
       for (let isRefused = true; isRefused; ) {
@@ -71,8 +73,11 @@ export class DeferringLane {
   }
 }
 
-/** A push that covers no positions stores its runs and leaves the receiver's position as it is. */
-function partOf({ writer, runs }: LogPush, part: 'institution' | 'users'): LogPush {
+/**
+ * Extracts the institution's or the users' entries from a push. The result covers no journal positions, so the
+ * receiver's position does not advance.
+ */
+function extractPart({ writer, runs }: LogPush, part: 'institution' | 'users'): LogPush {
   const wanted = runs.filter(({ key }) => isInstitutionLog(key.account) === (part === 'institution'));
   return { writer, after: 0, through: 0, runs: wanted };
 }

@@ -1,10 +1,9 @@
 /**
- * What other nodes wrote for an account that is at home here now: after a take-over or a merge this node's log partners
- * may have none of it, and it would be with the repository alone once the former home has gone. A journal holds only what
- * this node wrote, so these segments are compared and offered account by account.
- *
- * What is to do follows from what is here and from what the ledger says a partner has; nothing is lost by a crash. Until
- * enough partners have it, it counts as at risk like what this node wrote itself.
+ * Replicates the segments that other nodes wrote for accounts whose home is now this node. After a takeover or a merge,
+ * this node's log partners may lack them, leaving only the repository's copy once the former home is gone. A journal
+ * covers only this node's own entries, so these segments are compared and sent per account.
+ * The pending work is derived from the log and the ledger, so a crash loses nothing. The entries count as at risk until
+ * enough partners have them.
  */
 import { createHash } from 'node:crypto';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -14,11 +13,11 @@ import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { SegmentLane } from './holders.js';
 import type { Ledger } from './ledger.js';
 
-/** One account may have a long past. */
+/** Timeout for sending one account's log, which can be very long. */
 const OFFER_MS = 10 * 60_000;
 
-/** A node that dies leaves hundreds of accounts at once. Each may have a message of a mebibyte under way. */
-const ACCOUNTS_AT_ONCE = 16;
+/** Maximum number of accounts sent concurrently. A dead node leaves hundreds, and each transfer may buffer 1 MiB. */
+const CONCURRENT_ACCOUNTS_MAX = 16;
 
 export interface ForeignSegmentsDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
@@ -26,91 +25,100 @@ export interface ForeignSegmentsDeps {
   ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
     Partial<Pick<Ledger, 'isRestored'>>;
   lane: SegmentLane;
-  /** Whether placement rules keep the account from the peer. */
+  /** Whether placement rules forbid sending the account to the peer. */
   withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 
 export class ForeignSegments {
-  /** Partner → accounts to be looked at. Kept while a partner is away; it holds no more than the accounts here. */
+  /**
+   * The accounts still to check for each log partner. Retained while a partner is down; limited by the number of local
+   * accounts.
+   */
   private readonly waiting = new Map<string, Set<string>>();
-  /** Account at home here → entries of other nodes. */
+  /** The number of entries written by other nodes, for each account whose home is this node. */
   private readonly entries = new Map<string, number>();
-  /** Accounts to be counted, each with the number of its last change. */
+  /** The accounts whose foreign entries must be recounted, each with the sequence number of its last change. */
   private readonly uncounted = new Map<string, number>();
   private changes = 0;
-  /** Every account was counted once. */
+  /** Whether the initial count of all accounts has finished. */
   private isCounted = false;
 
   constructor(private readonly deps: ForeignSegmentsDeps) {}
 
-  /** The account came home, or another node's entries for it came in. */
+  /** Schedules an account for recounting and sending, after it was adopted or received entries from another node. */
   changed(account: string): void {
     this.toCount(account);
     for (const accounts of this.waiting.values()) accounts.add(account);
   }
 
-  /** At the start. */
+  /** Counts the foreign entries of all accounts. Called at startup. */
   async countAll(signal: AbortSignal): Promise<void> {
     for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) this.toCount(account);
     await this.count(signal);
     this.isCounted = true;
   }
 
-  /** What changed since the last time. */
+  /** Recounts the foreign entries of the accounts that changed since the last count. */
   async count(signal: AbortSignal): Promise<void> {
     for (const [account, change] of this.uncounted) {
       signal.throwIfAborted();
-      const here = this.deps.leases.current(account) === undefined ? undefined : await this.describe(account);
-      if (here === undefined) this.entries.delete(account);
-      else this.entries.set(account, here.entries);
-      // What came in meanwhile is to be counted again.
+      const summary = this.deps.leases.current(account) === undefined ? undefined : await this.describe(account);
+      if (summary === undefined) this.entries.delete(account);
+      else this.entries.set(account, summary.entries);
+      // An account that changed during the count must be counted again.
       if (this.uncounted.get(account) === change) this.uncounted.delete(account);
     }
   }
 
-  /** Whether `copies` other domains have all of them; not before they are counted. */
+  /**
+   * Whether `copies` other failure domains have all of the account's foreign entries. False until they have been
+   * counted.
+   */
   isSafe(account: string, copies: number, domainOf: (peer: string) => string | undefined): boolean {
     if (!this.isCounted || this.uncounted.has(account)) return false;
     const entries = this.entries.get(account) ?? 0;
     return entries === 0 || this.deps.ledger.safeForeignEntries(account, copies, domainOf) >= entries;
   }
 
-  /** Whether that peer has everything that other nodes wrote for accounts at home here. */
+  /** Whether the peer has all entries that other nodes wrote for accounts whose home is this node. */
   areAt(peer: string): boolean {
     return (
       this.isCounted && this.uncounted.size === 0 && this.atRisk(1, (one) => (one === peer ? one : undefined)) === 0
     );
   }
 
-  /** Entries that fewer than `copies` other domains have. */
+  /** Counts the foreign entries that fewer than `copies` other failure domains have. */
   atRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
     let atRisk = 0;
     for (const [account, entries] of this.entries) {
-      // Elsewhere by now: the home there is answerable for it.
+      // The account has moved, so its new home is responsible for it.
       if (this.deps.leases.current(account) === undefined) continue;
       atRisk += Math.max(0, entries - this.deps.ledger.safeForeignEntries(account, copies, domainOf));
     }
-    // What just came in is one change at least.
+    // An account that has not been counted yet has at least one change at risk.
     for (const account of this.uncounted.keys()) {
       if (!this.entries.has(account) && this.deps.leases.current(account) !== undefined) atRisk += 1;
     }
     return atRisk;
   }
 
-  /** The partner is asked about every account anew: it has another store. */
+  /** Schedules all accounts to be checked again for a log partner whose store was replaced. */
   forget(peer: string): void {
     this.waiting.delete(peer);
   }
 
-  /** Looks at some accounts side by side, fewer with a `width` below 1; true when more wait. Errors: the lane's; that account stays to do. */
+  /**
+   * Sends one batch of accounts to a partner, smaller if `width` is below 1, and returns whether more are pending. On a
+   * transfer error it throws, and the account stays pending.
+   */
   async sendNext(peer: string, signal: AbortSignal, width = 1): Promise<boolean> {
     const accounts = this.waiting.get(peer) ?? (await this.all(peer));
     signal.throwIfAborted();
     const sends: Promise<void>[] = [];
     for (const account of accounts) {
-      if (sends.length >= width * ACCOUNTS_AT_ONCE) break;
-      // Taken out first: what changes while it is sent is to do again.
+      if (sends.length >= width * CONCURRENT_ACCOUNTS_MAX) break;
+      // Remove the account first, so that a change during the transfer queues it again.
       accounts.delete(account);
       if (this.deps.leases.current(account) === undefined) continue;
       sends.push(
@@ -131,7 +139,7 @@ export class ForeignSegments {
 
   private async all(peer: string): Promise<Set<string>> {
     const accounts = new Set<string>();
-    // In place before it is complete, so that no change is missed.
+    // Register the set before filling it, so that no concurrent change is missed.
     this.waiting.set(peer, accounts);
     try {
       for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) accounts.add(account);
@@ -144,20 +152,20 @@ export class ForeignSegments {
 
   private async send(peer: string, account: string, signal: AbortSignal): Promise<void> {
     const { ledger, lane, clock } = this.deps;
-    const here = await this.describe(account);
-    if (here === undefined || ledger.foreignConfirmation(account, peer) === here.digest) return;
+    const summary = await this.describe(account);
+    if (summary === undefined || ledger.foreignConfirmation(account, peer) === summary.digest) return;
     if (await this.deps.withholds?.(account, peer)) return;
     const { storeId } = await within(clock, OFFER_MS, signal, (limit) => lane.offerAccount(peer, account, limit));
-    await ledger.confirmForeign(account, peer, here, storeId);
+    await ledger.confirmForeign(account, peer, summary, storeId);
   }
 
-  /** The writers whose journals cover their segments completely. */
+  /** Returns this node's writer ids whose journals cover their segments completely. */
   private async ownWriters(): Promise<Set<string>> {
     const { log, ledger } = this.deps;
     return new Set((await log.writers()).map(({ writer }) => writer).filter((writer) => !ledger.isRestored?.(writer)));
   }
 
-  /** Describes the segments that are not this node's own; undefined when there are none. */
+  /** Returns a digest and an entry count of the account's segments from other nodes, or undefined if there are none. */
   private async describe(account: string): Promise<{ digest: string; entries: number } | undefined> {
     const own = await this.ownWriters();
     const vector = await this.deps.log.vector(account);

@@ -1,33 +1,36 @@
 /**
- * Blobs counted by who has confirmed them. Whether enough institutions have each blob is a question about sets, asked again
- * only when a holder comes, goes or changes sides. How many sets there can be: docs/ARCHITECTURE.md.
+ * Counts blobs by the set of holders that confirmed them. Whether blobs have enough copies is then decided per set, and
+ * recomputed only when the holders change. docs/ARCHITECTURE.md explains how many sets there can be.
  */
 export type DomainOf = (peer: string) => string | undefined;
 
 export interface HolderSet {
-  /** The holders' numbers in order, with dots between them. */
+  /** The set's name: its holder numbers in ascending order, joined with dots. */
   name: string;
   blobs: number;
   bytes: number;
-  /** Its oldest blob: when that was accepted, a slash, its id. */
+  /** The index position of the set's oldest blob, as `<time accepted>/<blob id>`. */
   oldest: string;
 }
 
-/** The sets that lack copies, as long as the same institutions count. */
-interface Lacking {
+/**
+ * A cached list of the under-replicated holder sets, valid for one copy target and one mapping of holders to failure
+ * domains.
+ */
+interface UnderReplicatedSets {
   copies: number;
   domains: ReadonlyMap<number, string>;
-  /** Name → distinct domains. */
+  /** The number of distinct failure domains of each under-replicated set, by set name. */
   sets: Map<string, number>;
 }
 
-/** Status, a stop and the replicator each ask for a number of copies of their own. */
-const KNOWN_MAX = 8;
+/** Maximum number of cached results. Status, shutdown and the replicator each query a different number of copies. */
+const CACHED_MAX = 8;
 
 export class HolderSets {
   private readonly sets = new Map<string, HolderSet>();
   private readonly all = { blobs: 0, bytes: 0 };
-  private known: Lacking[] = [];
+  private cache: UnderReplicatedSets[] = [];
 
   constructor(private readonly holders: ReadonlyMap<number, { peer: string }>) {}
 
@@ -37,25 +40,25 @@ export class HolderSets {
 
   clear(): void {
     this.sets.clear();
-    this.known = [];
+    this.cache = [];
     this.all.blobs = 0;
     this.all.bytes = 0;
   }
 
-  /** One without blobs goes. */
+  /** Stores a holder set's totals, or removes the set if it has no blobs. */
   put(set: HolderSet): void {
     const before = this.sets.get(set.name);
     this.all.blobs += set.blobs - (before?.blobs ?? 0);
     this.all.bytes += set.bytes - (before?.bytes ?? 0);
     if (set.blobs > 0) this.sets.set(set.name, set);
     else this.sets.delete(set.name);
-    for (const one of this.known) {
+    for (const one of this.cache) {
       if (set.blobs === 0) one.sets.delete(set.name);
       else if (before === undefined) classify(one, set.name);
     }
   }
 
-  /** The sets that the holder is in. */
+  /** Returns the names of the sets that contain the holder. */
   namesWith(holder: number): string[] {
     const isIn = new RegExp(`\\b${holder}\\b`);
     return [...this.sets.keys()].filter((name) => isIn.test(name));
@@ -82,18 +85,18 @@ export class HolderSets {
     };
   }
 
-  /** Sets whose blobs fewer than `copies` distinct domains have, with how many have them. */
+  /** Returns the holder sets that span fewer than `copies` failure domains, each with its number of domains. */
   lacking(copies: number, domainOf: DomainOf): ReadonlyMap<string, number> {
     const domains = new Map<number, string>();
     for (const [holder, { peer }] of this.holders) {
       const domain = domainOf(peer);
       if (domain !== undefined) domains.set(holder, domain);
     }
-    const found = this.known.find((one) => one.copies === copies && isSame(one.domains, domains));
+    const found = this.cache.find((one) => one.copies === copies && isSame(one.domains, domains));
     if (found !== undefined) return found.sets;
-    const fresh: Lacking = { copies, domains, sets: new Map() };
+    const fresh: UnderReplicatedSets = { copies, domains, sets: new Map() };
     for (const name of this.sets.keys()) classify(fresh, name);
-    this.known = [fresh, ...this.known].slice(0, KNOWN_MAX);
+    this.cache = [fresh, ...this.cache].slice(0, CACHED_MAX);
     return fresh.sets;
   }
 }
@@ -107,7 +110,7 @@ export function holdersOf(name: string): number[] {
   return name === '' ? [] : name.split('.').map(Number);
 }
 
-function classify({ copies, domains, sets }: Lacking, name: string): void {
+function classify({ copies, domains, sets }: UnderReplicatedSets, name: string): void {
   const distinct = new Set<string>();
   for (const holder of holdersOf(name)) {
     const domain = domains.get(holder);

@@ -1,6 +1,7 @@
 /**
- * The holders, each with what its absence means by now (repair.ts). Time is counted on the monotonic clock from when this
- * process missed the holder, so a clock that is set starts no repair, and a restart begins the grace period anew.
+ * Annotates each holder as away, missing or gone, depending on how long it has been unreachable (repair.ts). Time is
+ * measured on the monotonic clock from when this process noticed the absence, so a clock change triggers no repair, and
+ * a restart resets the grace period.
  */
 
 import type { PeerStatus } from '../../../protocol/calls/register.js';
@@ -25,7 +26,7 @@ export interface HolderWatchDeps {
 export interface MissingHolder {
   name: string;
   silentMs: number;
-  /** Until its copies are replaced; 0: they are. */
+  /** Time until the missing holder's copies are replaced; 0 if the repair has started. */
   repairInMs: number;
 }
 
@@ -35,17 +36,20 @@ interface Absent {
   absence: HolderAbsence | undefined;
 }
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 export class HolderWatch implements Holders, Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly listeners = new Listeners();
   private absent = new Map<string, Absent>();
-  /** When this node last heard nobody at all: the silence until then may have been its own. */
+  /**
+   * When this node was last disconnected from all peers. Holders' absence before then does not count towards the grace
+   * period.
+   */
   private cutOffAtMs = Number.NEGATIVE_INFINITY;
   private isCutOff = false;
-  /** The peer book has said something since all members were looked at. */
+  /** Whether the peer book has changed since all members were last checked. */
   private isStale = true;
   private release: (() => void) | undefined;
 
@@ -64,9 +68,9 @@ export class HolderWatch implements Holders, Part {
     });
     this.background.run('watch holders', async (signal) => {
       while (!signal.aborted) {
-        this.look();
+        this.update();
         const isCounting = [...this.absent.values()].some(({ absence }) => absence !== 'gone');
-        await this.wakeup.wait(signal, isCounting ? LOOK_MS : undefined);
+        await this.wakeup.wait(signal, isCounting ? POLL_MS : undefined);
       }
     });
   }
@@ -96,7 +100,7 @@ export class HolderWatch implements Holders, Part {
     };
   }
 
-  /** Whether the peer went without handing anything over. */
+  /** Whether the peer is unreachable or revoked without having handed its data over. */
   isLost(peer: string): boolean {
     return isSilent(this.absent.get(peer)) || this.deps.peers.status(peer)?.state === 'revoked';
   }
@@ -119,8 +123,8 @@ export class HolderWatch implements Holders, Part {
       : { ...holder, absence };
   }
 
-  /** Time alone changes nothing for those who are there, so only a word of the peer book has everybody looked at. */
-  private look(): void {
+  /** Updates the absence of holders: of all after a peer book change, and otherwise only of those already absent. */
+  private update(): void {
     const { peers, clock, log } = this.deps;
     const now = clock.monotonic();
     const holders = this.isStale
@@ -132,24 +136,25 @@ export class HolderWatch implements Holders, Part {
     const next = new Map<string, Absent>();
     let isChanged = false;
     for (const holder of holders) {
-      const absent = this.judge(holder, now);
+      const absent = this.classify(holder, now);
       if (absent !== undefined) next.set(holder.peer, absent);
       if (absent?.absence === this.absent.get(holder.peer)?.absence) continue;
       isChanged = true;
-      if (absent?.absence === 'gone') log.warn({ peer: holder.peer }, 'a holder is gone; its copies are replaced');
+      if (absent?.absence === 'gone')
+        log.warn({ peer: holder.peer }, 'a holder is considered lost; replacing its copies');
     }
     this.absent = next;
     if (isChanged) this.listeners.tell();
   }
 
-  private judge({ peer, domain: name, kind, serving, connected }: Holder, now: number): Absent | undefined {
+  private classify({ peer, domain: name, kind, serving, connected }: Holder, now: number): Absent | undefined {
     const { peers, clock } = this.deps;
     const isReturning = this.isReturning(peer);
     if (!serving && !isReturning) return undefined;
     if ((peers.status(peer)?.awayUntil ?? 0) > clock.now()) return { name, sinceMs: now, absence: 'away' };
     const liveness = peers.liveness(peer);
-    const isThere = kind === 'repository' ? connected : liveness !== 'dead' && liveness !== 'left';
-    if (isThere && !isReturning) return undefined;
+    const isPresent = kind === 'repository' ? connected : liveness !== 'dead' && liveness !== 'left';
+    if (isPresent && !isReturning) return undefined;
     const sinceMs = this.absent.get(peer)?.sinceMs ?? now;
     return { name, sinceMs, absence: absenceAfter(now - sinceMs, kind, this.graceOf(sinceMs)) };
   }
@@ -158,7 +163,10 @@ export class HolderWatch implements Holders, Part {
     return this.options.graceMs + Math.max(0, this.cutOffAtMs - sinceMs);
   }
 
-  /** Between its start and its first report a node does not serve. That moment is part of its absence, not a departure. */
+  /**
+   * Whether an absent node has restarted but is not serving yet. That counts as part of its absence, not as leaving the
+   * network.
+   */
   private isReturning(peer: string): boolean {
     return this.absent.has(peer) && this.deps.peers.status(peer)?.state === 'joining';
   }

@@ -1,6 +1,6 @@
 /**
- * What replication needs of the network, owned by core: who could hold something now, and how to hand it over. The
- * doors in node/peers implement these; a stand-alone node has nobody.
+ * The interfaces through which replication uses the network: the list of holders, and the channels that transfer data
+ * to them. The adapters in node/peers implement them. A standalone node has no holders.
  */
 import type { BlobId, OnComing } from '../../../protocol/blobs/blob.js';
 import type { SegmentRun } from '../../../protocol/log/segment.js';
@@ -8,51 +8,60 @@ import type { DomainOf } from './holder-sets.js';
 
 export interface Holder {
   peer: string;
-  /** The institution: copies in one domain count once. The repository is a domain of its own. */
+  /**
+   * The holder's failure domain: its institution, or a separate one for the repository. Copies in one domain count
+   * once.
+   */
   domain: string;
   kind: 'repository' | 'node';
-  /** What the operator offers, bytes: the weight in placement. */
+  /** The storage capacity that the holder's operator offers, used as its weight in placement. */
   capacityBytes: number;
   freeBytes: number;
-  /** Whether it counts as a holder now: serving, and not on its way out. */
+  /** Whether the holder is serving rather than leaving the network, so that its copies count. */
   serving: boolean;
-  /** There is a connection at this moment. */
+  /** Whether this node currently has a connection to the holder. */
   connected: boolean;
-  /** Something can be sent there now: it is connected, or would be dialled. Absent: as `connected`. */
+  /** Whether the holder is connected or can be dialled. Defaults to `connected`. */
   reachable?: boolean;
-  /** Why it is not there; see holder-watch.ts. */
+  /** The kind of the holder's absence, if it is offline (see holder-watch.ts). */
   absence?: HolderAbsence | undefined;
 }
 
-/** `away`: as it announced, and its copies count. `missing`: they do not, but it is waited for. `gone`: they are replaced. */
+/**
+ * The state of an offline holder. `away`: announced, and its copies count. `missing`: its copies do not count, but it
+ * may return. `gone`: its copies are replaced.
+ */
 export type HolderAbsence = 'away' | 'missing' | 'gone';
 
-/** Whether to choose or ask it. In a large network most holders are not connected until something is sent there. */
+/** Whether a holder is connected or can be dialled. In a large network, most holders are connected only on demand. */
 export function canReach({ connected, reachable }: Pick<Holder, 'connected' | 'reachable'>): boolean {
   return reachable ?? connected;
 }
 
 const CONTACTS_ASKED_MAX = 64;
 
-/** The connected nodes, to whom a question goes while the coordinator is down. In a network of up to 51 these are all. */
+/**
+ * Returns the connected nodes, which are queried while the coordinator is down. In a network of up to 51 nodes, these
+ * are all members.
+ */
 export function contactsAmong(holders: readonly Holder[]): string[] {
   const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && canReach(holder));
   return contacts.slice(0, CONTACTS_ASKED_MAX).map(({ peer }) => peer);
 }
 
 export interface Holders {
-  /** This node's own institution; undefined while it stands alone. */
+  /** This node's own failure domain (its institution). Undefined on a standalone node. */
   readonly domain?: string | undefined;
-  /** Everybody but this node, in no order. */
+  /** Returns all holders except this node, in no particular order. */
   list(): Holder[];
-  /** One of the list, at a cost that does not grow with it. */
+  /** Looks up one holder in constant time. */
   get?(peer: string): Holder | undefined;
   onChange(listener: () => void): () => void;
 }
 
 /**
- * Why a copy there counts for nothing; undefined when it counts. Everything that counts copies goes by this: a holder serves,
- * and fails apart from this node, so another machine of the same institution is none. The repository is a domain of its own.
+ * Returns the reason why a holder's copies do not count, or undefined if they do. A holder must be serving, responding,
+ * and outside this node's institution. All copy counting uses this rule.
  */
 export function whyNoHolder({ serving, kind, domain, absence }: Holder, own: string | undefined): string | undefined {
   if (!serving) return 'not serving';
@@ -64,7 +73,10 @@ export function servingHolders(holders: Pick<Holders, 'domain' | 'list'>): Holde
   return holders.list().filter((holder) => whyNoHolder(holder, holders.domain) === undefined);
 }
 
-/** The holders as a drain sees them: copies at a node that is away count for no receipt. */
+/**
+ * Returns a view of the holders in which temporarily offline nodes do not serve, because a drain receipt ignores their
+ * copies.
+ */
 export function withoutAway(holders: Holders): Holders {
   const seen = (holder: Holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
   return {
@@ -80,7 +92,7 @@ export function withoutAway(holders: Holders): Holders {
   };
 }
 
-/** Those that can be asked now, the repository first. */
+/** Returns the serving holders that are reachable now, with the repository first. */
 export function reachableHolders(holders: Pick<Holders, 'domain' | 'list'>): Holder[] {
   return servingHolders(holders)
     .filter(canReach)
@@ -91,9 +103,9 @@ export function holderOf(holders: Pick<Holders, 'list' | 'get'>, peer: string): 
   return holders.get ? holders.get(peer) : holders.list().find((holder) => holder.peer === peer);
 }
 
-/** The domain of a peer while it counts as a holder; undefined for all others, and for those that are not known. */
+/** Returns a lookup from a peer to its failure domain, which gives undefined for peers whose copies do not count. */
 export function servingDomains(holders: Pick<Holders, 'domain' | 'list' | 'get'>): DomainOf {
-  // This is asked each second, so only peers that hold something are looked at.
+  // This runs every second, so resolve peers lazily instead of scanning all members.
   const domains = new Map<string, string | undefined>();
   return (peer) => {
     if (!domains.has(peer)) {
@@ -104,12 +116,15 @@ export function servingDomains(holders: Pick<Holders, 'domain' | 'list' | 'get'>
   };
 }
 
-/** The nodes of one institution as holders of its local-only data: each of them counts as a copy of its own. */
+/** Returns an institution's nodes as holders of its local-only data, each as a separate failure domain. */
 export function nodesOf(institution: string | undefined, holders: readonly Holder[]): Holder[] {
   return holders.filter(({ domain }) => domain === institution).map((holder) => ({ ...holder, domain: holder.peer }));
 }
 
-/** As `servingDomains`, for data that must stay inside an institution. */
+/**
+ * Returns a failure domain lookup for local-only data, in which only the institution's nodes count, each as its own
+ * domain.
+ */
 export function siblingDomains(
   holders: Pick<Holders, 'domain' | 'list' | 'get'>,
   institution = holders.domain,
@@ -122,41 +137,46 @@ export function siblingDomains(
 
 export interface LogPush {
   writer: string;
-  /** Journal positions covered: `after` < position ≤ `through`. */
+  /** The journal position before the push's first one. The push covers `after` < position ≤ `through`. */
   after: number;
   through: number;
   runs: SegmentRun[];
-  /** How many of the positions belong to erased accounts. */
+  /** Number of covered journal positions that belong to erased accounts. */
   erased?: number;
 }
 
 export interface LogLane {
-  /** Resolves after the holder's fsync with the highest contiguous journal position it has of that writer. */
+  /**
+   * Sends journal entries to a holder. Resolves after its fsync, with its highest contiguous position for that writer.
+   */
   push(peer: string, push: LogPush, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
 }
 
 export interface SegmentLane {
-  /** Gives a holder everything of the account that it lacks; resolves after its fsync. */
+  /** Sends a holder the entries of the account that it lacks, and resolves after its fsync. */
   offerAccount(peer: string, account: string, signal: AbortSignal): Promise<{ storeId: string; entries: number }>;
 }
 
 export interface BlobPushResult {
   storeId: string;
   confirmed: BlobId[];
-  /** Those of the confirmed that the holder had before, so that no bytes went. */
+  /** The confirmed blobs that the holder already had, so that no content was transferred. */
   had?: BlobId[];
   refused: { blob: BlobId; code: string; reason: string }[];
 }
 
-/** Resolves when so many bytes may go. It returns nothing while no cap holds. */
+/** A rate limiter. Resolves when `bytes` may be sent, or returns undefined if no limit applies. */
 export type Pacer = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
 
 export interface BlobLane {
-  /** Resolves after the holder's fsync. */
+  /** Pushes blobs to a holder, and resolves after the holder's fsync. */
   send(peer: string, blobs: readonly BlobId[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult>;
-  /** Which of them the holder has, complete. */
+  /** Queries which of the blobs the holder has in full. */
   have(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<{ storeId: string; held: BlobId[] }>;
-  /** Brings a blob into the own store from whoever has it, but for the `spared` peers. Errors: `blobs/unavailable`. */
+  /**
+   * Fetches a blob into this node's store from any holder except the `spared` peers.
+   * @throws `blobs/unavailable`
+   */
   fetch(blob: BlobId, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void>;
 }

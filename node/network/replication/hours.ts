@@ -1,19 +1,25 @@
-/** Hours of the day in which copying may use the line, "22:00-06:00", by this machine's own time. Pure. */
+/** Handles the daily time window for replication, such as "22:00-06:00", in this machine's local time. */
 export const HOURS = /^([01]\d|2[0-3]):[0-5]\d-([01]\d|2[0-3]):[0-5]\d$/;
 
 export const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
-/** From the first minute to the one before the last; the same twice is the whole day. */
+/**
+ * Whether `time` is inside the window, including its start and excluding its end. Equal start and end mean the whole
+ * day.
+ */
 export function isWithin(hours: string, time: Date): boolean {
-  const [from = 0, to = 0] = hours.split('-').map(minuteOf);
+  const [from = 0, to = 0] = hours.split('-').map(parseMinuteOfDay);
   const minute = time.getHours() * 60 + time.getMinutes();
   return from < to ? from <= minute && minute < to : from <= minute || minute < to;
 }
 
-/** How long work takes from `time` on when it goes on only within the hours. A change to summer time is not reckoned with. */
+/**
+ * Returns the elapsed time needed for `workMs` of work that starts at `time` and runs only inside the window. Ignores
+ * daylight saving changes.
+ */
 export function stretchedMs(hours: string, time: Date, workMs: number): number {
-  const [from = 0, to = 0] = hours.split('-').map((text) => minuteOf(text) * MINUTE_MS);
+  const [from = 0, to = 0] = hours.split('-').map((text) => parseMinuteOfDay(text) * MINUTE_MS);
   if (from === to || workMs === 0) return workMs;
   const openMs = (to - from + DAY_MS) % DAY_MS;
   const ofDayMs = (time.getHours() * 60 + time.getMinutes()) * MINUTE_MS + (time.getTime() % MINUTE_MS);
@@ -23,6 +29,6 @@ export function stretchedMs(hours: string, time: Date, workMs: number): number {
   return DAY_MS - sinceOpeningMs + restMs + (Math.ceil(restMs / openMs) - 1) * (DAY_MS - openMs);
 }
 
-function minuteOf(text: string): number {
+function parseMinuteOfDay(text: string): number {
   return Number(text.slice(0, 2)) * 60 + Number(text.slice(3));
 }

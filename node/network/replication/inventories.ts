@@ -1,16 +1,12 @@
 /**
- * Asks each holder, once a day, about all that it has confirmed: a disk can lose files and keep its store. What it lacks
- * lapses in the ledger, and the replicator repairs it. Silence lapses nothing; that is the matter of holder-watch.ts.
- *
- * Each holder has its own time of the day, one is asked at a time, and where its comparison stands is written down after each
- * question, so a node that restarts often gets round as well.
- *
- * To say "I have it" renews a blob's grace period at the holder. Only what the ledger tracks is asked about, and it lets go
- * of what nothing needs before anybody may delete it (docs/decisions/024-deleting-bytes.md).
- *
- * | namespace       | key  | value                       |
- * |-----------------|------|-----------------------------|
- * | ledger.compared | peer | JSON: since, endedAt, after |
+ * Audits each holder's confirmed blobs once a day, because a disk can lose files without losing its store. Missing
+ * blobs lose their confirmation in the ledger, and the replicator repairs them. Unresponsive holders are left to
+ * holder-watch.ts.
+ * Each holder has its own time of day, and one is audited at a time. Progress is saved after each query, so the audit
+ * also completes on a node that restarts often.
+ * A positive response renews the blob's grace period at the holder. That does not block deletion, because only blobs in
+ * the ledger are queried, and unneeded ones are released first (docs/decisions/024-deleting-bytes.md).
+ * Stored in `ledger.compared`: peer → JSON: since, endedAt, after.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -24,19 +20,19 @@ import { type BlobLane, canReach, type Holders, holderOf, whyNoHolder } from './
 import type { Ledger } from './ledger.js';
 
 const NS = 'ledger.compared';
-/** The holder writes a row for each blob that it says it has. */
-const ASKED_AT_ONCE = 1000;
-const ASK_MS = 20_000;
-/** Between two questions. It is shorter where comparisons are only minutes apart. */
+/** Number of blobs per query. Limited because the holder writes a row for each blob that it confirms. */
+const QUERY_BATCH_SIZE = 1000;
+const QUERY_TIMEOUT_MS = 20_000;
+/** Range of the pause between two queries. The pause scales with the audit interval. */
 const PAUSE_MS = { least: 10, most: 1000 };
-/** New holders are looked for this often, and those that did not answer are tried again. */
-const LOOK_MS = 600_000;
+/** Interval for discovering new holders and retrying those that did not respond. */
+const POLL_MS = 600_000;
 
 const progressShape = z.object({
-  /** The next comparison is due at the holder's first time of the day after this. */
+  /** The time after which the holder's next scheduled audit slot is due. */
   since: z.number(),
   endedAt: z.number().optional(),
-  /** Where in the ledger's index the comparison under way goes on. */
+  /** The ledger index cursor at which the audit in progress resumes. */
   after: z.string().optional(),
 });
 type Progress = z.output<typeof progressShape>;
@@ -50,7 +46,10 @@ export interface InventoriesDeps {
   logger: Logger;
 }
 
-/** The first time after `since` that belongs to the key. The times of many keys are spread evenly over the interval. */
+/**
+ * Returns the key's first periodic time slot after `since`. The slots of different keys are spread evenly over the
+ * interval.
+ */
 export function nextTurnAt(key: string, since: number, intervalMs: number): number {
   const offsetMs = Math.floor((createHash('sha256').update(key).digest().readUInt32BE() / 2 ** 32) * intervalMs);
   return offsetMs + (Math.floor((since - offsetMs) / intervalMs) + 1) * intervalMs;
@@ -58,9 +57,9 @@ export function nextTurnAt(key: string, since: number, intervalMs: number): numb
 
 export class Inventories implements Part {
   private readonly background: Background;
-  /** Both have a line for each holder in the ledger at most. */
+  /** The audit progress of each holder in the ledger. */
   private readonly progress = new Map<string, Progress>();
-  private readonly resting = new Map<string, number>();
+  private readonly retryAt = new Map<string, number>();
 
   constructor(
     private readonly deps: InventoriesDeps,
@@ -73,20 +72,20 @@ export class Inventories implements Part {
     return Math.max(PAUSE_MS.least, Math.min(PAUSE_MS.most, this.options.intervalMs / 1000));
   }
 
-  private get lookMs(): number {
-    return Math.max(this.pauseMs, Math.min(LOOK_MS, this.options.intervalMs / 4));
+  private get pollMs(): number {
+    return Math.max(this.pauseMs, Math.min(POLL_MS, this.options.intervalMs / 4));
   }
 
   async start(): Promise<void> {
     const { store, clock, logger } = this.deps;
     for await (const [peer, bytes] of store.iterate(NS)) this.progress.set(peer, progressShape.parse(readJson(bytes)));
-    this.background.run('compare inventories', async (signal) => {
+    this.background.run('audit holders', async (signal) => {
       while (!signal.aborted) {
-        let waitMs = this.lookMs;
+        let waitMs = this.pollMs;
         try {
           waitMs = Math.min(waitMs, await this.compareDue(signal));
         } catch (error) {
-          if (!signal.aborted) logger.error({ err: error }, 'inventories could not be compared; tried again');
+          if (!signal.aborted) logger.error({ err: error }, "failed to audit the holders' copies; will retry");
         }
         await sleep(clock, Math.max(this.pauseMs, waitMs), signal).catch(() => {});
       }
@@ -97,33 +96,36 @@ export class Inventories implements Part {
     return this.background.stop();
   }
 
-  /** How long ago the last comparison with a holder ended; null: none has. */
+  /** Returns the time since the last audit of any holder finished, or null if none has. */
   endedAgoMs(): number | null {
     const last = [...this.progress.values()].reduce((latest, { endedAt = 0 }) => Math.max(latest, endedAt), 0);
     return last === 0 ? null : Math.max(0, this.deps.clock.now() - last);
   }
 
-  /** Resolves with the milliseconds until the next one is due. */
+  /** Audits the holders that are due, and returns the delay in ms until the next audit. */
   private async compareDue(signal: AbortSignal): Promise<number> {
     const { clock, logger } = this.deps;
-    await this.noteHolders();
+    await this.syncHolders();
     let nextAt = Number.POSITIVE_INFINITY;
     for (const [peer, progress] of [...this.progress]) {
       const dueAt = nextTurnAt(`${this.options.self} ${peer}`, progress.since, this.options.intervalMs);
       if (dueAt > clock.now()) nextAt = Math.min(nextAt, dueAt);
-      else if (this.canAsk(peer)) {
+      else if (this.canQuery(peer)) {
         await this.compare(peer, progress, signal).catch((error: unknown) => {
           signal.throwIfAborted();
-          this.resting.set(peer, clock.monotonic() + this.lookMs);
-          logger.info({ peer, reason: describeError(error) }, 'a holder could not be asked what it has');
+          this.retryAt.set(peer, clock.monotonic() + this.pollMs);
+          logger.info({ peer, reason: describeError(error) }, 'failed to query a holder for its blobs');
         });
       }
     }
     return nextAt - clock.now();
   }
 
-  /** A holder's day begins when it is first seen here, and again when the clock was set back. */
-  private async noteHolders(): Promise<void> {
+  /**
+   * Syncs the audit schedule with the ledger's holders. A holder's interval starts when it is first seen, or when the
+   * clock is set back.
+   */
+  private async syncHolders(): Promise<void> {
     const now = this.deps.clock.now();
     const peers = this.deps.ledger.blobHolders();
     const changes = new Map<string, Progress | undefined>();
@@ -135,20 +137,21 @@ export class Inventories implements Part {
     if (changes.size > 0) await this.save(changes);
   }
 
-  private canAsk(peer: string): boolean {
+  private canQuery(peer: string): boolean {
     const { holders, clock } = this.deps;
-    if ((this.resting.get(peer) ?? 0) > clock.monotonic()) return false;
+    if ((this.retryAt.get(peer) ?? 0) > clock.monotonic()) return false;
     const holder = holderOf(holders, peer);
     return holder !== undefined && whyNoHolder(holder, holders.domain) === undefined && canReach(holder);
   }
 
   private async compare(peer: string, progress: Progress, signal: AbortSignal): Promise<void> {
     const { ledger, lane, clock, logger } = this.deps;
-    for await (const slice of ledger.confirmedBy(peer, ASKED_AT_ONCE, progress.after)) {
+    for await (const slice of ledger.confirmedBy(peer, QUERY_BATCH_SIZE, progress.after)) {
       const blobs = slice.map(({ blob }) => blob);
-      const ask = () => within(clock, ASK_MS, signal, (limit) => lane.have(peer, blobs, limit));
+      const ask = () => within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
       const lapsed = await ledger.compare(peer, blobs, ask);
-      if (lapsed > 0) logger.warn({ peer, lapsed }, 'a holder lacks what it had confirmed; it is copied again');
+      if (lapsed > 0)
+        logger.warn({ peer, lapsed }, 'a holder has lost blobs that it had confirmed; replicating them again');
       await this.save(new Map([[peer, { ...progress, after: slice.at(-1)?.key }]]));
       await sleep(clock, this.pauseMs, signal);
     }
@@ -162,7 +165,7 @@ export class Inventories implements Part {
     );
     await this.deps.store.commit(ops);
     for (const [peer, one] of changes) {
-      this.resting.delete(peer);
+      this.retryAt.delete(peer);
       if (one === undefined) this.progress.delete(peer);
       else this.progress.set(peer, one);
     }

@@ -1,8 +1,7 @@
 /**
- * The next stretch of a journal as one push: of each segment that it touches what it needs, and as many positions as that covers.
- *
- * The segments are read side by side. Each read takes some turns of the event loop, and a turn is long on a node that serves
- * hundreds of users at once: one after the other, a single push took longer than their rush, and nothing of it was safe.
+ * Builds the next push of a journal from the segments that its entries belong to. Segments are read in parallel: each
+ * read takes several event loop iterations, which are slow under load, so sequential reads would let replication fall
+ * far behind on a busy node.
  */
 
 import { type SegmentKey, segmentKeyText } from '../../../protocol/account/entry.js';
@@ -13,40 +12,45 @@ import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { LogPush } from './holders.js';
 
 const ITEMS_PER_PUSH = 2048;
-/** Counts entries and what goes with each run; base64 makes a third more of it. */
+/** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
 const BYTES_PER_PUSH = LIMITS.log.messageBytesMax / 2;
-/** Entries differ in size, so the first reading allows a segment some times its share, and two of the largest entries. */
+/**
+ * The multiple of its proportional share of a push that is first read from each segment, because entries vary in size.
+ */
 const SHARES_READ = 4;
 const READ_BYTES_MIN = 128 * 1024;
 
-interface Stretch {
+interface SegmentRange {
   key: SegmentKey;
   from: number;
   through: number;
 }
 
-/** `width`: the share of a full push that the line is trusted with, above 0 and at most 1. */
+/**
+ * Builds the push that follows journal position `after`. `width`, in (0, 1], scales its maximum size for slow
+ * connections.
+ */
 export async function nextPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
   width = 1,
 ): Promise<LogPush | undefined> {
-  const room = Math.ceil(width * BYTES_PER_PUSH);
+  const bytesMax = Math.ceil(width * BYTES_PER_PUSH);
   const items = await log.journal(writer, after + 1, Math.ceil(width * ITEMS_PER_PUSH));
   const read = async (some: readonly JournalItem[], bytesFor: (entries: number) => number) => {
-    const reads = stretchesOf(some).map(({ key, from, through }) =>
+    const reads = groupBySegment(some).map(({ key, from, through }) =>
       log.read(key, from, bytesFor(through - from + 1), through),
     );
     return (await Promise.all(reads)).filter((run) => run !== undefined);
   };
-  const shareOf = (entries: number) => Math.min(room, Math.ceil((SHARES_READ * room * entries) / items.length));
+  const shareOf = (entries: number) => Math.min(bytesMax, Math.ceil((SHARES_READ * bytesMax * entries) / items.length));
   let runs = await read(items, (entries) => Math.max(READ_BYTES_MIN, shareOf(entries)));
-  let sent = fitting(items, runs, room);
+  let sent = takeFittingPrefix(items, runs, bytesMax);
   if (sent.length < items.length) {
-    // A run ends at its signed head, so it is cut by reading it again.
+    // A run of entries ends with a signed head, so it must be read again to be shortened.
     runs = await read(sent, () => BYTES_PER_PUSH);
-    sent = fitting(sent, runs, room);
+    sent = takeFittingPrefix(sent, runs, bytesMax);
   }
   const last = sent.at(-1);
   const erased = sent.filter(({ isErased }) => isErased).length;
@@ -54,8 +58,9 @@ export async function nextPush(
 }
 
 /**
- * The next push for a peer older than 0.3.0, which demands one entry for each position. It ignores an entry that it has
- * already, so the journal's first remaining entry is repeated for each erased one. Undefined if no entry remains.
+ * Builds the next push for a peer older than 0.3.0, which requires one entry per position. That peer ignores
+ * duplicates, so the journal's first remaining entry is repeated for each erased one. Returns undefined if no entry
+ * remains.
  */
 export async function paddedPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
@@ -78,22 +83,29 @@ export async function paddedPush(
   return { writer, after, through, runs: [...runs, ...Array.from({ length: erased }, () => padding)] };
 }
 
-/** In the order in which they begin, and no more than a push takes. */
-function stretchesOf(items: readonly JournalItem[]): Stretch[] {
-  const stretches = new Map<string, Stretch>();
+/** Groups journal items into one range per segment, in order of first appearance, up to the limit of one push. */
+function groupBySegment(items: readonly JournalItem[]): SegmentRange[] {
+  const ranges = new Map<string, SegmentRange>();
   for (const { key, seq, isErased } of items) {
     if (isErased) continue;
     const name = segmentKeyText(key);
-    const before = stretches.get(name);
+    const before = ranges.get(name);
     if (before !== undefined) before.through = seq;
-    else if (stretches.size < RUNS_MAX) stretches.set(name, { key, from: seq, through: seq });
+    else if (ranges.size < RUNS_MAX) ranges.set(name, { key, from: seq, through: seq });
     else break;
   }
-  return [...stretches.values()];
+  return [...ranges.values()];
 }
 
-/** The longest beginning of the journal's items that was read and fits. The first goes whatever it weighs: it fits a message. */
-function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], room: number): readonly JournalItem[] {
+/**
+ * Returns the longest prefix of the items that was read and fits the size limit. The first item is exempt, since it
+ * always fits a message.
+ */
+function takeFittingPrefix(
+  items: readonly JournalItem[],
+  runs: readonly SegmentRun[],
+  bytesMax: number,
+): readonly JournalItem[] {
   const bySegment = new Map(runs.map((run) => [segmentKeyText(run.key), run]));
   let bytes = 0;
   for (const [index, { key, seq, isErased }] of items.entries()) {
@@ -102,41 +114,44 @@ function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], roo
     const entry = run?.entries[seq - run.from];
     if (run === undefined || entry === undefined) return items.slice(0, index);
     bytes += entry.byteLength + (seq === run.from ? bytesAround(run) : 0);
-    if (index > 0 && bytes > room) return items.slice(0, index);
+    if (index > 0 && bytes > bytesMax) return items.slice(0, index);
   }
   return items;
 }
 
-/** A shorter push is cheap to make, and a partner that comes later is better served with all that there is by then. */
+/**
+ * Minimum number of entries in a cached push. Shorter pushes are cheap to rebuild, and a later partner then gets newer
+ * entries too.
+ */
 const SHARED_ITEMS_MIN = 64;
 const SHARED_PUSHES_MAX = 4;
 
 /**
- * Makes a push once for all partners that stand at the same position. Reading and signing its runs costs about as much as
- * accepting the changes did, and a busy node would do it three times.
+ * Caches journal pushes, so that partners at the same position share one. Reading and signing a push costs about as
+ * much as accepting its changes did.
  */
 export class SharedPushes {
-  private readonly kept = new Map<string, { push: Promise<LogPush | undefined>; takers: number }>();
+  private readonly cache = new Map<string, { push: Promise<LogPush | undefined>; takers: number }>();
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
-  /** As `nextPush`, but it may end before the journal does. */
+  /** Returns the next push after journal position `after`. A cached push may not include the newest entries. */
   next(writer: string, after: number, width: number): Promise<LogPush | undefined> {
     if (width < 1) return nextPush(this.deps.log, writer, after, width);
     const name = `${writer}/${after}`;
-    const shared = this.kept.get(name) ?? this.make(name, writer, after);
+    const shared = this.cache.get(name) ?? this.build(name, writer, after);
     shared.takers += 1;
-    if (shared.takers >= this.deps.partners()) this.kept.delete(name);
+    if (shared.takers >= this.deps.partners()) this.cache.delete(name);
     return shared.push;
   }
 
-  private make(name: string, writer: string, after: number) {
+  private build(name: string, writer: string, after: number) {
     const shared = { push: nextPush(this.deps.log, writer, after), takers: 0 };
-    const drop = () => this.kept.get(name) === shared && this.kept.delete(name);
+    const drop = () => this.cache.get(name) === shared && this.cache.delete(name);
     shared.push.then((push) => (push?.through ?? after) - after < SHARED_ITEMS_MIN && drop(), drop);
-    const [oldest] = this.kept.keys();
-    if (oldest !== undefined && this.kept.size >= SHARED_PUSHES_MAX) this.kept.delete(oldest);
-    this.kept.set(name, shared);
+    const [oldest] = this.cache.keys();
+    if (oldest !== undefined && this.cache.size >= SHARED_PUSHES_MAX) this.cache.delete(oldest);
+    this.cache.set(name, shared);
     return shared;
   }
 }

@@ -1,19 +1,14 @@
 /**
- * Who has confirmed what. A rebuildable cache, kept in the store so that counts survive a restart; the truth is each
- * holder's own inventory. A confirmation names the holder's store id: a holder that was restored or set up anew has
- * another one, and what its old store confirmed lapses.
- *
- * The disk comes first: memory shows a change when it is fsynced, so a full disk makes this forget nothing and promise
- * nothing. Blobs are on the disk alone, counted by who has confirmed them (blob-table.ts, which has the rows): what a
- * report, a peer that connects, or a holder that is gone costs does not grow with them.
- *
- * | namespace        | key           | value                           |
- * |------------------|---------------|---------------------------------|
- * | ledger.log       | writer/peer   | JSON: position, storeId, at     |
- * | ledger.foreign   | account/peer  | JSON: storeId, digest, entries  |
- * | ledger.cursor    | writer        | position looked through         |
- * | ledger.own       | store         | id of the own store: see `start` |
- * | ledger.own       | restored      | the writers whose journals came from a backup |
+ * The ledger records which holders have confirmed which blobs and log entries. It is a rebuildable cache of the
+ * holders' own inventories, persisted so that counts survive a restart. Each confirmation names the holder's store id,
+ * and becomes invalid when that holder is restored or reinstalled.
+ * Changes reach memory only after their fsync, so a full disk cannot lose or invent a confirmation. Blobs are stored
+ * only on disk and counted by holder set (blob-table.ts), so the cost of a report or a holder change does not grow with
+ * their number. The namespaces, as key → value:
+ * - `ledger.log`: writer/peer → JSON: position, storeId, at
+ * - `ledger.foreign`: account/peer → JSON: storeId, digest, entries
+ * - `ledger.cursor`: writer → the journal position scanned for blobs
+ * - `ledger.own`: `store` → this node's store id (see `start`); `restored` → the writers restored from a backup
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -32,13 +27,13 @@ export interface Confirmation {
   at: number;
 }
 
-/** A blob this node is answerable for, because it is home of an account that uses it. */
+/** A blob that this node must replicate, because it is the home of an account that uses the blob. */
 export interface TrackedBlob {
   size: number;
-  /** When it was accepted here. */
+  /** When this node started tracking the blob, in ms since the Unix epoch. */
   since: number;
   confirmations: Confirmation[];
-  /** See `Confirmed`. */
+  /** Set if the blob has lost a copy, in which case new copies count as repairs. */
   hasLostCopy?: true;
 }
 
@@ -53,11 +48,11 @@ export interface LogConfirmation {
   at: number;
 }
 
-/** What a change was about, so that nobody has to look at everything. */
+/** Describes a change to the ledger, so that listeners need to recheck only the affected items. */
 export interface LedgerChange {
-  /** Tracked now, confirmed, lapsed, or released. */
+  /** The blobs that were tracked or released, or that gained or lost a confirmation. */
   blobs: readonly BlobId[];
-  /** All that this holder had confirmed lapsed, and may be too much to name. */
+  /** A holder whose confirmations have all been invalidated. Its blobs may be too many to list. */
   holder?: string;
   /** Whether a log confirmation changed. */
   log: boolean;
@@ -73,7 +68,7 @@ const NS_FOREIGN = 'ledger.foreign';
 const NS_CURSOR = 'ledger.cursor';
 const NS_OWN = 'ledger.own';
 
-/** Blobs that lack copies and are held by the same: how many institutions have them. */
+/** A group of under-replicated blobs with the same holders, and the number of failure domains that have them. */
 export interface LackingSet extends Confirmed {
   name: string;
   domains: number;
@@ -83,18 +78,18 @@ export interface LackingSet extends Confirmed {
 
 export class Ledger implements Part {
   private readonly table: BlobTable;
-  /** writer → holder → position. */
+  /** The confirmed journal positions, by writer and then by holder. */
   private readonly logs = new Map<string, Map<string, LogConfirmation>>();
-  /** holder → account → what it has of what others wrote. */
+  /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
   private readonly cursors = new Map<string, number>();
   private restoredWriters = new Set<string>();
-  /** holder → the store that everything it confirmed is in; '' for more than one, until the older ones lapse. */
+  /** The store id of each holder's confirmations; an empty string while they span several stores. */
   private readonly stores = new Map<string, string>();
   private readonly listeners = new Listeners<LedgerChange>();
-  /** Questions to holders that are under way, each with the blobs that its holder has not confirmed since it began. */
-  private readonly questions = new Set<{ peer: string; doubted: Set<BlobId> }>();
-  /** Nothing is tracked or confirmed while blobs are released. */
+  /** The holder queries in progress, each with the blobs that the holder has not confirmed since the query started. */
+  private readonly queries = new Set<{ peer: string; doubted: Set<BlobId> }>();
+  /** Prevents blobs from being tracked or confirmed while others are being released. */
   private readonly lock = new SharedLock();
 
   constructor(
@@ -105,8 +100,8 @@ export class Ledger implements Part {
   }
 
   /**
-   * What others confirmed holds as long as this node reports what it needs. One that was restored from a backup has not, for
-   * a time that it knows nothing of: it goes on with another store, and all is asked for anew.
+   * Loads the ledger. If this node was restored from a backup (its store id changed), drops all blob confirmations,
+   * because holders may have deleted those blobs since.
    */
   async start(): Promise<void> {
     const { store } = this.deps;
@@ -125,26 +120,26 @@ export class Ledger implements Part {
     const restored = await store.get(NS_OWN, 'restored');
     this.restoredWriters = new Set(restored && z.array(z.string()).parse(readJson(restored)));
     await this.table.start();
-    for (const { peer, storeId } of this.table.stores()) this.note(peer, storeId);
+    for (const { peer, storeId } of this.table.stores()) this.recordStoreId(peer, storeId);
     for await (const [key, bytes] of store.iterate(NS_LOG)) {
       const [writer, peer] = key.split('/') as [string, string];
       const confirmed = logShape.parse(readJson(bytes));
-      inner(this.logs, writer).set(peer, confirmed);
-      this.note(peer, confirmed.storeId);
+      getOrCreateMap(this.logs, writer).set(peer, confirmed);
+      this.recordStoreId(peer, confirmed.storeId);
     }
     for await (const [key, bytes] of store.iterate(NS_FOREIGN)) {
       const [account, peer] = key.split('/') as [string, string];
       const { success, data: confirmed } = foreignShape.safeParse(readJson(bytes));
-      // Written before entries were counted: it is asked once more.
+      // Skip rows in an older format without an entry count; the holder is queried again.
       if (!success) continue;
-      inner(this.foreign, peer).set(account, confirmed);
-      this.note(peer, confirmed.storeId);
+      getOrCreateMap(this.foreign, peer).set(account, confirmed);
+      this.recordStoreId(peer, confirmed.storeId);
     }
     for await (const [writer, bytes] of store.iterate(NS_CURSOR))
       this.cursors.set(writer, z.number().parse(readJson(bytes)));
   }
 
-  /** Before the start: who has which blob is asked anew. So it is when this node had left the network, and comes back. */
+  /** Drops all blob confirmations, for example when a drained node returns. Must be called before `start`. */
   forgetCopies(): Promise<void> {
     return this.table.forgetHolders();
   }
@@ -154,12 +149,14 @@ export class Ledger implements Part {
     return this.restoredWriters.has(writer);
   }
 
-  /** How far a writer's journal has been looked through for blobs to track. */
+  /** Returns the position up to which a writer's journal has been scanned for blobs to track. */
   cursor(writer: string): number {
     return this.cursors.get(writer) ?? 0;
   }
 
-  /** Answerable from now on for these blobs; `cursor` moves in the same batch. Returns those that are new here. */
+  /**
+   * Starts tracking the blobs for replication, and saves `cursor` in the same batch. Returns the newly tracked blobs.
+   */
   track(
     blobs: readonly { blob: BlobId; size: number }[],
     cursor?: { writer: string; position: number },
@@ -167,22 +164,22 @@ export class Ledger implements Part {
     return this.lock.share(() => this.trackNow(blobs, cursor));
   }
 
-  /** As `track`, for an account whose former home was lost: the copies that these lack are repairs. */
+  /** Starts tracking the blobs of an account whose former home was lost. Their missing copies count as repairs. */
   inherit(blobs: readonly { blob: BlobId; size: number }[]): Promise<BlobId[]> {
     return this.lock.share(() => this.trackNow(blobs, undefined, [LOST]));
   }
 
-  /** Blobs that are not tracked are passed over. */
+  /** Records that a holder has the blobs. Untracked blobs are ignored. */
   confirmBlobs(peer: string, storeId: string, blobs: readonly BlobId[]): Promise<void> {
-    for (const question of this.questions) {
-      if (question.peer === peer) for (const blob of blobs) question.doubted.delete(blob);
+    for (const query of this.queries) {
+      if (query.peer === peer) for (const blob of blobs) query.doubted.delete(blob);
     }
     return this.lock.share(() => this.confirmNow(peer, storeId, blobs));
   }
 
   /**
-   * Lets lapse what the holder says it lacks, and returns how many confirmations went. What it confirms while the question is
-   * under way may be newer than the answer, and stays.
+   * Queries a holder, drops its confirmations of the blobs that it lacks, and returns their number. Confirmations that
+   * arrive during the query are retained, because they may be newer than the response.
    */
   async compare(
     peer: string,
@@ -190,10 +187,10 @@ export class Ledger implements Part {
     ask: () => Promise<{ storeId: string; held: readonly BlobId[] }>,
   ): Promise<number> {
     const doubted = new Set(blobs);
-    const question = { peer, doubted };
+    const query = { peer, doubted };
     const known = this.stores.get(peer);
     const numbers = this.table.numbersOf(peer, undefined);
-    this.questions.add(question);
+    this.queries.add(query);
     try {
       const { storeId, held } = await ask();
       if (this.stores.get(peer) !== known) return 0;
@@ -202,13 +199,13 @@ export class Ledger implements Part {
       if (doubted.size === 0) return withStore;
       return withStore + (await this.lapseSome([...doubted], numbers, (blob) => doubted.has(blob)));
     } finally {
-      this.questions.delete(question);
+      this.queries.delete(query);
     }
   }
 
   /**
-   * Lets go of those that nothing needs any more: from then on this node counts on nobody's copy of them, and their holders
-   * may delete them. What is named again afterwards is tracked anew, and asked for anew.
+   * Stops tracking the given blobs that are no longer needed, so that their holders may delete them. A blob that is
+   * referenced again later starts without confirmations.
    */
   release(blobs: readonly BlobId[], isNeeded: (blob: BlobId) => Promise<boolean>): Promise<number> {
     return this.lock.exclude(async () => {
@@ -221,8 +218,8 @@ export class Ledger implements Part {
   }
 
   /**
-   * A holder that answers with another store id has forgotten everything (at no cost when it has not); one that lost a
-   * blob says so. Returns how many confirmations went.
+   * Invalidates a holder's confirmations, except those from the store `keepStoreId`, and returns their number. `only`
+   * restricts this to the given blobs. Cheap if the store id is unchanged.
    */
   async lapse(peer: string, keepStoreId?: string, only?: BlobId | readonly BlobId[]): Promise<number> {
     const known = this.stores.get(peer);
@@ -246,24 +243,24 @@ export class Ledger implements Part {
     return blobs + writers.length + accounts.length;
   }
 
-  /** Undefined: this node is not answerable for it. */
+  /** Returns a blob's ledger record, or undefined if this node does not track it. */
   async blob(blob: BlobId): Promise<TrackedBlob | undefined> {
     return (await this.find([blob])).get(blob);
   }
 
-  /** Those of them that are tracked. */
+  /** Returns the ledger records of the given blobs, omitting untracked ones. */
   async find(blobs: Iterable<BlobId>): Promise<Map<BlobId, TrackedBlob>> {
     const found = new Map<BlobId, TrackedBlob>();
     for (const [blob, row] of await this.table.rows(blobs)) found.set(blob, this.read(row));
     return found;
   }
 
-  /** Every one, off the disk. */
+  /** Yields every tracked blob, reading from disk. */
   async *tracked(): AsyncIterable<[BlobId, TrackedBlob]> {
     for await (const [blob, row] of this.table.all()) yield [blob, this.read(row)];
   }
 
-  /** Where to look for blobs that fewer than `copies` distinct domains have: what the fewest have first. */
+  /** Returns the holder sets that span fewer than `copies` failure domains, those with the fewest first. */
   lacking(copies: number, domainOf: DomainOf): LackingSet[] {
     return [...this.table.sets.lacking(copies, domainOf)]
       .map(([name, domains]) => {
@@ -274,19 +271,19 @@ export class Ledger implements Part {
       .sort((a, b) => a.domains - b.domains);
   }
 
-  /** The next blobs of such a set, the oldest first. */
+  /** Returns one page of a holder set's blobs, oldest first. */
   slice(set: string, limit: number, after?: string): Promise<IndexedBlob[]> {
     return this.table.slice(set, limit, after);
   }
 
-  /** Those that have confirmed a blob at some time, out of a store that still counts. */
+  /** Returns the peers that have ever confirmed a blob from a store that is still valid. */
   blobHolders(): Set<string> {
     return new Set(Array.from(this.table.stores(), ({ peer }) => peer));
   }
 
   /**
-   * What a holder has confirmed, off the disk, `limit` at a time; `after` is the key of a blob that was given before. A blob
-   * whose holders change meanwhile may be left out, or come twice.
+   * Yields the blobs that a holder has confirmed, in pages of `limit`, starting after the index key `after`. A blob
+   * whose holders change during the scan may be skipped or repeated.
    */
   async *confirmedBy(peer: string, limit: number, after?: string): AsyncGenerator<IndexedBlob[], void, undefined> {
     const first = after?.slice(0, after.indexOf('/')) ?? '';
@@ -309,24 +306,24 @@ export class Ledger implements Part {
     return this.logs.get(writer)?.get(peer);
   }
 
-  /** The holder's own word, also when it is less than before. */
+  /** Records the journal position that a holder reported, even if it is lower than the previous one. */
   async confirmLog(writer: string, peer: string, position: number, storeId: string): Promise<void> {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
     const confirmation: LogConfirmation = { position, storeId, at: this.deps.clock.now() };
     await this.deps.store.commit([json(NS_LOG, `${writer}/${peer}`, confirmation)]);
-    this.note(peer, storeId);
-    inner(this.logs, writer).set(peer, confirmation);
+    this.recordStoreId(peer, storeId);
+    getOrCreateMap(this.logs, writer).set(peer, confirmation);
     this.listeners.tell({ blobs: [], log: true });
   }
 
-  /** Which segments of other nodes the holder has of an account, as a digest of the list; undefined: none that is known. */
+  /** Returns the digest of the account's foreign segments that the holder last confirmed, if any. */
   foreignConfirmation(account: string, peer: string): string | undefined {
     return this.foreign.get(peer)?.get(account)?.digest;
   }
 
-  /** `entries`: how many these segments had together. */
+  /** Records that a holder has the segments that other nodes wrote for an account. `entries` is their total length. */
   async confirmForeign(
     account: string,
     peer: string,
@@ -336,11 +333,11 @@ export class Ledger implements Part {
     await this.lapse(peer, storeId);
     const confirmation: Foreign = { storeId, digest, entries };
     await this.deps.store.commit([json(NS_FOREIGN, `${account}/${peer}`, confirmation)]);
-    this.note(peer, storeId);
-    inner(this.foreign, peer).set(account, confirmation);
+    this.recordStoreId(peer, storeId);
+    getOrCreateMap(this.foreign, peer).set(account, confirmation);
   }
 
-  /** How many of an account's entries that other nodes wrote are in `copies` distinct domains. */
+  /** Counts the account's entries from other nodes that `copies` distinct failure domains have confirmed. */
   safeForeignEntries(account: string, copies: number, domainOf: (peer: string) => string | undefined): number {
     const best = new Map<string, number>();
     for (const [peer, accounts] of this.foreign) {
@@ -348,20 +345,22 @@ export class Ledger implements Part {
       const entries = accounts.get(account)?.entries;
       if (domain !== undefined && entries !== undefined) best.set(domain, Math.max(best.get(domain) ?? 0, entries));
     }
-    return reachedBy(best, copies);
+    return getQuorumValue(best, copies);
   }
 
-  /** The journal position that `copies` distinct domains have confirmed; 0 when there are fewer. */
+  /**
+   * Returns the highest journal position that `copies` distinct failure domains have confirmed, or 0 if too few have.
+   */
   safeLogPosition(writer: string, copies: number, domainOf: (peer: string) => string | undefined): number {
     const best = new Map<string, number>();
     for (const [peer, { position }] of this.logs.get(writer) ?? []) {
       const domain = domainOf(peer);
       if (domain !== undefined) best.set(domain, Math.max(best.get(domain) ?? 0, position));
     }
-    return reachedBy(best, copies);
+    return getQuorumValue(best, copies);
   }
 
-  /** Costs as much as there are holders. */
+  /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
   count(copies: number, domainOf: DomainOf): DurabilityCount {
     const { safe, atRisk, oldest } = this.table.sets.count(copies, domainOf);
     const oldestAgeMs = oldest === undefined ? 0 : Math.max(0, this.deps.clock.now() - oldest);
@@ -393,11 +392,11 @@ export class Ledger implements Part {
     if (blobs.length === 0) return;
     await this.lapse(peer, storeId);
     const number = await this.table.number(peer, storeId);
-    this.note(peer, storeId);
+    this.recordStoreId(peer, storeId);
     const at = this.deps.clock.now();
     const confirmed = await this.table.change(blobs, (row) => {
       if (row === undefined || row.by.some(([holder]) => holder === number)) return row;
-      // Holders that are gone leave the row when it is written anyway.
+      // Remove invalidated holders now, since the row is rewritten anyway.
       return { ...row, by: [...without(row, (holder) => this.table.holder(holder) === undefined), [number, at]] };
     });
     if (confirmed.length > 0) this.listeners.tell({ blobs: confirmed, log: false });
@@ -428,13 +427,13 @@ export class Ledger implements Part {
     return holdersOf(set).flatMap((number) => this.table.holder(number)?.peer ?? []);
   }
 
-  private note(peer: string, storeId: string): void {
+  private recordStoreId(peer: string, storeId: string): void {
     const known = this.stores.get(peer);
     this.stores.set(peer, known === undefined || known === storeId ? storeId : '');
   }
 }
 
-/** Distinct domains with a confirmed copy; a peer whose domain is not known (revoked, draining) counts for none. */
+/** Returns the failure domains that have a confirmed copy of a blob. Revoked and draining peers are ignored. */
 export function domainsOf(tracked: TrackedBlob, domainOf: (peer: string) => string | undefined): Set<string> {
   const domains = new Set<string>();
   for (const { peer } of tracked.confirmations) {
@@ -448,12 +447,12 @@ export function confirmedOf({ confirmations, hasLostCopy }: TrackedBlob): Confir
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 
-/** What so many domains have at least. */
-function reachedBy(best: ReadonlyMap<string, number>, copies: number): number {
+/** Returns the highest value that at least `copies` failure domains have reached. */
+function getQuorumValue(best: ReadonlyMap<string, number>, copies: number): number {
   return [...best.values()].sort((a, b) => b - a)[copies - 1] ?? 0;
 }
 
-function inner<K, V>(maps: Map<string, Map<K, V>>, name: string): Map<K, V> {
+function getOrCreateMap<K, V>(maps: Map<string, Map<K, V>>, name: string): Map<K, V> {
   let found = maps.get(name);
   if (found === undefined) {
     found = new Map();

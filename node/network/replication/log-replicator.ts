@@ -1,8 +1,8 @@
 /**
- * Sends this node's journals to the repository and to two log partners, and beside them what other nodes wrote for accounts that
- * are at home here. The loops of each partner are woken by appends; a confirmation is one integer per writer and holder: the
- * highest contiguous journal position that is fsynced there. Logs are small and come first: no bandwidth cap and no hours
- * hold for them.
+ * Replicates this node's journals to the repository and the log partners, along with the entries that other nodes wrote
+ * for its accounts. Appends wake each partner's loops. A confirmation is one integer per writer and holder: the highest
+ * contiguous journal position that the holder has fsynced. Logs are small and urgent, so bandwidth limits and hours do
+ * not apply.
  */
 
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -29,21 +29,24 @@ import type { LogPartner, LogPartners } from './second-holder.js';
 
 export interface LogReplicatorOptions {
   peerId: string;
-  /** Partners besides the repository. */
+  /** Number of log partners in addition to the repository. */
   partners: number;
-  /** Nodes of the own institution that follow as well, to be the next home. What they have counts as no copy. */
+  /**
+   * Number of extra log partners in this node's institution, as candidates for the next home. Their copies do not count
+   * as safe.
+   */
   siblings?: number;
   maySendTo: readonly string[] | null;
   paused: boolean;
 }
 
-const COUNT_AGAIN_MS = 5000;
+const COUNT_RETRY_MS = 5000;
 
 const WIDTH_MIN = 1 / 16;
-/** Twice as much still comes through well before a call's deadline. */
+/** A push that finishes within this time doubles the size of the next, which then still fits the call's deadline. */
 const QUICK_MS = LIMITS.log.deadlineMs / 3;
 
-/** One round, with that share of what a round may carry. True when more may wait. */
+/** Sends one batch, scaled to the fraction `width` of the maximum size. Returns whether more may be pending. */
 type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
 
 type JournalSource = Pick<AccountLog, 'journal' | 'read'>;
@@ -66,7 +69,10 @@ export class LogReplicator implements LogPartners, Part {
   private readonly toCount: Wakeup;
   private readonly progressed = new Listeners();
   private paused: boolean;
-  /** No partner responded when they were last chosen. A cut connection looks open, so a new partner has to answer first. */
+  /**
+   * Whether all partners were unresponsive at the last assignment. A broken connection can look open, so new partners
+   * must then respond before they count.
+   */
   private isCutOff = false;
 
   constructor(
@@ -100,13 +106,13 @@ export class LogReplicator implements LogPartners, Part {
   async start(): Promise<void> {
     this.releases.push(
       this.deps.log.onApplied(({ account, own }) => {
-        if (!own) this.cameIn(account);
+        if (!own) this.onForeignEntries(account);
         else for (const { journal } of this.workers.values()) journal.wake();
       }),
-      this.deps.leases.onChange((account) => this.cameIn(account)),
+      this.deps.leases.onChange((account) => this.onForeignEntries(account)),
       this.deps.holders.onChange(() => this.assign()),
       this.deps.ledger.onChange(({ holder }) => {
-        // Its confirmations have lapsed, whoever found out: all accounts are offered to it again.
+        // The holder's confirmations were invalidated, so offer it all accounts again.
         if (holder === undefined) return;
         this.foreign.forget(holder);
         this.wake(holder);
@@ -118,7 +124,7 @@ export class LogReplicator implements LogPartners, Part {
         separate.onRulesChange(() => this.assign()),
         separate.onProgress(() => this.progressed.tell()),
       );
-    this.background.run('count entries of others', (signal) => this.count(signal));
+    this.background.run('count foreign entries', (signal) => this.count(signal));
     this.assign();
   }
 
@@ -129,14 +135,17 @@ export class LogReplicator implements LogPartners, Part {
     await this.background.stop();
   }
 
-  /** With `replication.paused` entries wait here as bytes do; what was sent stays confirmed. */
+  /** Pauses or resumes log replication (`replication.paused`). Existing confirmations stay valid. */
   setPaused(paused: boolean): void {
     this.paused = paused;
     this.progressed.tell();
     this.wakeAll();
   }
 
-  /** Entries of other nodes, for accounts at home here, that fewer than `copies` other domains have. */
+  /**
+   * Counts the changes outside journal replication (foreign or restricted) that fewer than `copies` other failure
+   * domains have.
+   */
   foreignAtRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
     return this.foreign.atRisk(copies, domainOf) + (this.deps.separate?.atRisk(copies, domainOf) ?? 0);
   }
@@ -166,7 +175,7 @@ export class LogReplicator implements LogPartners, Part {
       }));
   }
 
-  /** The partners whose copies are up to date, apart from the entries that are on their way. */
+  /** Returns the log partners that are up to date, apart from entries in transit. */
   followers(): string[] {
     if (this.paused) return [];
     return [...this.workers].flatMap(([peer, { progress }]) => (progress.hasCaughtUp ? [peer] : [])).sort();
@@ -175,7 +184,7 @@ export class LogReplicator implements LogPartners, Part {
   progressOf(account: string, partners: readonly LogPartner[]): readonly LogPartner[] {
     const { separate, holders } = this.deps;
     if (!separate?.has(account)) return partners;
-    // The repository may have everything that is in the journal at all, so its position still counts.
+    // No account in the journal is withheld from the repository, so its journal position still counts.
     const isRepository = ({ peer }: LogPartner) => holderOf(holders, peer)?.kind === 'repository';
     return [
       ...separate.progress(account),
@@ -187,7 +196,7 @@ export class LogReplicator implements LogPartners, Part {
     return this.progressed.add(listener);
   }
 
-  /** Sends at once what waits, for instance when an account is sealed. */
+  /** Makes all partners' loops send pending entries immediately, for example when an account is sealed. */
   wakeAll(): void {
     for (const peer of this.workers.keys()) this.wake(peer);
   }
@@ -202,8 +211,8 @@ export class LogReplicator implements LogPartners, Part {
       );
     this.wakeAll();
     const changes = new Wakeup(this.deps.clock);
-    const look = () => changes.wake();
-    const releases = [this.deps.ledger.onChange(look), this.deps.holders.onChange(look)];
+    const onChange = () => changes.wake();
+    const releases = [this.deps.ledger.onChange(onChange), this.deps.holders.onChange(onChange)];
     try {
       while (!isFlushed()) {
         signal.throwIfAborted();
@@ -220,15 +229,15 @@ export class LogReplicator implements LogPartners, Part {
     worker?.foreign.wake();
   }
 
-  /** What others wrote for an account that is at home here. */
-  private cameIn(account: string): void {
+  /** Schedules replication of the entries that other nodes wrote for an account, if its home is this node. */
+  private onForeignEntries(account: string): void {
     if (this.deps.leases.current(account) === undefined) return;
     this.foreign.changed(account);
     this.toCount.wake();
     this.wakeAll();
   }
 
-  /** Chooses the partners: the holders or the options are others. */
+  /** Chooses the log partners again, after the holders or the options have changed. */
   assign(): void {
     if (this.workers.size > 0) this.isCutOff = [...this.workers.values()].every(({ progress }) => progress.isLost);
     const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate?.mayFollow(peer) ?? true);
@@ -265,18 +274,21 @@ export class LogReplicator implements LogPartners, Part {
         await this.toCount.wait(signal);
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.logger.warn({ reason: describeError(error) }, 'what others wrote could not be counted; tried again');
+        this.deps.logger.warn(
+          { reason: describeError(error) },
+          'failed to count log entries written by other nodes; will retry',
+        );
         isFirst = true;
-        await sleep(this.deps.clock, COUNT_AGAIN_MS, signal).catch(() => {});
+        await sleep(this.deps.clock, COUNT_RETRY_MS, signal).catch(() => {});
       }
     }
   }
 
   /**
-   * Sends until nothing waits, and again when woken. A slow line would never get a full message through in time, so after a
-   * failure it is given little, and more as long as that goes quickly.
+   * Runs a partner's send loop. A full message may time out on a slow connection, so the batch size drops after a
+   * failure and grows while pushes are fast.
    */
-  private async follow(peer: string, wakeup: Wakeup, send: Send, signal: AbortSignal): Promise<void> {
+  private async runSendLoop(peer: string, wakeup: Wakeup, send: Send, signal: AbortSignal): Promise<void> {
     const { clock, random, logger } = this.deps;
     let failures = 0;
     let width = 1;
@@ -291,14 +303,17 @@ export class LogReplicator implements LogPartners, Part {
         if (signal.aborted) return;
         failures += 1;
         width = WIDTH_MIN;
-        logger.warn({ peer, reason: describeError(error), failures }, 'a log partner could not be reached');
-        // An append does not cut this short: a busy node would knock at every change.
+        logger.warn({ peer, reason: describeError(error), failures }, 'failed to replicate to a log partner');
+        // Ignore wakeups during the backoff, or a busy node would retry at every append.
         await sleep(clock, backoffMs(failures, random.float()), signal).catch(() => {});
       }
     }
   }
 
-  /** Two loops, because a large account that was adopted takes minutes, and new entries must not wait for it. */
+  /**
+   * Starts a partner's two loops, for the journal and for foreign segments, so that new entries do not wait behind a
+   * large adopted account.
+   */
   private startWorker(peer: string): void {
     const { clock, lane, log, holders } = this.deps;
     const progress = new PartnerProgress(
@@ -323,26 +338,26 @@ export class LogReplicator implements LogPartners, Part {
     this.workers.set(peer, worker);
     const run = (what: string, wakeup: Wakeup, send: Send) =>
       this.background.run(`${what} to ${peer}`, (signal) =>
-        this.follow(peer, wakeup, send, AbortSignal.any([signal, worker.controller.signal])),
+        this.runSendLoop(peer, wakeup, send, AbortSignal.any([signal, worker.controller.signal])),
       );
-    const asked = new Set<string>();
+    const queried = new Set<string>();
     run('log', worker.journal, (width, signal) =>
-      this.sendWhatWaits(peer, progress, asked, width, signal).catch((error: unknown) => {
-        // Ask again where the holder stands: it may have restarted or been set up anew.
-        asked.clear();
+      this.sendPending(peer, progress, queried, width, signal).catch((error: unknown) => {
+        // Query the holder's position again, because it may have been restarted or reinstalled.
+        queried.clear();
         progress.failed(error);
-        // The last announcement of a node that stops must still name its followers.
+        // Do not reset this at shutdown, because the node's last announcement must still list its up-to-date partners.
         if (!signal.aborted) progress.hasCaughtUp = false;
         throw error;
       }),
     );
-    run('entries of others', worker.foreign, (width, signal) => this.foreign.sendNext(peer, signal, width));
+    run('foreign segments', worker.foreign, (width, signal) => this.foreign.sendNext(peer, signal, width));
   }
 
-  private async sendWhatWaits(
+  private async sendPending(
     peer: string,
     progress: PartnerProgress,
-    asked: Set<string>,
+    queried: Set<string>,
     width: number,
     signal: AbortSignal,
   ): Promise<boolean> {
@@ -350,30 +365,30 @@ export class LogReplicator implements LogPartners, Part {
     let sent = false;
     let isBehind = false;
     for (const { writer, last } of await log.writers()) {
-      if (!asked.has(writer)) {
-        const { position, storeId } = await this.limited(signal, (limit) =>
+      if (!queried.has(writer)) {
+        const { position, storeId } = await this.withDeadline(signal, (limit) =>
           progress.track(writer, lane.position(peer, writer, limit)),
         );
         await this.confirm(writer, peer, position, storeId);
-        asked.add(writer);
+        queried.add(writer);
       }
       const position = this.deferring.sentAhead(peer, writer) ?? ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
-      const answer = await this.limited(signal, (limit) =>
+      const response = await this.withDeadline(signal, (limit) =>
         progress.track(writer, this.pushAllowed(peer, push, last, width, limit)),
       );
-      await this.confirm(writer, peer, answer.position, answer.storeId);
+      await this.confirm(writer, peer, response.position, response.storeId);
       sent = true;
-      isBehind ||= answer.position < last;
+      isBehind ||= response.position < last;
     }
-    if (asked.size > 0) progress.succeeded();
+    if (queried.size > 0) progress.succeeded();
     if (!isBehind) progress.hasCaughtUp = true;
     return sent;
   }
 
-  /** Sends a push without the entries that the peer may not have. */
+  /** Sends a push without the entries that placement rules forbid the peer to hold. */
   private async pushAllowed(peer: string, push: LogPush, last: number, width: number, signal: AbortSignal) {
     const { separate, log } = this.deps;
     if (separate === undefined) return this.push(peer, push, log, last, signal);
@@ -388,7 +403,7 @@ export class LogReplicator implements LogPartners, Part {
       return await this.push(peer, withheld.includes(true) ? await rebuild(allowed) : push, allowed, last, signal);
     } catch (error) {
       if (!isDomainError(error, 'log/gap') || !push.runs.some(({ key }) => separate.has(key.account))) throw error;
-      // The rules were widened, and the peer lacks entries that were withheld earlier.
+      // The placement rules were relaxed, and the peer lacks entries that were withheld earlier.
       const ordinary = separate.without((account) => separate.has(account) || separate.withholds(account, peer));
       return this.push(peer, await rebuild(ordinary), ordinary, last, signal);
     }
@@ -418,7 +433,7 @@ export class LogReplicator implements LogPartners, Part {
     await this.deps.ledger.confirmLog(writer, peer, position, storeId);
   }
 
-  private limited<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
+  private withDeadline<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
     return within(this.deps.clock, LIMITS.log.deadlineMs, signal, work);
   }
 }

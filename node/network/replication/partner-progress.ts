@@ -1,12 +1,10 @@
 /**
- * How far one log partner has confirmed this node's journals, and whether it responds.
- *
- *   new         no call has ended yet            → responding, silent, failing
- *   responding  it confirms, or is merely busy   → silent, failing
- *   silent      it does not answer a probe       → responding at any answer, failing
- *   failing     a call failed or was refused     → responding when it stores entries again
- *
- * A slow push alone does not show that a partner is gone. So the partner is probed meanwhile, with a call that needs no fsync.
+ * Tracks how far one log partner has confirmed this node's journals, and whether it responds. States:
+ * - `new`: no call has finished yet. Can become any other state.
+ * - `responding`: the partner confirms entries or is merely busy.
+ * - `silent`: a probe got no response. Any response ends this state.
+ * - `failing`: a call failed or was rejected. Ends when the partner stores entries again.
+ * A slow push does not prove that a partner is down, so it is probed meanwhile with a call that needs no fsync.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -19,9 +17,12 @@ const PROBE_DEADLINE_MS = 3500;
 type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
 
 export class PartnerProgress {
-  /** Whether the partner has had everything at some time since its last failure. */
+  /** Whether the partner has been fully up to date at least once since its last failure. */
   hasCaughtUp = false;
-  /** The positions by writer. The ledger has them one fsync later, which a response need not wait for. */
+  /**
+   * The partner's journal positions, by writer. Available one fsync earlier than in the ledger, so that responses wait
+   * less.
+   */
   private readonly positions = new Map<string, number>();
 
   constructor(
@@ -57,11 +58,11 @@ export class PartnerProgress {
       background.run('probe a slow log partner', () => this.probeUntil(signal));
     });
     try {
-      const answer = await call;
+      const response = await call;
       // A user's write need not wait for an institution's entry that the partner defers (deferring-lane.ts).
-      this.positions.set(writer, answer.sentAhead ?? answer.position);
-      this.heard();
-      return answer;
+      this.positions.set(writer, response.sentAhead ?? response.position);
+      this.onResponse();
+      return response;
     } finally {
       cancel();
       probing?.abort();
@@ -82,14 +83,14 @@ export class PartnerProgress {
     while (!ended.aborted) {
       const isAlive = await within(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
       if (ended.aborted) return;
-      if (isAlive) this.heard();
+      if (isAlive) this.onResponse();
       else if (this.state !== 'failing') this.transition('silent');
       await sleep(clock, PROBE_AFTER_MS, ended).catch(() => {});
     }
   }
 
-  /** A partner with a full disk still answers questions, so an answer alone does not end `failing`. */
-  private heard(): void {
+  /** Records a response. It does not end `failing`, because a partner with a full disk still responds to queries. */
+  private onResponse(): void {
     this.transition(this.state === 'failing' ? 'failing' : 'responding');
   }
 

@@ -1,40 +1,40 @@
 /**
- * Who should hold what: pure. Rendezvous hashing weighted by configured capacity (Thaler and Ravishankar 1998; weights
- * as in Schindelhauer and Schomaker 2005), other institutions first, the repository preferred and never required. Free
- * space is a filter, not a weight: a weight that changes each hour would move everything each hour. What was placed is
- * recorded in the ledger and not recomputed.
+ * Chooses the holders for a blob or a log by rendezvous hashing, weighted by configured capacity (Thaler and
+ * Ravishankar 1998; weights as in Schindelhauer and Schomaker 2005). Holders are in other institutions, and the
+ * repository is preferred but never required. Free space is a filter, not a weight, because changing weights would keep
+ * moving data. Existing copies are recorded in the ledger and never recomputed.
  */
 import { createHash } from 'node:crypto';
 import { canReach, type Holder, whyNoHolder } from './holders.js';
 
 export interface PlacementRequest {
-  /** What is placed: a blob id, or a PeerId for its log partners. */
+  /** The rendezvous hashing key: a blob id, or a node's PeerId when choosing its log partners. */
   key: string;
   sizeBytes: number;
-  /** Copies wanted, each in a domain of its own. */
+  /** The target number of copies, each in a different failure domain. */
   copies: number;
   ownDomain: string | undefined;
-  /** Domains that hold a confirmed copy already. */
+  /** The failure domains that already hold a confirmed copy. */
   placedDomains: ReadonlySet<string>;
-  /** Institutions that may hold data of this node; undefined: all. The repository is always allowed. */
+  /** The institutions that may hold this node's data, or null for all. The repository is always allowed. */
   maySendTo: readonly string[] | null;
-  /** The institutions whose data it is. A host's `maySendTo` never keeps a guest's data from her own institution. */
+  /** The institutions that own the data. They are allowed as holders regardless of this node's `maySendTo`. */
   owners?: readonly (string | undefined)[] | undefined;
 }
 
 export interface Placement {
-  /** In the order to try. */
+  /** The chosen holders, in order of preference. */
   chosen: Holder[];
-  /** Why each other candidate was passed over. */
+  /** The candidates that were not chosen, each with the reason. */
   passedOver: { peer: string; reason: string }[];
-  /** Copies that could not be placed for want of domains. */
+  /** Number of copies that could not be placed, because there are too few suitable failure domains. */
   missing: number;
 }
 
 export function place(request: PlacementRequest, candidates: readonly Holder[]): Placement {
   const passedOver: Placement['passedOver'] = [];
   const fit = candidates.filter((candidate) => {
-    const reason = unfit(request, candidate);
+    const reason = getRejectionReason(request, candidate);
     if (reason) passedOver.push({ peer: candidate.peer, reason });
     return reason === undefined;
   });
@@ -58,8 +58,7 @@ export function place(request: PlacementRequest, candidates: readonly Holder[]):
 }
 
 /**
- * Who has what was placed under a key, by a guess: whoever would be chosen for it now. Nodes first, because the repository is
- * everybody's.
+ * Guesses which holders have a key's data, by ranking them as a placement would now. The shared repository comes last.
  */
 export function likelyHolders(key: string, holders: readonly Holder[], count: number): Holder[] {
   return holders
@@ -70,13 +69,13 @@ export function likelyHolders(key: string, holders: readonly Holder[], count: nu
     .map(({ holder }) => holder);
 }
 
-/** The nodes of the own institution that follow what is placed under a key. */
+/** Chooses up to `count` serving nodes of this node's institution for a key, by rendezvous hashing. */
 export function siblingsFor(key: string, own: string | undefined, holders: readonly Holder[], count: number): Holder[] {
   const siblings = holders.filter(({ kind, domain, serving }) => kind === 'node' && domain === own && serving);
   return likelyHolders(key, siblings, count);
 }
 
-function unfit(request: PlacementRequest, candidate: Holder): string | undefined {
+function getRejectionReason(request: PlacementRequest, candidate: Holder): string | undefined {
   const reason = whyNoHolder(candidate, request.ownDomain);
   if (reason) return reason;
   if (!canReach(candidate)) return 'not connected';
@@ -87,7 +86,10 @@ function unfit(request: PlacementRequest, candidate: Holder): string | undefined
   return undefined;
 }
 
-/** The repository is above every node; nodes draw capacity / -ln(u) with u uniform by hash of (key, peer). */
+/**
+ * Returns a holder's rendezvous score: infinite for the repository, otherwise capacity / -ln(u), with u uniform from
+ * hash(key, peer).
+ */
 function score(key: string, candidate: Holder): number {
   if (candidate.kind === 'repository') return Number.POSITIVE_INFINITY;
   const digest = createHash('sha256').update(key).update('\0').update(candidate.peer).digest();

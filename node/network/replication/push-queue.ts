@@ -1,9 +1,12 @@
-/** What is to be pushed to one holder: what nobody else has first, then what lacks a further copy, each in order of coming. */
+/**
+ * The queue of blobs to push to one holder. Blobs without any other copy go first; otherwise the order is first in,
+ * first out.
+ */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 
 export interface PushLimits {
   blobsMax: number;
-  /** One larger blob goes alone. */
+  /** Maximum total size of one push. A larger blob is sent in a push of its own. */
   bytesMax: number;
 }
 
@@ -34,7 +37,7 @@ export class PushQueue {
     yield* this.later;
   }
 
-  /** Takes the next push out of the queue. `sizeOf` undefined: no longer wanted, dropped. */
+  /** Removes and returns the blobs for the next push. Blobs for which `sizeOf` returns undefined are dropped. */
   take(limits: PushLimits, sizeOf: (blob: BlobId) => number | undefined): { blobs: BlobId[]; bytes: number } {
     const blobs: BlobId[] = [];
     let bytes = 0;

@@ -1,8 +1,7 @@
 /**
- * Blobs on their way out: a queue for each holder, one push at a time to it, many small blobs to a push. The repository never
- * waits; nodes take turns, a few at a time. A holder that failed rests for a while.
- *
- * The replicator has two of these, so that new data never stands behind a slow repair.
+ * Schedules outgoing blob pushes. Each holder has a queue and one push at a time, which can carry many small blobs. The
+ * repository always has a slot; nodes share a few slots in rotation. A failed holder is retried with backoff. The
+ * replicator uses two instances, so that new data never queues behind a slow repair.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -17,18 +16,25 @@ import type { BlobLane, Holder, Pacer } from './holders.js';
 import type { Ledger } from './ledger.js';
 import { type PushLimits, PushQueue } from './push-queue.js';
 
-/** One full offer: a push costs its round trips however few blobs it has. */
+/**
+ * Maximum number of blobs per push: a full offer, because each push costs the same round trips regardless of its size.
+ */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BYTES_PER_PUSH = 64 * 2 ** 20;
 const PUSH: PushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
-/** Each may be a dial, and under a cap each must get its bytes often enough not to count as stalled. */
-const NODES_AT_ONCE = 7;
-/** A holder that failed so often in a row is passed over while it rests. */
-const FAILURES_PATIENCE = 3;
-/** It is coming to the holder from somebody else: no refusal, soon to be seen as held. */
+/**
+ * Maximum number of nodes pushed to concurrently. Each may need a dial, and enough bandwidth under a limit not to
+ * appear stalled.
+ */
+const CONCURRENT_NODES_MAX = 7;
+/** Number of consecutive failures after which placement skips a holder during its backoff. */
+const FAILURES_BEFORE_SKIP = 3;
+/**
+ * The error code for a blob that the holder is already receiving from another peer. It is not treated as a rejection.
+ */
 const BUSY = 'blobs/busy';
 const BUSY_MS = 2000;
-/** A smaller push measures the round trip, not the line. */
+/** Minimum size of a push that is used to measure the transfer rate. Smaller ones mostly measure latency. */
 const MEASURED_BYTES_MIN = 2 ** 20;
 
 export interface PushesDeps {
@@ -39,24 +45,26 @@ export interface PushesDeps {
   logger: Logger;
   background: Background;
   pacer: () => Pacer | undefined;
-  /** Those of them that are still to be sent: another holder may have confirmed one, or it was moved aside as damaged. */
+  /**
+   * Filters out the blobs that need no push any more, because another holder confirmed them or they were quarantined.
+   */
   stillWanted: (blobs: readonly BlobId[]) => Promise<BlobId[]>;
   onRefused: (peer: string, blob: BlobId, reason: string) => void;
-  /** These are on their way no more, whatever became of them. */
+  /** Called with blobs that are no longer queued or in transfer, whether or not their push succeeded. */
   onEnded: (blobs: readonly BlobId[]) => void;
 }
 
 export class Pushes {
-  /** Since the start: the bytes that holders have confirmed, and the pushes that failed. */
+  /** The bytes that holders have confirmed and the number of failed pushes, since startup. */
   readonly sent = { bytes: 0, failures: 0 };
   private readonly queues = new Map<string, PushQueue>();
-  /** With the holders that each is queued for or on its way to. */
+  /** The blobs that are queued or in transfer, each with its size and target holders. */
   private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
   private readonly running = new Map<string, AbortController>();
   private repository: string | undefined;
-  /** Holders that failed; no more than there are holders. */
-  private readonly resting = new Map<string, { failures: number; until: number }>();
-  /** Time in which pushes ran side by side counts once. */
+  /** The backoff state of each holder whose last push failed or found it busy. */
+  private readonly backoffs = new Map<string, { failures: number; until: number }>();
+  /** The totals from which the transfer rate is computed. Time in which pushes overlap counts once. */
   private readonly measured = { bytes: 0, ms: 0, untilMs: 0 };
 
   constructor(
@@ -64,7 +72,7 @@ export class Pushes {
     private readonly options: { pushDeadlineMs: number },
   ) {}
 
-  /** Blobs that are queued or on their way. */
+  /** Number of blobs that are queued or in transfer. */
   get size(): number {
     return this.placed.size;
   }
@@ -78,15 +86,17 @@ export class Pushes {
   }
 
   isFailing(peer: string): boolean {
-    const rest = this.resting.get(peer);
-    return rest !== undefined && rest.failures >= FAILURES_PATIENCE && rest.until > this.deps.clock.monotonic();
+    const backoff = this.backoffs.get(peer);
+    return (
+      backoff !== undefined && backoff.failures >= FAILURES_BEFORE_SKIP && backoff.until > this.deps.clock.monotonic()
+    );
   }
 
   forgetFailures(): void {
-    this.resting.clear();
+    this.backoffs.clear();
   }
 
-  /** What went to all holders together; undefined before enough was sent to tell. */
+  /** Returns the combined transfer rate to all holders, or undefined until enough data has been sent. */
   bytesPerSecond(): number | undefined {
     const { bytes, ms } = this.measured;
     return ms > 0 ? Math.round((bytes * 1000) / ms) : undefined;
@@ -102,17 +112,17 @@ export class Pushes {
     this.placed.set(blob, placed);
   }
 
-  /** Empties the queues; pushes under way go on. */
+  /** Empties the queues. Pushes in progress continue. */
   clear(): void {
     for (const peer of [...this.queues.keys()]) this.unqueue(peer);
   }
 
-  /** Ends the pushes under way. Holders keep the chunks that they have, so little is sent twice. */
+  /** Aborts the pushes in progress. Holders retain the chunks they have received, so little is sent twice. */
   interrupt(): void {
     for (const controller of this.running.values()) controller.abort();
   }
 
-  /** Takes a blob out of its queues, and interrupts the pushes that carry it. */
+  /** Removes a blob from all queues, and aborts the pushes that contain it. */
   withdraw(blob: BlobId): void {
     for (const peer of this.peersOf(blob)) {
       if (this.queues.get(peer)?.delete(blob)) this.unplace(blob, peer);
@@ -120,19 +130,19 @@ export class Pushes {
     }
   }
 
-  /** Begins a push to each holder whose turn it is. Milliseconds until the next one has rested. */
+  /** Starts a push to each holder that is ready. Returns the delay in ms until the next backoff expires. */
   step(): number {
     const now = this.deps.clock.monotonic();
     let next = Number.POSITIVE_INFINITY;
     for (const [peer, queue] of this.queues) {
-      if (this.running.has(peer) || !this.hasPlaceFor(peer)) continue;
-      const until = this.resting.get(peer)?.until ?? 0;
+      if (this.running.has(peer) || !this.hasSlotFor(peer)) continue;
+      const until = this.backoffs.get(peer)?.until ?? 0;
       if (until > now) {
         next = Math.min(next, until - now);
         continue;
       }
       const { blobs } = queue.take(PUSH, (blob) => this.placed.get(blob)?.size);
-      // What is left of its queue goes behind the others.
+      // Move the holder's remaining queue to the end, so that holders are served in rotation.
       this.queues.delete(peer);
       if (queue.size > 0) this.queues.set(peer, queue);
       if (blobs.length === 0) continue;
@@ -143,10 +153,10 @@ export class Pushes {
     return next;
   }
 
-  private hasPlaceFor(peer: string): boolean {
+  private hasSlotFor(peer: string): boolean {
     const { repository, running } = this;
     const toNodes = running.size - Number(repository !== undefined && running.has(repository));
-    return peer === repository || toNodes < NODES_AT_ONCE;
+    return peer === repository || toNodes < CONCURRENT_NODES_MAX;
   }
 
   private async push(peer: string, blobs: BlobId[], signals: AbortSignal[]): Promise<void> {
@@ -159,18 +169,18 @@ export class Pushes {
       const { storeId, confirmed, had = [], refused } = await lane.send(peer, wanted, limit.signal, this.deps.pacer());
       await ledger.confirmBlobs(peer, storeId, confirmed);
       this.measure(this.bytesOf(confirmed) - this.bytesOf(had), begun);
-      this.resting.delete(peer);
+      this.backoffs.delete(peer);
       for (const { blob, code, reason } of refused) {
-        if (code === BUSY) this.resting.set(peer, { failures: 0, until: clock.monotonic() + BUSY_MS });
+        if (code === BUSY) this.backoffs.set(peer, { failures: 0, until: clock.monotonic() + BUSY_MS });
         else this.deps.onRefused(peer, blob, reason);
       }
     } catch (error) {
       if (signals.some(({ aborted }) => aborted)) return;
       this.sent.failures += 1;
-      const failures = (this.resting.get(peer)?.failures ?? 0) + 1;
-      this.resting.set(peer, { failures, until: clock.monotonic() + backoffMs(failures, this.deps.random.float()) });
-      if (failures >= FAILURES_PATIENCE) this.deps.onEnded(this.unqueue(peer));
-      logger.warn({ peer, reason: describeError(error), failures }, 'blobs could not be sent');
+      const failures = (this.backoffs.get(peer)?.failures ?? 0) + 1;
+      this.backoffs.set(peer, { failures, until: clock.monotonic() + backoffMs(failures, this.deps.random.float()) });
+      if (failures >= FAILURES_BEFORE_SKIP) this.deps.onEnded(this.unqueue(peer));
+      logger.warn({ peer, reason: describeError(error), failures }, 'failed to push blobs to a holder');
     } finally {
       limit.cancel();
       this.running.delete(peer);
@@ -199,7 +209,7 @@ export class Pushes {
     if (placed?.peers.size === 0) this.placed.delete(blob);
   }
 
-  /** Returns what was queued for the holder. */
+  /** Empties a holder's queue and returns the blobs that were in it. */
   private unqueue(peer: string): BlobId[] {
     const blobs = [...(this.queues.get(peer) ?? [])];
     for (const blob of blobs) this.unplace(blob, peer);

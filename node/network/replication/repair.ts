@@ -1,12 +1,14 @@
 /**
- * What the absence of a holder means, and which copies a blob needs now: pure. See docs/decisions/031-repair.md.
- *
- *   there → away (it said until when) → there, or missing when that time has passed
- *   there → missing (its copies count no more) → there, or gone after the grace period (its copies are replaced) → there
+ * Classifies a holder's absence, and decides which copies a blob needs (docs/decisions/031-repair.md).
+ * online → away (announced, with a return time) → online, or missing once that time has passed
+ * online → missing (copies do not count) → online, or gone after the grace period (copies are replaced) → online
  */
 import { type Holder, type HolderAbsence, whyNoHolder } from './holders.js';
 
-/** A shorter silence raises no alarm. The repository cannot announce a restart, so it gets the time for one. */
+/**
+ * How long a holder must be silent before it counts as missing. Longer for the repository, which cannot announce a
+ * restart.
+ */
 const NOTICE_MS = { node: 10_000, repository: 60_000 };
 
 export function absenceAfter(silentMs: number, kind: Holder['kind'], graceMs: number): HolderAbsence | undefined {
@@ -16,7 +18,10 @@ export function absenceAfter(silentMs: number, kind: Holder['kind'], graceMs: nu
 
 export interface Confirmed {
   peers: readonly string[];
-  /** It once had a copy that no peer here stands for: a confirmation lapsed, or its former home was lost. */
+  /**
+   * Whether the blob has lost a copy that `peers` does not list: a confirmation was invalidated, or its former home was
+   * lost.
+   */
   hasLostCopy?: boolean | undefined;
 }
 
@@ -25,20 +30,22 @@ export interface Situation {
   holders: ReadonlyMap<string, Holder>;
   ownDomain: string | undefined;
   copies: number;
-  /** A node that drains waits for nobody to come back, and none of its copies is a repair. */
+  /**
+   * Whether this node is draining. It then does not wait for absent holders, and does not throttle copies as repairs.
+   */
   isLeaving: boolean;
 }
 
 export interface Need {
-  /** `awaited`: it lacks only the copies of holders that may come back. */
+  /** The kind of copy that the blob needs. `awaited` means that it lacks only copies on holders that may return. */
   is: 'nothing' | 'awaited' | 'first' | 'further' | 'repair';
-  /** The domains that have a copy that counts, and how many there should be after the next copies. */
+  /** The failure domains that have a valid copy. `wanted` is the target number after the next pushes. */
   have: Set<string>;
   wanted: number;
 }
 
-export function needOf({ peers, hasLostCopy = false }: Confirmed, situation: Situation): Need {
-  const { holders, ownDomain, copies, isLeaving } = situation;
+export function needOf({ peers, hasLostCopy = false }: Confirmed, context: Situation): Need {
+  const { holders, ownDomain, copies, isLeaving } = context;
   const have = new Set<string>();
   const expected = new Set<string>();
   let isLoss = hasLostCopy;

@@ -1,6 +1,6 @@
 /**
- * Replication as the rest of the node sees it: what is accepted, what is safe, what is at risk; and the watch over the
- * log that makes this node answerable for the blobs its users' entries name.
+ * This folder replicates account logs and blobs to other holders, and tracks their copies. This file reports which data
+ * is accepted, safe or at risk, and watches the log to add newly referenced blobs to the ledger.
  */
 
 import { blobsNamedBy } from '../../../protocol/account/entries.js';
@@ -21,9 +21,9 @@ import { type DurabilityCount, domainsOf, type Ledger } from './ledger.js';
 export { blobsNamedBy };
 
 export interface DatasetDurability {
-  /** Safe: `copies` others have everything that is needed to show it again, its bytes and the entries that tell of it. */
+  /** The dataset's durability. `safe` means that `copies` other holders have both its content and its log entries. */
   state: 'accepted' | 'safe' | 'at-risk';
-  /** Other holders with a confirmed copy of every file. */
+  /** The other holders that have a confirmed copy of every file of the dataset. */
   holders: { peer: string; name: string; confirmedAt: number }[];
   copies: number;
 }
@@ -31,8 +31,8 @@ export interface DatasetDurability {
 export interface ReplicationStatus extends DurabilityCount {
   copies: number;
   /**
-   * Entries that fewer than `copies` others have confirmed, or whose bytes are not counted yet: of this node's journals,
-   * and of others for accounts at home here.
+   * Number of log entries of this node or its accounts that have fewer than `copies` confirmations, or whose blobs are
+   * not tracked yet.
    */
   logAtRisk: number;
   paused: boolean;
@@ -41,13 +41,13 @@ export interface ReplicationStatus extends DurabilityCount {
 const ITEMS_PER_STEP = 500;
 const BLOBS_PER_TURN = 50;
 const BLOBS_PER_TRACK = 5000;
-/** A full disk is the usual reason. */
+/** Delay before retrying to track blobs after a failure, which is usually a full disk. */
 const RETRY_MS = 2000;
 
 export class Replication implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  /** writer → last position of its journal, before whoever wrote it is answered. */
+  /** The last position of each of this node's journals, by writer. Updated before the write's response is sent. */
   private readonly ownLast = new Map<string, number>();
   private last: { status: ReplicationStatus; atMs: number } | undefined;
 
@@ -61,10 +61,13 @@ export class Replication implements Part {
       logger: Logger;
       paused: () => boolean;
       placement?: Pick<PlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
-      /** Counts what other nodes wrote for accounts at home here. */
+      /** Counts the at-risk entries that other nodes wrote for accounts whose home is this node. */
       foreignAtRisk: (copies: number, domainOf: DomainOf) => number;
       isForeignSafe: (account: string, copies: number, domainOf: DomainOf) => boolean;
-      /** Counts what only this node has and no entry names yet: accepted uploads, and results that await delivery to a home. */
+      /**
+       * Counts the data that only this node has and no entry refers to yet: accepted uploads, and undelivered job
+       * results.
+       */
       uploadsLeft?: () => number;
     },
     private readonly options: { copies: number },
@@ -92,7 +95,10 @@ export class Replication implements Part {
         } catch (error) {
           if (signal.aborted) return;
           failures += 1;
-          this.deps.logger.error({ err: error, failures }, 'blobs could not be noted as to be copied; tried again');
+          this.deps.logger.error(
+            { err: error, failures },
+            'failed to add new blobs to the replication ledger; will retry',
+          );
           await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
           this.wakeup.wake();
         }
@@ -105,27 +111,26 @@ export class Replication implements Part {
   }
 
   /**
-   * Answerable for what others wrote as well: after a take-over for everything that the account needs, after a merge for what
-   * the new entries name. Gives the blobs that are new to the ledger, by and by: who has them already is not known yet. An
-   * account may have half a million records, and its owner is at work meanwhile.
+   * Adds the blobs of an adopted or merged account to the ledger, and yields the newly tracked ones, whose holders are
+   * not known yet. Works in batches, because an account in use may have half a million records.
    */
   async *adopt(needed: Iterable<NamedBlob>, isHomeLost = false): AsyncGenerator<BlobId[], void, undefined> {
-    let some = new Map<BlobId, number>();
-    let looked = 0;
+    let batch = new Map<BlobId, number>();
+    let scanned = 0;
     const track = () => {
-      const blobs = [...some].map(([blob, size]) => ({ blob, size }));
+      const blobs = [...batch].map(([blob, size]) => ({ blob, size }));
       return isHomeLost ? this.deps.ledger.inherit(blobs) : this.deps.ledger.track(blobs);
     };
     for (const { blob, size } of needed) {
-      // A log may be the same bytes as a file, and only files have their size in the entry.
-      if (size !== undefined || !some.has(blob)) some.set(blob, size ?? this.sizeOf(blob));
-      looked += 1;
-      if (looked % BLOBS_PER_TURN === 0) await nextTurn();
-      if (some.size < BLOBS_PER_TRACK) continue;
+      // A job log may have the same content as a file, and only files have their size in the entry.
+      if (size !== undefined || !batch.has(blob)) batch.set(blob, size ?? this.sizeOf(blob));
+      scanned += 1;
+      if (scanned % BLOBS_PER_TURN === 0) await nextTurn();
+      if (batch.size < BLOBS_PER_TRACK) continue;
       yield await track();
-      some = new Map();
+      batch = new Map();
     }
-    if (some.size > 0) yield await track();
+    if (batch.size > 0) yield await track();
   }
 
   status(): ReplicationStatus {
@@ -137,25 +142,31 @@ export class Replication implements Part {
     return status;
   }
 
-  /** The last status while it is that fresh. A new one looks at each account that has come from another home. */
+  /**
+   * Returns the cached status if it is at most `ageMaxMs` old. Recomputing it visits every account adopted from another
+   * home.
+   */
   recentStatus(ageMaxMs: number): ReplicationStatus {
     const { last } = this;
     return last !== undefined && this.deps.clock.monotonic() - last.atMs <= ageMaxMs ? last.status : this.status();
   }
 
-  /** The age of the oldest file that nobody else has; 0 when there is none. */
+  /** Returns the age of the oldest file that exists only on this node, or 0 if there is none. */
   lagMs(): number {
     return this.deps.ledger.count(1, this.blobDomains()).atRisk.oldestAgeMs;
   }
 
-  /** What would be missed if this node went now: nobody else has it. Cheap to ask again and again. */
+  /** Counts the changes and files that exist only on this node. Cheap enough to poll. */
   onlyHere(): { changes: number; objects: number; bytes: number } {
     const domainOf = servingDomains(this.deps.holders);
     const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
     return { changes: this.logAtRisk(1, domainOf), objects: blobs, bytes };
   }
 
-  /** Siblings confirm only local-only files (placement/local-files.ts), and count for those. */
+  /**
+   * Returns the failure domain lookup for blobs. It includes nodes of this institution, which confirm only local-only
+   * files (placement/local-files.ts).
+   */
   private blobDomains(): DomainOf {
     const { holders, placement } = this.deps;
     const [outside, inside] = [servingDomains(holders), siblingDomains(holders)];
@@ -172,7 +183,7 @@ export class Replication implements Part {
     const { ledger, foreignAtRisk } = this.deps;
     let logAtRisk = foreignAtRisk(copies, domainOf);
     for (const [writer, last] of this.ownLast) {
-      // The bytes that an entry names are among those counted below once the cursor has passed it.
+      // An entry stays at risk until the ledger's cursor has passed it, because only then are its blobs counted.
       const safe = Math.min(ledger.safeLogPosition(writer, copies, domainOf), ledger.cursor(writer));
       logAtRisk += Math.max(0, last - safe);
     }
@@ -180,8 +191,8 @@ export class Replication implements Part {
   }
 
   /**
-   * Per dataset: safe when every file of its content is, and the log as far as it tells of the dataset. One that is a link
-   * never is: nobody has another copy of its file.
+   * Returns a dataset's durability. It is safe when all its files and the log up to its last change are. A linked file
+   * has no copies and is never safe.
    */
   async durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability> {
     const content = contentOf(view, dataset);
@@ -208,8 +219,8 @@ export class Replication implements Part {
   }
 
   /**
-   * Whether enough others have every entry that the account's view was folded from up to that time: a thing alone is not
-   * shown again without the account and the history that it is in, and these are older.
+   * Whether enough holders have all of the account's entries up to the time `applied`. An item also needs the older
+   * entries of its account and history.
    */
   private isLogSafe(account: string, applied: number, domainOf: DomainOf): boolean {
     const { log, ledger, isForeignSafe } = this.deps;
@@ -221,12 +232,12 @@ export class Replication implements Part {
     return [...needed].every(([writer, position]) => ledger.safeLogPosition(writer, copies, domainOf) >= position);
   }
 
-  /** For blobs whose entry does not say it. One that is not here yet is counted as a small one. */
+  /** Returns the stored size of a blob whose entry gives none, or 0 if the blob is not on this node yet. */
   private sizeOf(blob: BlobId): number {
     return this.deps.blobs.size(blob) ?? 0;
   }
 
-  /** Walks the own journals from where the ledger's cursor stands: exact also after a crash between entry and ledger. */
+  /** Tracks the blobs of all journal entries after the ledger's cursor, so that none is missed even after a crash. */
   private async catchUp(): Promise<void> {
     for (const { writer, last } of await this.deps.log.writers()) {
       this.ownLast.set(writer, last);

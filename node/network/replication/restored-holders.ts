@@ -1,6 +1,6 @@
 /**
- * A holder that was restored from a backup has less than it confirmed. It goes on with another store, the coordinator tells
- * everybody which, and what the old one had confirmed lapses here: new copies are made.
+ * Invalidates the confirmations of holders that were restored from a backup, so that their copies are replaced. A
+ * restored holder has a new store id, which the coordinator announces to all members.
  */
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -18,7 +18,7 @@ export interface RestoredHoldersDeps {
 export class RestoredHolders implements Part {
   private readonly background: Background;
   private release: (() => void) | undefined;
-  private isLooking = false;
+  private isChecking = false;
   private isDue = false;
 
   constructor(private readonly deps: RestoredHoldersDeps) {
@@ -28,7 +28,8 @@ export class RestoredHolders implements Part {
   async start(): Promise<void> {
     this.release = this.deps.holders.onChange(() => {
       this.isDue = true;
-      if (!this.isLooking) this.background.run('let confirmations lapse', () => this.look());
+      if (!this.isChecking)
+        this.background.run('invalidate confirmations of restored holders', () => this.checkStoreIds());
     });
   }
 
@@ -37,18 +38,18 @@ export class RestoredHolders implements Part {
     await this.background.stop();
   }
 
-  private async look(): Promise<void> {
-    this.isLooking = true;
+  private async checkStoreIds(): Promise<void> {
+    this.isChecking = true;
     try {
       while (this.isDue && !this.background.signal.aborted) {
         this.isDue = false;
-        // Costs nothing where the store is the one that is known.
+        // `lapse` returns immediately if the holder's store id is unchanged.
         for (const { peerId, storeId } of this.deps.holders.statuses()) {
           if (storeId !== undefined) await this.deps.ledger.lapse(peerId, storeId);
         }
       }
     } finally {
-      this.isLooking = false;
+      this.isChecking = false;
     }
   }
 }

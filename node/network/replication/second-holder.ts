@@ -1,11 +1,9 @@
 /**
- * Delays a response until a second holder has the log entries behind it (docs/decisions/074-second-holder.md).
- *
- * A request waits once, at its end, for the entries that this node wrote while it ran. These may include entries of other
- * requests, which travel in the same push. Rejected: waiting in `append`, which would cost a round trip for each append and
- * slow down the dispatch of jobs.
- *
- * A small upload also waits for its job and its files, because its record is of no use without them.
+ * Delays a response until a second holder has the log entries that its request wrote
+ * (docs/decisions/074-second-holder.md). A request waits once, at its end, for all entries that this node wrote while
+ * it ran. These may include entries of other requests, which are sent in the same push. Waiting in `append` instead
+ * would cost a round trip per append and slow down job dispatch.
+ * A small upload also waits for its job and its files, because its record is useless without them.
  */
 import { blobsNamedBy } from '../../../protocol/account/entries.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -15,9 +13,9 @@ import type { Part } from '../../../protocol/runtime/lifecycle.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { Ledger } from './ledger.js';
 
-/** A write that a slow holder has not confirmed in this time is no longer waited for, which bounds the list. */
+/** Maximum time that an unconfirmed write stays in the pending list, which limits the list's size. */
 const PENDING_MS_MAX = 60_000;
-/** A larger upload would often take the whole wait to be inspected and copied. */
+/** Maximum size of an upload whose response waits for a copy of its files. Larger ones would often time out. */
 const UPLOAD_BYTES_MAX = 8 * 2 ** 20;
 
 export interface LogPartner {
@@ -29,9 +27,11 @@ export interface LogPartner {
 }
 
 export interface LogPartners {
-  /** Empty while replication is paused or stopped. */
+  /** Returns the log partners with their confirmed positions. Empty while replication is paused or stopped. */
   progress(): LogPartner[];
-  /** The holders of an account that does not simply follow the journal, given the journal's. */
+  /**
+   * Returns the holders of one account's log: `partners`, unless placement rules make the account replicate separately.
+   */
   progressOf?(account: string, partners: readonly LogPartner[]): readonly LogPartner[];
   onProgress(listener: () => void): () => void;
 }
@@ -55,11 +55,17 @@ interface PendingUpload {
 
 export interface Requester {
   account?: string | undefined;
-  /** A read may write too, such as a user's first history, but only to her own account. */
+  /**
+   * Whether the request is a read. A read can write too, such as a user's first history, but only to the caller's
+   * account.
+   */
   isRead?: boolean;
 }
 
-/** Decides on a write, given the partners that may hold it. A sibling counts only if no other institution responds. */
+/**
+ * Returns whether a second holder has confirmed a write. Nodes of the same institution count only if no other holder
+ * responds.
+ */
 export function confirmationOf(
   { writer, position }: Pick<Write, 'writer' | 'position'>,
   partners: readonly LogPartner[],
@@ -76,7 +82,7 @@ export class SecondHolder implements Part {
   private partners: LogPartners | undefined;
   private pending: Write[] = [];
   private serial = 0;
-  /** The serial of the latest write that was given up without a confirmation. */
+  /** The serial number of the latest write that was dropped from the pending list without a confirmation. */
   private lastUnconfirmed = 0;
 
   constructor(
@@ -91,7 +97,7 @@ export class SecondHolder implements Part {
 
   async start(): Promise<void> {
     this.releases.push(
-      this.deps.log.onApplied((applied) => this.note(applied)),
+      this.deps.log.onApplied((applied) => this.onApplied(applied)),
       this.deps.ledger.onChange(({ blobs }) => this.checkCopies(blobs)),
     );
   }
@@ -99,18 +105,18 @@ export class SecondHolder implements Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     this.partners = undefined;
-    // A write that is still on its way to the disk is not noted any more, and must not count as confirmed.
+    // Writes still in progress are no longer tracked, and must not count as confirmed.
     this.lastUnconfirmed = Number.POSITIVE_INFINITY;
     this.review();
   }
 
-  /** Called when the node becomes a member. A standalone node never waits. */
+  /** Sets the log partners when the node becomes a member. A standalone node never waits. */
   use(partners: LogPartners): void {
     this.partners = partners;
     this.releases.push(partners.onProgress(() => this.review()));
   }
 
-  /** Whether a holder responds that may take this account's entries, or any holder if no account is given. */
+  /** Whether any responding holder may store the account's entries. Without an account, whether any holder responds. */
   isAvailable(account?: string): boolean {
     const all = this.partners?.progress() ?? [];
     return (account === undefined ? all : this.permitted(account, all)).some(({ isResponding }) => isResponding);
@@ -124,16 +130,16 @@ export class SecondHolder implements Part {
   /** Makes the request that has just submitted this upload wait for a copy of its files, if it is small. */
   noteUpload(account: string, job: string, bytes: number): void {
     this.review();
-    // A late upload shows a backlog, behind which each further upload would wait in vain.
+    // A timed-out upload indicates a backlog, behind which further uploads would time out too.
     if (bytes > UPLOAD_BYTES_MAX || this.pending.some(({ upload }) => upload?.isLate)) return;
-    // No holder reaches this position. The job's outcome replaces it.
+    // Use an unreachable position until the job's outcome supplies the real one.
     const position = Number.POSITIVE_INFINITY;
     this.add({ account, writer: '', position, upload: { job, uncopied: new Set(), isLate: false } });
   }
 
   /**
-   * Waits for the writes since `mark`, and tells whether a second holder has them all. It never rejects. The result is not a
-   * promise if nothing is pending, so that most reads are answered in the same turn.
+   * Waits for the writes since `mark`, and returns whether a second holder has them all. Never rejects. Returns
+   * synchronously if nothing is pending, so that most reads are not delayed.
    */
   wait(mark: number, { account, isRead = false }: Requester = {}): boolean | Promise<boolean> {
     const end = this.serial;
@@ -162,7 +168,7 @@ export class SecondHolder implements Part {
     });
   }
 
-  /** Returns a handler that resolves only after the wait for its writes. */
+  /** Wraps a handler so that it resolves only after waiting for a second holder to confirm its writes. */
   wrap<A extends unknown[], R>(handler: (...args: A) => Promise<R>): (...args: A) => Promise<R> {
     return async (...args) => {
       const mark = this.mark();
@@ -172,7 +178,7 @@ export class SecondHolder implements Part {
     };
   }
 
-  private note({ account, journal, entries }: Applied): void {
+  private onApplied({ account, journal, entries }: Applied): void {
     if (journal === undefined) return;
     this.add({ ...journal, account });
     const ended = new Set(entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => payload.id));
@@ -199,7 +205,7 @@ export class SecondHolder implements Part {
         }
         this.review();
       },
-      // The replicator reports an unreadable ledger, and the response waits only until its bound.
+      // Ignore ledger errors: the replicator logs them, and the response's wait has a timeout.
       () => {},
     );
   }

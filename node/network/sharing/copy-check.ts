@@ -1,8 +1,8 @@
 /**
- * Brings this node's copy of another account's log up to date, and says whether it is current.
- *
- * The node that serves the account is asked first. If it does not answer, the copy is merged with those of the repository
- * and the log partners, and currency.ts decides whether any of them can vouch for it.
+ * This folder lets users read shared items whose owner's home is another node. This file updates the local copy of the
+ * owner's log and checks that it is current. It queries the node that serves the account first. If that does not
+ * respond, it merges the copies of the repository and the log partners, and freshness.ts decides whether the result is
+ * current.
  */
 import type { Whereabouts, Whom } from '../../../protocol/calls/detour.js';
 import type { LogExtent } from '../../../protocol/calls/sharing.js';
@@ -25,11 +25,11 @@ export interface CopyCheckDeps {
   coordinator: string;
   registration: { readonly registered: boolean };
   directory: Pick<Directory, 'byId'>;
-  /** Asks the members where an account is. */
-  search(whom: Whom, signal: AbortSignal): Promise<Heard>;
-  whereabouts(peer: string, whom: Whom, signal: AbortSignal): Promise<Whereabouts>;
+  /** Queries the members for an account's location. */
+  search(target: Whom, signal: AbortSignal): Promise<Heard>;
+  whereabouts(peer: string, target: Whom, signal: AbortSignal): Promise<Whereabouts>;
   extent(account: string, signal: AbortSignal): Promise<LogExtent>;
-  /** See `Evidence.followers`. */
+  /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
   courier: Pick<LogCourier, 'pull'>;
   holders: Holders;
@@ -40,17 +40,19 @@ export interface CopyCheckDeps {
 
 interface Sources {
   home: string;
-  /** The home, or the nodes that stand in for it. */
+  /** The nodes that may write the account: its home, or its temporary homes. */
   writers: string[];
   /** Other nodes that are known to have some of the log. */
   holders: string[];
 }
 
-/** After this time without an answer, the next source is asked as well. */
+/** How long to wait for one source of a log before also querying the next. */
 export const PATIENCE_MS = 1500;
-/** A long log takes several checks, each of which continues the one before. */
+/** Time limit of one check. A long log takes several checks, each continuing where the previous one stopped. */
 const CHECK_MS = 8000;
-/** A home has two partners by default, and replaces those that fail with the next ones. */
+/**
+ * Number of likely log partners to query. A home has two by default, and replaces failed ones with the next in rank.
+ */
 const LIKELY_PARTNERS = 4;
 
 export class CopyCheck implements Part {
@@ -67,14 +69,14 @@ export class CopyCheck implements Part {
   async check(account: string): Promise<boolean> {
     const ended = new AbortController();
     const checked = within(this.deps.clock, CHECK_MS, this.background.signal, (limit) =>
-      this.askAround(account, AbortSignal.any([limit, ended.signal])),
+      this.checkSources(account, AbortSignal.any([limit, ended.signal])),
     );
     const result = await this.attempt(checked);
     ended.abort(new Error('the check has ended'));
     return result ?? false;
   }
 
-  private async askAround(account: string, signal: AbortSignal): Promise<boolean> {
+  private async checkSources(account: string, signal: AbortSignal): Promise<boolean> {
     const sources = await this.locate(account, signal);
     if (sources === undefined) return false;
     const theirs = new Map<string, Vector>();
@@ -85,15 +87,15 @@ export class CopyCheck implements Part {
       return (await this.attempt(pulled)) !== undefined;
     };
     let isConfirmed = false;
-    const atWriters = Promise.all(sources.writers.map((peer) => this.askWriter(peer, account, pull, signal))).then(
-      (answers) => {
-        isConfirmed = answers.every(Boolean);
+    const atWriters = Promise.all(sources.writers.map((peer) => this.checkWriter(peer, account, pull, signal))).then(
+      (results) => {
+        isConfirmed = results.every(Boolean);
         return isConfirmed;
       },
     );
     await waitAtMost(this.deps.clock, PATIENCE_MS, atWriters);
     if (isConfirmed) return true;
-    const atHolders = this.askHolders(account, sources, { pull, theirs }, signal);
+    const atHolders = this.checkHolders(account, sources, { pull, theirs }, signal);
     return Promise.race([atWriters.then((isYes) => isYes || atHolders), atHolders.then((isYes) => isYes || atWriters)]);
   }
 
@@ -113,16 +115,19 @@ export class CopyCheck implements Part {
     return { home, writers, holders: words.map(({ peer }) => peer) };
   }
 
-  /** A home that is still fetching the log, or has just handed it over, is only one more holder. */
-  private async askWriter(peer: string, account: string, pull: Pull, signal: AbortSignal): Promise<boolean> {
-    const asked = this.attempt(this.deps.whereabouts(peer, { account }, signal));
+  /**
+   * Pulls the log from a presumed writer, and returns whether it really serves the account. It may still be fetching
+   * the log, or have handed it over.
+   */
+  private async checkWriter(peer: string, account: string, pull: Pull, signal: AbortSignal): Promise<boolean> {
+    const query = this.attempt(this.deps.whereabouts(peer, { account }, signal));
     if (!(await pull(peer))) return false;
-    const answer = await asked;
-    // Version 0.1.0 does not know the question.
-    return answer === undefined || answer.known?.role === 'home' || answer.known?.role === 'stand-in';
+    const response = await query;
+    // Version 0.1.0 does not support the location query, so accept a missing response.
+    return response === undefined || response.known?.role === 'home' || response.known?.role === 'stand-in';
   }
 
-  private async askHolders(
+  private async checkHolders(
     account: string,
     { home, writers, holders }: Sources,
     { pull, theirs }: { pull: Pull; theirs: ReadonlyMap<string, Vector> },
@@ -147,7 +152,7 @@ export class CopyCheck implements Part {
     return (await decide()) || all.then(decide);
   }
 
-  /** The nodes that the home would choose first, whether or not they are up now. */
+  /** Returns the nodes that the home would prefer as log partners, whether or not they are online. */
   private likelyPartners(home: string): string[] {
     const { holders } = this.deps;
     const institution = holderOf(holders, home)?.domain;
@@ -161,12 +166,12 @@ export class CopyCheck implements Part {
   /** Resolves to undefined if the work fails. `stop` waits for the work. */
   private attempt<T>(work: Promise<T>): Promise<T | undefined> {
     const settled = work.catch((error: unknown): undefined => {
-      this.deps.logger.debug({ reason: describeError(error) }, "a source of another account's log did not answer");
+      this.deps.logger.debug({ reason: describeError(error) }, "failed to query a holder of a remote account's log");
     });
     this.background.run("checking the copy of another account's log", async () => void (await settled));
     return settled;
   }
 }
 
-/** Fetches what a peer has, and resolves to whether that succeeded. */
+/** Fetches a peer's entries of the log, and returns whether that succeeded. */
 type Pull = (peer: string) => Promise<boolean>;

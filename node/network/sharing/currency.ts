@@ -1,13 +1,13 @@
-/** Decides whether a copy of a log is current although its home does not answer. Pure. */
+/** Decides whether the local copy of an account log is current when the account's home does not respond. */
 import type { LogExtent } from '../../../protocol/calls/sharing.js';
 import type { Vector } from '../../../protocol/log/segment.js';
 
 export interface Evidence {
   self: string;
   ours: Vector;
-  /** The log position of each peer that answered. */
+  /** The version vector of each peer that responded. */
   theirs: ReadonlyMap<string, Vector>;
-  /** The coordinator's answer, if it gave one. */
+  /** How far the log extends according to the coordinator, if it responded. */
   extent: LogExtent | undefined;
   /** The partners that the home last announced as up to date. Undefined if no such announcement is known. */
   followers: readonly string[] | undefined;
@@ -15,11 +15,11 @@ export interface Evidence {
   silent: number;
 }
 
-/** A safe change is at two holders, so one silent holder cannot hide it. */
+/** Maximum number of unresponsive holders to tolerate. A safe change is on two holders, so one cannot hide it. */
 const SILENT_MAX = 1;
 
 export function isCurrent({ self, ours, theirs, extent, followers, silent }: Evidence): boolean {
-  // A node that hears nobody cannot know whether the home went on without it.
+  // Without any response, this node cannot know whether the home has written more.
   if (isEmpty(ours) || (theirs.size === 0 && extent === undefined)) return false;
   const lacks = (segment: string, seq: number) => (ours[segment]?.seq ?? 0) < seq;
   if (Object.entries(extent?.segments ?? {}).some(([segment, seq]) => lacks(segment, seq))) return false;

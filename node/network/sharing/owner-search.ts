@@ -1,4 +1,7 @@
-/** Finds the accounts that own an item, or that share or publish something. It asks the members what the directory may lack. */
+/**
+ * Finds the accounts that own, share or publish items. Queries the directory, and the members for anything that it may
+ * lack.
+ */
 
 import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { entityId } from '../../../protocol/calls/shapes.js';
@@ -16,17 +19,19 @@ export interface OwnerSearchDeps {
   self: string;
   registration: { readonly registered: boolean };
   directory: OwnerDirectory;
-  ask(peer: string, question: OwnerQuestion, signal: AbortSignal): Promise<string[]>;
+  ask(peer: string, query: OwnerQuestion, signal: AbortSignal): Promise<string[]>;
   holders: Holders;
   followersOf(home: string): readonly string[] | undefined;
-  /** The PeerId of the member with this number. */
+  /** Returns the PeerId of the member with the given node number. */
   member(node: number): string | undefined;
   clock: Clock;
 }
 
-const BESIDE_DIRECTORY_MAX = 16;
+const EXTRA_PEERS_MAX = 16;
 
-/** Each method rejects with `directory/away` when no peer that would know has answered. */
+/**
+ * Looks up the owners of shared items. Each method throws `directory/away` if no peer that could know has responded.
+ */
 export class OwnerSearch implements OwnerDirectory {
   constructor(private readonly deps: OwnerSearchDeps) {}
 
@@ -39,14 +44,14 @@ export class OwnerSearch implements OwnerDirectory {
     const { self, directory, member, followersOf } = this.deps;
     const listed = await this.askDirectory(async () => ({ owner: await directory.ownerOf(id) }));
     if (listed?.owner !== undefined) return listed.owner;
-    // Most ids contain the number of the node that made them.
-    const maker = member(nodeNumberOf(id));
-    const knowing = maker === undefined ? [] : [maker, ...(followersOf(maker) ?? [])];
-    const answers = await this.askMembers({ of: 'item', id }, listed !== undefined, knowing);
-    const [owner] = [...answers.values()].flat();
-    if (owner !== undefined || listed !== undefined || maker === self || !this.hasOtherNodes()) return owner;
-    const isDenied = maker === undefined || knowing.some((peer) => peer === self || answers.has(peer));
-    if (answers.size === 0 || !isDenied) throw directoryErrors('away');
+    // Most ids contain the number of the node that created them.
+    const creator = member(nodeNumberOf(id));
+    const informed = creator === undefined ? [] : [creator, ...(followersOf(creator) ?? [])];
+    const responses = await this.askMembers({ of: 'item', id }, listed !== undefined, informed);
+    const [owner] = [...responses.values()].flat();
+    if (owner !== undefined || listed !== undefined || creator === self || !this.hasOtherNodes()) return owner;
+    const isDenied = creator === undefined || informed.some((peer) => peer === self || responses.has(peer));
+    if (responses.size === 0 || !isDenied) throw directoryErrors('away');
     return undefined;
   }
 
@@ -58,41 +63,41 @@ export class OwnerSearch implements OwnerDirectory {
     return this.list({ of: 'published' }, () => this.deps.directory.published());
   }
 
-  private async list(question: OwnerQuestion, atDirectory: () => Promise<string[]>): Promise<string[]> {
+  private async list(query: OwnerQuestion, atDirectory: () => Promise<string[]>): Promise<string[]> {
     const listed = await this.askDirectory(atDirectory);
-    const answers = await this.askMembers(question, listed !== undefined);
-    if (listed === undefined && answers.size === 0 && this.hasOtherNodes()) throw directoryErrors('away');
-    return [...new Set([listed ?? [], ...answers.values()].flat())];
+    const responses = await this.askMembers(query, listed !== undefined);
+    if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw directoryErrors('away');
+    return [...new Set([listed ?? [], ...responses.values()].flat())];
   }
 
   private hasOtherNodes(): boolean {
     return this.deps.holders.list().some(({ kind }) => kind === 'node');
   }
 
-  private async askDirectory<T>(question: () => Promise<T>): Promise<T | undefined> {
+  private async askDirectory<T>(query: () => Promise<T>): Promise<T | undefined> {
     if (!this.deps.registration.registered) return undefined;
-    return this.briefly((limit) => orAborted(question(), limit));
+    return this.withShortTimeout((limit) => orAborted(query(), limit));
   }
 
-  /** Resolves with the answers by peer. */
-  private async askMembers(question: OwnerQuestion, hasDirectoryAnswered: boolean, also: string[] = []) {
+  /** Sends an owner query to the relevant members, and returns their responses by peer. */
+  private async askMembers(query: OwnerQuestion, hasDirectoryAnswered: boolean, also: string[] = []) {
     const { holders, ask, followersOf } = this.deps;
     const nodes = holders.list().filter(({ kind }) => kind === 'node');
-    // The repository has no local-only accounts, and it may have been down during the last changes of a node that is down now.
+    // The repository lacks local-only accounts, and may have missed the last changes of a node that is now down.
     const siblings = nodes.filter(({ domain }) => domain === holders.domain).map(({ peer }) => peer);
     const forAbsent = nodes.flatMap((node) => (node.serving && !canReach(node) ? (followersOf(node.peer) ?? []) : []));
-    const beside = [...new Set([...also, ...siblings, ...forAbsent])].slice(0, BESIDE_DIRECTORY_MAX);
+    const beside = [...new Set([...also, ...siblings, ...forAbsent])].slice(0, EXTRA_PEERS_MAX);
     const wanted = new Set(hasDirectoryAnswered ? beside : [...beside, ...contactsAmong(nodes)]);
-    const answers = new Map<string, string[]>();
+    const responses = new Map<string, string[]>();
     const askOne = async ({ peer }: { peer: string }) => {
-      const owners = await this.briefly((limit) => ask(peer, question, limit));
-      if (owners !== undefined) answers.set(peer, owners);
+      const owners = await this.withShortTimeout((limit) => ask(peer, query, limit));
+      if (owners !== undefined) responses.set(peer, owners);
     };
     await Promise.all(nodes.filter((node) => wanted.has(node.peer) && canReach(node)).map(askOne));
-    return answers;
+    return responses;
   }
 
-  private briefly<T>(question: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
-    return within(this.deps.clock, 2 * PATIENCE_MS, undefined, question).catch(() => undefined);
+  private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
+    return within(this.deps.clock, 2 * PATIENCE_MS, undefined, query).catch(() => undefined);
   }
 }
