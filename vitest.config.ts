@@ -10,7 +10,7 @@ const deadline = (minutes: number) => ({ testTimeout: minutes * 60_000, hookTime
 
 const IN_PROCESS = {
   setupFiles: ['./test/support/quick-folders.ts'],
-  // Files leave no state behind, so a worker loads each module once. That saves a third of the time.
+  // Test files leave no state behind, so a worker can load each module once. That saves a third of the time.
   isolate: false,
   // Tests make much short-lived garbage, which a larger young generation collects less often.
   execArgv: ['--min-semi-space-size=32'],
@@ -38,7 +38,7 @@ export default defineConfig({
         name,
         include: [`test/${name}/**/*.test.ts`],
         sequence: { groupOrder },
-        // While one file waits for a disk, a page or a node, the others use the two cores.
+        // Use more workers than cores, because test files often wait for a disk, a page or a node.
         maxWorkers: 3,
         ...SETTINGS[name],
       },

@@ -1,6 +1,6 @@
 /**
- * The queue, the runners and the handlers. Everything here listens from outside, so jobs pay nothing while metrics are off.
- * A scrape looks once at each job without an end, and `jobs.queueMax` bounds those.
+ * Metrics of the job queue, runners and handlers. They only observe events, so they cost nothing while disabled. A
+ * scrape visits each unfinished job once, and `jobs.queueMax` limits their number.
  */
 import { type JobOutcome, jobOutcomeState } from '../../protocol/account/kinds/job.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -27,53 +27,54 @@ const BUCKETS = [0.1, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600];
 
 const kindOf = ({ note }: TrackedJob) => (note.fetch === undefined ? 'tool' : 'upload');
 const runnerOf = ({ note, lane }: TrackedJob) => (note.loan === undefined ? (lane ?? '') : 'lent');
-/** A job that waits in Slurm's queue is `starting` here. */
-const isInLine = ({ phase }: TrackedJob) => phase === 'queued' || phase === 'starting';
-const isRun = ({ phase }: TrackedJob) => phase === 'starting' || phase === 'running' || phase === 'ending';
+/** Whether a job is waiting to run. This includes `starting`, the phase of a job that is pending in Slurm. */
+const isQueued = ({ phase }: TrackedJob) => phase === 'queued' || phase === 'starting';
+const isActive = ({ phase }: TrackedJob) => phase === 'starting' || phase === 'running' || phase === 'ending';
 
-/** Call it before the jobs start, so that those of an earlier start are seen as they return to the queue. */
+/**
+ * Registers the job metrics. Call this before the job service starts, so that recovered jobs are observed entering the
+ * queue.
+ */
 export function declareJobs(metrics: Metrics, sources: JobSources): void {
   const { keeper, executor } = sources;
   const all = metrics.once(() => [...keeper.all()]);
-  metrics.gauges('galaxy_jobs', `Jobs without an end. The state is one of ${PHASES.join(', ')}.`, ['state'], () =>
+  metrics.gauges('galaxy_jobs', `Unfinished jobs. The state is one of ${PHASES.join(', ')}.`, ['state'], () =>
     countBy(PHASES, all(), ({ phase }) => phase),
   );
   metrics.gauge(
     'galaxy_jobs_limit',
-    'Jobs without an end at which new ones are refused (jobs.queueMax).',
+    'Maximum number of unfinished jobs before new ones are rejected (jobs.queueMax).',
     sources.queueMax,
   );
-  metrics.gauge('galaxy_jobs_locked', '1 while an administrator keeps jobs from starting.', () =>
-    Number(sources.isLocked()),
+  metrics.gauge(
+    'galaxy_jobs_locked',
+    '1 while an administrator has turned on the job lock, which prevents jobs from starting.',
+    () => Number(sources.isLocked()),
   );
-  declareWaits(metrics, sources, all);
-  declareEnds(metrics, sources);
+  registerWaitMetrics(metrics, sources, all);
+  registerOutcomeMetrics(metrics, sources);
 
   metrics.gauges(
     'galaxy_job_runs',
-    'Jobs that a runner has: local, batch (Slurm), upload, or lent for jobs of other nodes.',
+    'Active jobs by runner: local, batch (Slurm), upload, or lent (jobs of other nodes).',
     ['runner'],
-    () => countBy(RUNNERS, all().filter(isRun), runnerOf),
+    () => countBy(RUNNERS, all().filter(isActive), runnerOf),
   );
   const pool = metrics.once(() => executor.figures?.());
-  metrics.gauge('galaxy_job_slots', 'Slots of this machine (jobs.slots).', () => executor.slots());
-  metrics.gauge(
-    'galaxy_job_slots_used',
-    'Slots that are taken. A job takes one for each of its cores.',
-    () => pool()?.slotsTaken,
-  );
+  metrics.gauge('galaxy_job_slots', 'Job slots on this machine (jobs.slots).', () => executor.slots());
+  metrics.gauge('galaxy_job_slots_used', 'Job slots in use. A job uses one slot per core.', () => pool()?.slotsTaken);
   metrics.gauges('galaxy_job_handlers', 'Handler processes. The state is starting, serving or late.', ['state'], () =>
     samplesOf(pool()?.handlers),
   );
   metrics.total(
     'galaxy_job_handler_restarts_total',
-    'Handler processes that ended and were replaced.',
+    'Job handler processes that exited and were replaced.',
     () => pool()?.replaced,
   );
 }
 
-function declareWaits(metrics: Metrics, { keeper, clock }: JobSources, all: () => readonly TrackedJob[]): void {
-  const inLineSince = new WeakMap<TrackedJob, number>();
+function registerWaitMetrics(metrics: Metrics, { keeper, clock }: JobSources, all: () => readonly TrackedJob[]): void {
+  const queuedSince = new WeakMap<TrackedJob, number>();
   const waits = metrics.histogram(
     'galaxy_job_wait_seconds',
     'Time from entering the queue to the start of the run. The kind is tool or upload.',
@@ -84,32 +85,32 @@ function declareWaits(metrics: Metrics, { keeper, clock }: JobSources, all: () =
   keeper.onChange(({ job }) => {
     const item = keeper.get(job);
     if (item === undefined) return;
-    const since = inLineSince.get(item);
-    if (isInLine(item)) {
-      if (since === undefined) inLineSince.set(item, clock.monotonic());
+    const since = queuedSince.get(item);
+    if (isQueued(item)) {
+      if (since === undefined) queuedSince.set(item, clock.monotonic());
     } else if (since !== undefined) {
-      inLineSince.delete(item);
+      queuedSince.delete(item);
       if (item.phase === 'running') waits.observe({ kind: kindOf(item) }, (clock.monotonic() - since) / 1000);
     }
   });
   metrics.gauge(
     'galaxy_job_oldest_wait_seconds',
-    'How long the oldest job in the queue has waited. It begins anew when the node restarts.',
+    'How long the oldest queued job has waited. Resets when the node restarts.',
     () => {
       const now = clock.monotonic();
-      return (now - all().reduce((oldest, item) => Math.min(oldest, inLineSince.get(item) ?? now), now)) / 1000;
+      return (now - all().reduce((oldest, item) => Math.min(oldest, queuedSince.get(item) ?? now), now)) / 1000;
     },
   );
 }
 
-function declareEnds(metrics: Metrics, { keeper, log }: JobSources): void {
+function registerOutcomeMetrics(metrics: Metrics, { keeper, log }: JobSources): void {
   const ended = metrics.counter(
     'galaxy_jobs_ended_total',
-    `Jobs of accounts at home here that have ended. The outcome is one of ${jobOutcomeState.options.join(', ')}.`,
+    `Finished jobs of accounts whose home is this node. The outcome is one of ${jobOutcomeState.options.join(', ')}.`,
     ['kind', 'outcome'],
   );
-  const runs = metrics.histogram('galaxy_job_run_seconds', 'Run time of the jobs that have ended.', ['kind'], BUCKETS);
-  // Prometheus would miss the first event of a series that begins at 1.
+  const runs = metrics.histogram('galaxy_job_run_seconds', 'Run time of finished jobs.', ['kind'], BUCKETS);
+  // Initialise each series to 0, because Prometheus misses the first event of a series that starts at 1.
   for (const kind of KINDS) {
     runs.zero({ kind });
     for (const outcome of jobOutcomeState.options) ended.inc({ kind, outcome }, 0);
@@ -118,10 +119,10 @@ function declareEnds(metrics: Metrics, { keeper, log }: JobSources): void {
     if (!own) return;
     for (const { type, payload } of entries) {
       if (type !== 'job.outcome') continue;
-      // The log has checked each entry against the schema of its type.
+      // The cast is safe: the account log has validated each entry against its type's schema.
       const { id, state, startedAt, endedAt } = payload as Pick<JobOutcome, 'id' | 'state' | 'startedAt' | 'endedAt'>;
       const item = keeper.get(id);
-      // An imported history brings outcomes of jobs that never were this node's.
+      // Skip jobs that this node never tracked, such as those of an imported history.
       if (item === undefined) continue;
       ended.inc({ kind: kindOf(item), outcome: state });
       if (startedAt !== null) runs.observe({ kind: kindOf(item) }, Math.max(0, endedAt - startedAt) / 1000);

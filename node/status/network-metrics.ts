@@ -1,6 +1,6 @@
 /**
- * A node in its network: the coordinator, the other members, and the copies of its data. A node that stands alone has
- * `galaxy_member` at 0 and none of the other series, because all its data is at risk by its operator's choice.
+ * Metrics of a node's coordinator connection, peers and replication. A standalone node reports `galaxy_member` as 0 and
+ * omits the other series, because its operator has chosen not to replicate.
  */
 import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
@@ -15,43 +15,43 @@ export interface NetworkSources {
 }
 
 const MEMBER_STATES = ['alive', 'suspect', 'dead', 'away', 'left', 'unknown'];
-/** Each heartbeat counts what is at risk anyway, and a scrape takes that count while it is this fresh. */
+/** Maximum age of the replication status that a scrape reuses. Each heartbeat computes that status anyway. */
 const STATUS_AGE_MS = 5000;
 
 export function declareNetwork(metrics: Metrics, { neighbours, replication }: NetworkSources): void {
-  const facts = metrics.once(() => neighbours.now.facts());
-  const figures = metrics.once(() => neighbours.now.figures());
-  metrics.gauge('galaxy_member', '1 in a network, and 0 while the node stands alone.', () =>
-    Number(facts() !== undefined),
+  const info = metrics.once(() => neighbours.now.facts());
+  const stats = metrics.once(() => neighbours.now.figures());
+  metrics.gauge('galaxy_member', '1 if the node is a member of a network, 0 if it is standalone.', () =>
+    Number(info() !== undefined),
   );
   metrics.gauge('galaxy_coordinator_connected', '1 while the node is registered with the coordinator.', () =>
-    asFlag(facts()?.registered),
+    asFlag(info()?.registered),
   );
   metrics.gauge('galaxy_coordinator_refusing', '1 while the coordinator refuses the node.', () => {
-    const known = facts();
+    const known = info();
     return known && Number(known.problem !== undefined);
   });
   metrics.gauge(
     'galaxy_credential_expiry_timestamp_seconds',
     "When the node's credential for the network expires. The coordinator renews it 60 days before.",
-    () => inSeconds(figures()?.credentialExpiresAt),
+    () => inSeconds(stats()?.credentialExpiresAt),
   );
   metrics.gauges(
     'galaxy_members',
     `The other nodes as this one sees them. The state is one of ${MEMBER_STATES.join(', ')}.`,
     ['state'],
-    () => membersByState(facts()),
+    () => membersByState(info()),
   );
   metrics.gauge(
     'galaxy_guest_accounts',
-    'Accounts that are served here in place of their home.',
-    () => facts()?.guests,
+    'Failed-over accounts that this node serves as their temporary home.',
+    () => info()?.guests,
   );
 
-  const copies = metrics.once(() => facts() && replication.recentStatus(STATUS_AGE_MS));
+  const copies = metrics.once(() => info() && replication.recentStatus(STATUS_AGE_MS));
   metrics.gauge(
     'galaxy_copies_wanted',
-    'Other holders that make data safe (replication.copies).',
+    'Number of other holders required for data to count as safe (replication.copies).',
     () => copies()?.copies,
   );
   metrics.gauge(
@@ -74,34 +74,34 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
     () => copies()?.logAtRisk,
   );
   metrics.gauge('galaxy_replication_lag_seconds', 'Age of the oldest file that no other holder has.', () =>
-    inSeconds(facts() && replication.lagMs()),
+    inSeconds(info() && replication.lagMs()),
   );
   metrics.gauge('galaxy_replication_paused', '1 while replication.paused is set.', () => asFlag(copies()?.paused));
   metrics.totals(
     'galaxy_replication_sent_bytes_total',
     'Size of the copies that holders have confirmed. The purpose is copy or repair.',
     ['purpose'],
-    () => samplesOf(figures()?.sent.bytes),
+    () => samplesOf(stats()?.sent.bytes),
   );
   metrics.total(
     'galaxy_replication_failures_total',
-    'Tries to send files to a holder that failed.',
-    () => figures()?.sent.failures,
+    'Failed attempts to send files to a holder.',
+    () => stats()?.sent.failures,
   );
   metrics.gauges(
     'galaxy_repair_bytes',
     'Size of the files that have lost a copy. The state is due, or awaited while its holder may come back.',
     ['state'],
-    () => samplesOf({ due: facts()?.repair?.due.bytes, awaited: facts()?.repair?.awaited.bytes }),
+    () => samplesOf({ due: info()?.repair?.due.bytes, awaited: info()?.repair?.awaited.bytes }),
   );
-  declareHost(metrics, () => figures()?.host);
+  declareHost(metrics, () => stats()?.host);
 }
 
-function membersByState(facts: NetworkFacts | undefined) {
-  if (facts === undefined) return [];
-  const away = new Set(facts.statuses.filter(({ awayUntil }) => awayUntil !== undefined).map(({ peerId }) => peerId));
-  const nodes = facts.holders.filter(({ kind }) => kind === 'node');
+function membersByState(info: NetworkFacts | undefined) {
+  if (info === undefined) return [];
+  const away = new Set(info.statuses.filter(({ awayUntil }) => awayUntil !== undefined).map(({ peerId }) => peerId));
+  const nodes = info.holders.filter(({ kind }) => kind === 'node');
   return countBy(MEMBER_STATES, nodes, ({ peer }) =>
-    away.has(peer) ? 'away' : (facts.livenessOf?.(peer) ?? 'unknown'),
+    away.has(peer) ? 'away' : (info.livenessOf?.(peer) ?? 'unknown'),
   );
 }

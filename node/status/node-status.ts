@@ -1,7 +1,7 @@
 /**
- * What the node says of itself, put together for its page, its API and its command line: this node, its network and
- * peers, copies (safe, at risk), one's own datasets with their holders, a drain under way. Only reads; nothing is counted
- * here. In words a user can do something with: bytes and ages, not queues.
+ * This folder provides the node's status report, health summary and metrics. This file assembles the report for the
+ * /node page, the API and the command line: the node, its network and peers, replication, a user's datasets and any
+ * drain. It only reads other services' state, and reports sizes and ages rather than internal queues.
  */
 
 import { type AccountView, contentOf, type DatasetRecord, hidOf } from '../../protocol/account/records.js';
@@ -27,7 +27,7 @@ export interface NodeStatusDeps {
   url: () => string;
   jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
   blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
-  /** Without it, the latest datasets take a walk over their whole history. */
+  /** Job activity tracker. Without it, listing the latest datasets scans their whole history. */
   activity?: JobActivity;
   deletion?: { status(): DeletionStatus };
   scrub?: { status(): ScrubStatus };
@@ -36,11 +36,11 @@ export interface NodeStatusDeps {
     durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability>;
   };
   secondHolder?: { isAvailable(account?: string): boolean };
-  /** Undefined on a node that is alone. */
+  /** Returns the network's state, or undefined on a standalone node. */
   network: () => NetworkFacts | undefined;
-  /** Whether it is on its way out for a while. */
+  /** Whether the node is shutting down for a temporary absence. */
   isGoingAway?: () => boolean;
-  /** Undefined: this node cannot drain (yet). */
+  /** Returns the drain's status, or undefined if the node cannot drain yet. */
   drain?: () => DrainStatus | undefined;
 }
 
@@ -49,13 +49,15 @@ export interface PeerReport {
   kind: 'node' | 'repository';
   state: PeerStatus['state'] | 'unknown';
   connected: boolean;
-  /** Whether it is there, by the coordinator's word or, while it is away, by that of the members; null: nobody has said. */
+  /**
+   * The peer's liveness according to the coordinator, or to the members while the coordinator is down. Null if unknown.
+   */
   liveness: Liveness | null;
-  /** Not connected, and would be when something is to be sent there. */
+  /** Whether the peer is disconnected but reachable, and is dialled only when needed. */
   onDemand: boolean;
-  /** It is away for a while, and expected back by then, ms since 1970. */
+  /** When a temporarily absent peer is expected back, in ms since 1970. */
   awayUntil?: number;
-  /** For administrators. */
+  /** The peer's identity, capacity and load. Included only for administrators. */
   details?: {
     peerId: string;
     publicUrl: string | null;
@@ -74,44 +76,47 @@ export interface NodeReport {
     version: string;
     url: string;
     uptimeSeconds: number;
-    /** `away`: it stops for a while, and is expected back. */
+    /** The node's drain state, or `away` while it shuts down temporarily. */
     state: DrainStatus['state'] | 'away';
   };
   network: {
     name: string;
     url: string;
     registered: boolean;
-    /** Ms since the coordinator was heard; null: not since the start. */
+    /** Milliseconds since the last contact with the coordinator, or null if there was none since startup. */
     heardAgoMs: number | null;
     problem: string | null;
     reachable: { ok: boolean; reason: string } | null;
-    /** Accounts for whose home this node stands in; absent when there are none. */
+    /** Number of failed-over accounts that this node serves as a temporary home. Absent if there are none. */
     guests?: number;
-    /** Both are absent until the coordinator has welcomed this start. `isBehind`: this node's version is the older. */
+    /**
+     * The coordinator's version. `isBehind` is true if this node's is older. Both are absent until the node has
+     * registered.
+     */
     coordinatorVersion?: string;
     isBehind?: boolean;
   } | null;
   peers: PeerReport[];
-  /** `bounds`: what holds them to their memory, cores and processes. */
+  /** Job counts. `bounds` names the mechanism that enforces memory, core and process limits. */
   jobs: { queued: number; running: number; slots: number; bounds?: string };
   copies: {
-    /** Confirmed holders besides this node that make data safe. */
+    /** Number of other holders that must confirm a copy before data counts as safe. */
     wanted: number;
     paused: boolean;
     accepted: { objects: number; bytes: number };
     safe: { objects: number; bytes: number };
     atRisk: { objects: number; bytes: number; oldestAgeMs: number };
-    /** Changes (names, jobs, tags) that fewer than `wanted` others have. */
+    /** Number of account changes (names, jobs, tags) with fewer than `wanted` copies on other holders. */
     logEntriesAtRisk: number;
     /** False while no holder responds, so that changes are accepted at this node alone. Absent on a standalone node. */
     hasSecondHolder?: boolean;
   };
   disk: { objects: number; bytes: number; freeBytes: number };
-  /** What nothing refers to any more: how much is still here, and who holds its deletion up. */
+  /** The amount of unreferenced data awaiting deletion, and the members that delay it. */
   deletion: DeletionStatus | null;
-  /** Files whose bytes the disk has lost, and how long ago all were last checked. */
+  /** Damaged files found by the scrub, and the age of its last complete pass. */
   scrub: ScrubStatus | null;
-  /** Copies that were lost, or may be; null on a node that is alone. */
+  /** Progress of replacing lost or possibly lost copies. Null on a standalone node. */
   repair: RepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
   waitingElsewhere: WaitingElsewhere[];
@@ -124,11 +129,11 @@ export interface DatasetCopies {
   extension: string;
   bytes: number;
   state: DatasetDurability['state'];
-  /** Names of other holders of every file, and when they confirmed it, ms since 1970. */
+  /** The other holders that have all of the dataset's files, with their confirmation times in ms since 1970. */
   holders: { name: string; confirmedAt: number }[];
-  /** How many are wanted. */
+  /** Number of copies on other holders that the dataset needs to be safe. */
   copies: number;
-  /** The only node that has its file, which was linked and is never copied. */
+  /** For a linked file, which is never replicated, the name of the only node that has it. */
   staysAt?: string;
 }
 
@@ -197,13 +202,13 @@ export class NodeStatus {
     };
   }
 
-  /** Undefined when the account has no such dataset. */
+  /** Returns a dataset's replication state, or undefined if the account has no such dataset. */
   async dataset(view: AccountView, id: string): Promise<DatasetCopies | undefined> {
     const dataset = view.get('dataset', id);
     return dataset && this.copiesOf(view, dataset);
   }
 
-  /** The latest of a history, or of the current one: newest first, at most 50. */
+  /** Returns the replication state of the 50 newest datasets of a history (default: the current one), newest first. */
   async datasets(
     view: AccountView,
     history?: string,
@@ -238,7 +243,7 @@ export class NodeStatus {
   }
 }
 
-/** Members with the coordinator's word on them; the repository first, then by name. Pure. */
+/** Combines each holder with its status from the coordinator. Lists the repository first, then nodes by name. */
 export function peerReports(
   { holders, statuses, livenessOf }: Pick<NetworkFacts, 'holders' | 'statuses' | 'livenessOf'>,
   admin: boolean,
@@ -276,7 +281,7 @@ function versionsOf(own: string, { coordinatorVersion }: NetworkFacts) {
   return { coordinatorVersion, isBehind: compareVersions(own, coordinatorVersion) < 0 };
 }
 
-/** The receipt is the operator's. */
+/** Removes the receipt from a drain's status, because only the operator should see it. */
 function withoutReceipt({ receipt: _, ...status }: DrainStatus): Omit<DrainStatus, 'receipt'> {
   return status;
 }

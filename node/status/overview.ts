@@ -1,6 +1,6 @@
 /**
- * What a node's administrator sees at a glance, on the page /node and in `status --watch`. It is asked every few seconds,
- * so it reads no account and no list of files.
+ * The administrator's summary on the /node page and in `status --watch`. It is polled every few seconds, so it loads no
+ * accounts or file lists.
  */
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import type { JobChange } from '../jobs/dispatch/tracker.js';
@@ -9,7 +9,7 @@ import type { NodeOptions } from '../options.js';
 import { type Concern, concernsOf, type HealthFacts, healthText } from './health.js';
 import type { NodeReport } from './node-status.js';
 
-/** The options that the page may change. */
+/** The options that administrators can change on the /node page. */
 export const SWITCHES = [
   'replication.paused',
   'replication.maxBytesPerSecond',
@@ -21,7 +21,7 @@ export const SWITCHES = [
 export interface OverviewDeps {
   report: () => NodeReport;
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobChange) => void): unknown };
-  /** In words, what nobody else has; empty when the machine may be switched off. */
+  /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
   onlyHere: () => string;
   facts: () => Omit<HealthFacts, 'minFreeBytes' | 'hasHours'>;
   options: Pick<NodeOptions, (typeof SWITCHES)[number] | 'storage.minFreeBytes'>;
@@ -29,9 +29,11 @@ export interface OverviewDeps {
 
 export interface OverviewReport {
   health: { say: string; concerns: Concern[] };
+  /** Whether the machine can be switched off (`may`), with an explanation (`say`). */
   stop: { may: boolean; say: string };
-  /** `ok` and `error` count since the node started. */
+  /** Job counts by state. `ok` and `error` are totals since the node started. */
   jobs: Record<'waiting' | 'paused' | 'queued' | 'running' | 'ok' | 'error', number>;
+  /** Current values of the options that the page can change. */
   switches: Record<string, unknown>;
 }
 
@@ -58,7 +60,7 @@ export class Overview {
       jobs[state === 'new' ? 'waiting' : state] += 1;
     }
     const { may, say } = this.stop(report.network === null);
-    const running = ` Still running: ${counted(jobs.running, 'job')}. Those on this machine would begin again.`;
+    const running = ` Still running: ${counted(jobs.running, 'job')}. Jobs on this machine would be restarted.`;
     return {
       health: { say: healthText(concerns), concerns },
       stop: { may, say: jobs.running === 0 ? say : say + running },
@@ -68,9 +70,9 @@ export class Overview {
   }
 
   private stop(isAlone: boolean): OverviewReport['stop'] {
-    if (isAlone) return { may: true, say: 'Yes. What is on its disk goes on at the next start.' };
+    if (isAlone) return { may: true, say: 'Yes. The node keeps its data and resumes at the next start.' };
     const left = this.deps.onlyHere();
-    if (left === '') return { may: true, say: 'Yes. Others have everything that users made here.' };
+    if (left === '') return { may: true, say: 'Yes. All user data on this node has a copy elsewhere.' };
     return { may: false, say: `Not yet. Only this node has ${left}.` };
   }
 }

@@ -1,4 +1,4 @@
-/** What `galaxy-node status` prints: the node's report in plain words, a line for each thing an operator asks. */
+/** Formats the node's status report as text for `galaxy-node status`. */
 
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
@@ -9,37 +9,39 @@ import type { RepairStatus } from '../network/network-facts.js';
 import type { NodeReport } from './node-status.js';
 import { behindText } from './version-text.js';
 
-/** Peers that are named. */
+/** Maximum number of peers listed by name. */
 const NAMED_MAX = 5;
 
 export function statusText(report: NodeReport, problems: readonly { file: string; message: string }[]): string[] {
   const { node, network, peers, jobs, copies, drain } = report;
-  const doing = node.state === 'away' ? 'going away for a while' : node.state;
+  const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
   const lines = [`${node.name} (version ${node.version}) is ${doing} at ${node.url}`];
   if (network === null)
-    lines.push('It stands alone: data is on this machine only. Join a network with `galaxy-node join`.');
+    lines.push('This node is standalone: its data is on this machine only. Join a network with `galaxy-node join`.');
   else {
     const connected = peers.filter((peer) => peer.connected).length;
-    const heard = network.registered ? 'registered with the coordinator' : 'the coordinator is away; serving goes on';
+    const registration = network.registered
+      ? 'registered with the coordinator'
+      : 'the coordinator is unreachable, but this node keeps serving';
     lines.push(
-      `Network "${network.name}" (${network.url}): ${heard}; ${connected} of ${counted(peers.length, 'peer')} connected`,
+      `Network "${network.name}" (${network.url}): ${registration}; ${connected} of ${counted(peers.length, 'peer')} connected`,
     );
     const gone = peers
       .filter((peer) => peer.liveness === 'dead' && peer.awayUntil === undefined)
       .map(({ name }) => name);
     if (gone.length > 0) {
       const by = network.registered ? 'the coordinator' : 'the members';
-      lines.push(`Not there, ${by} ${network.registered ? 'says' : 'say'}: ${named(gone)}`);
+      lines.push(`Down, according to ${by}: ${formatNames(gone)}`);
     }
     for (const { name, awayUntil } of peers) {
-      if (awayUntil !== undefined) lines.push(`${name} is away for a while, and expected back by ${inDate(awayUntil)}`);
+      if (awayUntil !== undefined) lines.push(`${name} is temporarily away, expected back by ${inDate(awayUntil)}`);
     }
-    if (network.guests) lines.push(`Standing in for homes that are gone: ${counted(network.guests, 'account')}`);
+    if (network.guests) lines.push(`Temporary home for ${counted(network.guests, 'account')} whose home node is down`);
     if (network.problem) lines.push(`Refused by the coordinator: ${network.problem}`);
     if (network.reachable?.ok === false) {
       const { reason } = network.reachable;
       lines.push(
-        `Users come through the coordinator, because the public URL failed its check: ${printable(reason)}. ${publicUrlMend(reason)}`,
+        `The coordinator proxies this node's users, because the public URL failed its check: ${printable(reason)}. ${publicUrlMend(reason)}`,
       );
     }
     lines.push(...behindText(node.version, network.coordinatorVersion));
@@ -51,15 +53,15 @@ export function statusText(report: NodeReport, problems: readonly { file: string
         : `At risk: ${counted(atRisk.objects, 'file')}, ${inBytes(atRisk.bytes)}, the oldest for ${inTime(atRisk.oldestAgeMs)}; ${counted(copies.logEntriesAtRisk, 'change')}`,
     );
     if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
-    if (copies.paused) lines.push('Copying is paused (replication.paused).');
+    if (copies.paused) lines.push('Replication is paused (replication.paused).');
     else if (copies.hasSecondHolder === false)
       lines.push('No other holder responds: new changes are on this node only.');
   }
   lines.push(
-    `Jobs: ${jobs.running} of ${counted(jobs.slots, 'slot')} ${jobs.slots === 1 ? 'runs' : 'run'}, ${jobs.queued} ${jobs.queued === 1 ? 'waits' : 'wait'}`,
+    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${counted(jobs.slots, 'slot')}`,
     ...(jobs.bounds === undefined
       ? []
-      : [`Jobs are bounded by: ${jobs.bounds === 'none' ? 'their walltime alone' : jobs.bounds}`]),
+      : [`Job resource limits: ${jobs.bounds === 'none' ? 'walltime only' : jobs.bounds}`]),
   );
   lines.push(
     `Disk: ${counted(report.disk.objects, 'file')}, ${inBytes(report.disk.bytes)}; ${inBytes(report.disk.freeBytes)} free`,
@@ -76,28 +78,28 @@ function repairText({ awaited, due, missing }: RepairStatus): string[] {
   const expected = missing.filter(({ repairInMs }) => repairInMs > 0);
   if (awaited.objects > 0 && expected.length > 0) {
     const inMs = Math.min(...expected.map(({ repairInMs }) => repairInMs));
-    const who = named(expected.map(({ name }) => name));
-    lines.push(`Repair: waiting for ${who} to come back with ${files(awaited)}; begins in ${inTime(inMs)}`);
+    const names = formatNames(expected.map(({ name }) => name));
+    lines.push(`Repair: starts in ${inTime(inMs)} for ${files(awaited)}; waiting until then for ${names} to return`);
   }
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
 }
 
 function comparisonText({ comparedAgoMs }: RepairStatus): string[] {
   if (comparedAgoMs === undefined) return [];
-  return [`Last comparison with a holder: ${comparedAgoMs === null ? 'none yet' : `${inTime(comparedAgoMs)} ago`}`];
+  return [`Last check of a holder's copies: ${comparedAgoMs === null ? 'none yet' : `${inTime(comparedAgoMs)} ago`}`];
 }
 
 function scrubText({ damaged, unreadable, healed, checkedAgoMs }: ScrubStatus): string[] {
   const lines = [
     checkedAgoMs === null
-      ? 'Scrub: the first round is under way'
-      : `Scrub: the last round ended ${inTime(checkedAgoMs)} ago`,
+      ? 'Scrub: the first pass is in progress'
+      : `Scrub: the last pass finished ${inTime(checkedAgoMs)} ago`,
   ];
   if (damaged.objects > 0)
-    lines.push(`Damaged on this disk: ${files(damaged)}; fetched again from others when they have it`);
+    lines.push(`Damaged on this disk: ${files(damaged)}; will be repaired when another holder has a copy`);
   if (unreadable > 0)
-    lines.push(`Unreadable on this disk: ${counted(unreadable, 'file')}; kept and tried again, see the log`);
-  if (healed > 0) lines.push(`Damaged and fetched again since the start: ${counted(healed, 'file')}`);
+    lines.push(`Unreadable on this disk: ${counted(unreadable, 'file')}; reading will be retried, see the log`);
+  if (healed > 0) lines.push(`Repaired since the node started: ${counted(healed, 'file')}`);
   return lines;
 }
 
@@ -105,7 +107,7 @@ function files({ objects, bytes }: { objects: number; bytes: number }): string {
   return `${counted(objects, 'file')}, ${inBytes(bytes)}`;
 }
 
-function named(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
   return `${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }

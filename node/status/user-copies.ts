@@ -1,4 +1,4 @@
-/** Tells one user where she is and where her data is, for the home page and the details of a dataset. */
+/** Describes which node serves a user and where the user's data is stored, for the home page and dataset details. */
 import { type AccountView, contentOf, type DatasetRecord } from '../../protocol/account/records.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { type Holders, holderOf } from '../network/replication/holders.js';
@@ -6,13 +6,16 @@ import type { Replication } from '../network/replication/replication.js';
 import type { SecondHolder } from '../network/replication/second-holder.js';
 import type { NodeStatus } from './node-status.js';
 
-/** In an account with more datasets, the home page counts only the latest ones of the current history. */
+/**
+ * Maximum number of datasets that the home page counts. For larger accounts it covers only the current history's
+ * latest.
+ */
 const DATASETS_MAX = 500;
 const LIST = new Intl.ListFormat('en-GB');
 
 export interface UserCopiesDeps {
   identity: { name: string };
-  /** Undefined on a standalone node. */
+  /** Returns the network's name, or undefined on a standalone node. */
   networkName: () => string | undefined;
   isHome: (account: string) => boolean;
   isLocalOnly: (account: string) => boolean;
@@ -27,7 +30,7 @@ export interface UserCopiesDeps {
 export class UserCopies {
   constructor(private readonly deps: UserCopiesDeps) {}
 
-  /** Returns paragraphs of plain text. `view` is undefined for a caller without an account. */
+  /** Returns the home page's paragraphs as plain text. `view` is undefined for a caller without an account. */
   async welcome(view: AccountView | undefined): Promise<string[]> {
     const { identity, networkName, status } = this.deps;
     const network = networkName();
@@ -44,7 +47,7 @@ export class UserCopies {
       place,
       await this.summary(view),
       ...this.limits(view.account),
-      ...waitingElsewhere.map(({ name, what }) => `Waiting at ${name} until it is back: ${what}.`),
+      ...waitingElsewhere.map(({ name, what }) => `Unavailable until ${name} is back online: ${what}.`),
     ];
   }
 
@@ -63,7 +66,8 @@ export class UserCopies {
       return `This dataset has 1 copy, at ${identity.name}. This node is not part of a network.`;
     }
     const place = `You are at ${identity.name}.`;
-    if (!isHome(view.account)) return `${place} This dataset's owner is at another node, which counts its copies.`;
+    if (!isHome(view.account))
+      return `${place} This dataset's copies are tracked by its owner's node, so they are not shown here.`;
     const { places, isSafe, wanted } = await this.copiesOf(view, dataset);
     const count =
       places.length === 0
@@ -89,17 +93,17 @@ export class UserCopies {
     return `When this page was opened, ${subject} had ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
   }
 
-  /** Says why new data of the account gets no copies, or only some. */
+  /** Explains why the account's new data is replicated only partly or not at all. */
   private limits(account: string): string[] {
     const { isLocalOnly, isPaused, secondHolder } = this.deps;
     if (isLocalOnly(account)) return ['The account is local-only: its data is not copied outside its institution.'];
     if (isPaused()) return ['Copying is paused, so new work is on this node only.'];
     return secondHolder.isAvailable(account)
       ? []
-      : ['No other node takes copies now, so new work is on this node only.'];
+      : ['No other node is accepting copies, so new work is on this node only.'];
   }
 
-  /** A copy at a holder that has left, or does not respond, is not counted. */
+  /** Lists where a dataset is stored, excluding holders that have left or are not responding. */
   private async copiesOf(view: AccountView, dataset: DatasetRecord) {
     const { identity, blobs, replication } = this.deps;
     const { state, holders, copies } = await replication.durability(view, dataset);
@@ -113,7 +117,7 @@ export class UserCopies {
   }
 }
 
-/** Undefined if there are too many to count for one page. */
+/** Returns all datasets of the account, or undefined if there are more than `DATASETS_MAX`. */
 function allDatasets(view: AccountView): DatasetRecord[] | undefined {
   const all: DatasetRecord[] = [];
   for (const dataset of view.list('dataset')) if (all.push(dataset) > DATASETS_MAX) return undefined;

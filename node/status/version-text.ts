@@ -1,8 +1,8 @@
-/** What a node says of its version beside that of its coordinator. Pure. */
+/** Describes a version difference between a node and its coordinator. */
 import { printable } from '../../protocol/runtime/errors.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 
-/** `coordinator` undefined: it has not welcomed this start yet. */
+/** Returns a warning if the versions differ. `coordinator` is undefined until the node has registered. */
 export function behindText(own: string, coordinator: string | undefined): string[] {
   const order = coordinator === undefined ? 0 : compareVersions(own, coordinator);
   if (order === 0) return [];

@@ -1,9 +1,7 @@
 /**
- * Sees to it that the web client is there: found, or fetched in the background while the node already serves its API.
- *
- *   looking → ready
- *   looking → fetching → ready
- *                      → waiting (it failed; tried again later, less and less often) → fetching
+ * Finds the Galaxy web client, or downloads it in the background while the node already serves its API. The state goes
+ * from `looking` to `ready`, through `fetching` if needed. After a failed download it is `waiting`, and retries with
+ * backoff.
  */
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -32,25 +30,25 @@ export type ClientState =
 export interface ClientKeeperDeps {
   clock: Clock;
   log: Logger;
-  /** Tests hand in their own. */
+  /** Replaces the download function in tests. */
   fetch?: (options: FetchClientOptions) => Promise<{ version: string; fetched: boolean }>;
 }
 
 export interface ClientKeeperOptions {
-  /** The operator's own folder: used as it is, never written. */
+  /** A client folder supplied by the operator. It is never modified. */
   folder: string | null;
-  /** Where copies of our own may be, best first; the first that can be written is used. */
+  /** Candidate folders for the downloaded client, in order of preference. A download goes to the first writable one. */
   own: readonly string[];
 }
 
 const RETRY = { firstMs: 15_000, mostMs: 10 * 60_000 };
-const TELL_EVERY_MS = 3000;
+const LOG_INTERVAL_MS = 3000;
 
 export class ClientKeeper implements Part {
   private current: ClientState = { is: 'looking' };
   private readonly background: Background;
   private readonly pace = new Pace();
-  private toldAt = 0;
+  private loggedAt = 0;
 
   constructor(
     private readonly deps: ClientKeeperDeps,
@@ -63,39 +61,42 @@ export class ClientKeeper implements Part {
     return this.current;
   }
 
-  /** Errors: `client/incomplete` when the operator's own folder holds no client. Waits for no fetching. */
+  /**
+   * Locates the web client, or starts downloading it without waiting.
+   * @throws `client/incomplete` if the operator's folder contains no client
+   */
   async start(): Promise<void> {
     const { folder, own } = this.options;
     if (folder !== null) {
       await requireClient(folder);
-      this.become({ is: 'ready', folder });
+      this.setState({ is: 'ready', folder });
       return;
     }
     for (const candidate of own) {
       if (!(await hasClient(candidate))) continue;
-      this.become({ is: 'ready', folder: candidate });
+      this.setState({ is: 'ready', folder: candidate });
       return;
     }
-    this.background.run('fetch the Galaxy web client', (signal) => this.fetchUntilThere(signal));
+    this.background.run('fetch the Galaxy web client', (signal) => this.fetchWithRetry(signal));
   }
 
   async stop(): Promise<void> {
     await this.background.stop();
   }
 
-  private async fetchUntilThere(signal: AbortSignal): Promise<void> {
+  private async fetchWithRetry(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; failures++) {
       try {
         this.deps.log.info({ version: CLIENT_ASSET.version }, 'fetching the Galaxy web client');
-        this.become({ is: 'ready', folder: await this.fetchOnce(signal) });
+        this.setState({ is: 'ready', folder: await this.fetchOnce(signal) });
         this.deps.log.info({ version: CLIENT_ASSET.version }, 'the Galaxy web client is ready');
         return;
       } catch (error) {
         signal.throwIfAborted();
         const retryMs = pauseAfter(failures, RETRY);
         const problem = describeError(error);
-        this.deps.log.warn({ reason: problem, retryMs }, 'the Galaxy web client could not be fetched');
-        this.become({ is: 'waiting', problem, nextTryMs: retryMs });
+        this.deps.log.warn({ reason: problem, retryMs }, 'failed to fetch the Galaxy web client');
+        this.setState({ is: 'waiting', problem, nextTryMs: retryMs });
         await sleep(this.deps.clock, retryMs, signal);
       }
     }
@@ -109,7 +110,7 @@ export class ClientKeeper implements Part {
         await fetch({ folder, signal, onProgress: (progress) => this.onProgress(progress) });
         return folder;
       } catch (error) {
-        // A package installed by another user; the data folder is ours.
+        // If another user installed the package, its folder is read-only. Fall back to the data folder.
         if (!isDomainError(error, 'client/unwritable')) throw error;
         unwritable = error;
       }
@@ -117,15 +118,15 @@ export class ClientKeeper implements Part {
     throw unwritable;
   }
 
-  /** Into the log now and then, with rate and estimate; npm itself does not say how far it is. */
+  /** Updates the state, and periodically logs the unpacking rate and time left. npm reports no download progress. */
   private onProgress(progress: ClientProgress): void {
     const isNewStep = this.current.is !== 'fetching' || this.current.step !== progress.step;
-    this.become({ is: 'fetching', ...progress });
+    this.setState({ is: 'fetching', ...progress });
     if (progress.step !== 'unpack') return;
     const now = this.deps.clock.monotonic();
     this.pace.record(now, progress.bytes);
-    if (!isNewStep && now - this.toldAt < TELL_EVERY_MS) return;
-    this.toldAt = now;
+    if (!isNewStep && now - this.loggedAt < LOG_INTERVAL_MS) return;
+    this.loggedAt = now;
     const { bytes, bytesTotal } = progress;
     const rate = this.pace.perSecond();
     this.deps.log.info(
@@ -138,12 +139,15 @@ export class ClientKeeper implements Part {
     );
   }
 
-  private become(state: ClientState): void {
+  private setState(state: ClientState): void {
     this.current = state;
   }
 }
 
-/** The package's copy, which `npm ci` fetched and every node of this machine shares; else one in the data folder. */
+/**
+ * Returns the web client's candidate folders: the package's copy from `npm ci`, shared by all local nodes, then one in
+ * the data folder.
+ */
 export function ownClientFolders(dataFolder: string): string[] {
   return [clientFolder(), join(dataFolder, 'galaxy-client', CLIENT_ASSET.version)];
 }

@@ -1,20 +1,20 @@
 /**
- * The few pages of HTML that a node writes itself, as pure functions. The interface is Galaxy's own; these only start it,
- * or say why it is not there yet.
+ * Pure functions that render the node's own HTML pages, such as the one that boots Galaxy's web client and the one
+ * shown until it is installed.
  */
 
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
 
 export interface ClientPage {
-  /** Shown in the tab until the client sets its own. */
+  /** The page title, shown until the client sets its own. */
   title: string;
   /** The `options` of the client's `config.set`. */
   options: object;
   /** Paths of further scripts, loaded before Galaxy's. */
   scripts?: readonly string[];
   hasInteractiveTools?: boolean | undefined;
-  /** For follow.js, which is loaded in a network only. */
+  /** Network settings for follow.js. Undefined on a standalone node, which does not load that script. */
   network?: { url: string; account: string | null } | undefined;
 }
 
@@ -25,14 +25,16 @@ export const UPLOADS_SCRIPT = '/static/galaxy-node/uploads.js';
 export const SIGNED_IN_SCRIPT = '/static/galaxy-node/signed-in.js';
 export const LANDING_SCRIPT = '/static/galaxy-node/landing.js';
 
-/** The client has no switch for these pages of the administration: they manage what this node does not have. */
+/**
+ * Admin pages for features that the node lacks. They are hidden with CSS, because the client has no option for that.
+ */
 const ABSENT_ADMIN_PAGES = ['data_manager', 'forms', 'reset_metadata', 'sanitize_allow'];
-/** Nor for these, which would lead to something empty or to nothing. */
+/** Selectors of other client elements that are hidden because they lead to empty or missing pages. */
 const ABSENT_PARTS = [
-  // The job of an export of a history: it is made while it is fetched.
+  // The job link of a history export. There is no job, because the archive is built during the download.
   'i:has(>.show-job-link)',
 ];
-/** Their place in the activity bar, while they are switched off. */
+/** CSS that hides interactive tools from the activity bar while they are disabled. */
 const NO_INTERACTIVE_TOOLS = 'li:has(>#activity-interactivetools){display:none}';
 const hidden = [
   ...ABSENT_PARTS,
@@ -44,13 +46,13 @@ const hidden = [
   .map((part) => `${part}{display:none}`)
   .join('');
 
-/** The only inline scripts of the client's page. Its policy allows them by their hashes. */
+/** Returns the client page's inline scripts, which its Content Security Policy allows by hash. */
 export function inlineScripts({ options, network }: ClientPage): { config: string; network?: string } {
   const config = `config.set(${embedJson({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
   return network === undefined ? { config } : { config, network: `window.galaxyNetwork=${embedJson(network)};` };
 }
 
-/** The one page of every client route. The client reads its root from the `index` link. */
+/** Renders the single page that serves every client route. The client reads its root URL from the `index` link. */
 export function clientPage(page: ClientPage): string {
   const { title, scripts = [], hasInteractiveTools } = page;
   const { config, network } = inlineScripts(page);
@@ -92,7 +94,7 @@ export function chartPage(script: string): string {
 `;
 }
 
-/** Framed by the client in its middle; links leave the frame. */
+/** Renders the welcome page, which the client shows in an iframe in its centre panel. */
 export function welcomePage(node: { name: string }, paragraphs: readonly string[] = []): string {
   const [lead = 'This is a Galaxy node.', ...more] = paragraphs;
   return plainPage(
@@ -103,7 +105,7 @@ ${more.map((text) => `<p>${escapeHtml(text)}</p>`).join('')}
 <ul>
 <li>Upload data with <b>Upload</b> on the left, then choose a tool.</li>
 <li><a href="/tours" target="_top">Take a tour: the parts of the page, or a first analysis</a></li>
-<li><a href="/node" target="_top">This node, its copies and its peers</a></li>
+<li><a href="/node" target="_top">Node status and copies of your data</a></li>
 <li><a href="https://training.galaxyproject.org/" target="_blank" rel="noopener">Learn Galaxy: tutorials</a></li>
 </ul>
 <p class="quiet">The interface is the Galaxy web client ${CLIENT_ASSET.version} by the Galaxy community, unmodified.
@@ -112,13 +114,13 @@ This node is independent of, and not endorsed by, the Galaxy Project.</p>`,
 }
 
 export interface Waiting {
-  /** What is going on, in one sentence. */
+  /** One sentence on the state of the web client's installation. */
   what: string;
-  /** Why the last try failed and what to do. */
+  /** Why the last download attempt failed, with a suggested fix. */
   problem?: string | undefined;
 }
 
-/** While the web client is not here yet. Tries again by itself. */
+/** Renders the self-refreshing page that is shown until the web client is installed. */
 export function waitingPage(node: { name: string }, { what, problem }: Waiting, refreshSeconds: number): string {
   return plainPage(
     'Galaxy is being set up',
@@ -126,7 +128,7 @@ export function waitingPage(node: { name: string }, { what, problem }: Waiting, 
 <p class="lead">The node is running; its web interface is not installed yet.</p>
 <p>${escapeHtml(what)}</p>
 ${problem === undefined ? '' : `<p><b>${escapeHtml(problem)}</b></p>`}
-<p>The API works meanwhile: <a href="/api/version">/api/version</a>. This page tries again by itself.</p>`,
+<p>The API is already available: <a href="/api/version">/api/version</a>. This page refreshes automatically.</p>`,
     `<meta http-equiv="refresh" content="${refreshSeconds}">`,
   );
 }
@@ -144,7 +146,10 @@ ${body}
 `;
 }
 
-/** JSON inside a script element: nothing in it can end the element or, in old engines, a line of the script. */
+/**
+ * Serialises JSON for a script element, escaping characters that could close the element or break a line in old
+ * engines.
+ */
 export function embedJson(value: unknown): string {
   return JSON.stringify(value).replace(
     /[<>&\u2028\u2029]/g,

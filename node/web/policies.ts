@@ -1,9 +1,9 @@
-/** How the policies of the web client's pages differ from the default. docs/decisions/059-users-text.md gives the reasons. */
+/** The Content Security Policies of the web client's pages. docs/decisions/059-users-text.md gives the reasons. */
 import { contentPolicy, scriptHash } from '../../protocol/runtime/http/content-policy.js';
 
 export function clientPolicy(inlineScripts: readonly string[]): string {
   return contentPolicy({
-    // Pages show images of other servers, and the client asks other servers for citations, workflows and genomes.
+    // Pages embed external images, and the client queries other servers for citations, workflows and genomes.
     'default-src': '* data: blob:',
     // The client does not start without 'unsafe-eval': it compiles its own templates while it loads.
     'script-src': ["'self'", "'unsafe-eval'", ...inlineScripts.map(scriptHash)].join(' '),
@@ -11,7 +11,7 @@ export function clientPolicy(inlineScripts: readonly string[]): string {
   });
 }
 
-/** The frame of a Vega chart has an opaque origin. Only an online chart may load from other servers, or link to them. */
+/** Returns the CSP of a Vega chart's sandboxed frame. Only an online chart may load from or link to other servers. */
 export function chartPolicy(script: string, isOnline: boolean): string {
   return contentPolicy({
     sandbox: `allow-scripts allow-downloads${isOnline ? ' allow-popups' : ''}`,
@@ -20,7 +20,7 @@ export function chartPolicy(script: string, isOnline: boolean): string {
   });
 }
 
-/** The page /node has nothing but its own scripts and style. */
+/** Returns the CSP of the /node page, which allows only its own resources and requests to the network's address. */
 export function nodePagePolicy(networkUrl: string | undefined): string {
   const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;
   return contentPolicy({

@@ -1,6 +1,6 @@
 /**
- * The web door: the genuine Galaxy client, unmodified. One page for every route of it, its files, and a few pages of our
- * own around it. Where everybody must sign in, whoever has not gets the client's sign-in page.
+ * This folder serves the unmodified Galaxy web client and the node's own pages. This file registers their routes and
+ * static files. If sign-in is required, anonymous users are redirected to the client's sign-in page.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -36,24 +36,24 @@ export interface WebDeps {
   identity: { name: string; peerId: string };
   options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
     Partial<Pick<NodeOptions, 'interactive.enabled'>>;
-  /** Where the files of one are. */
+  /** Returns the folder of a visualisation's static files, by the visualisation's name. */
   visualizations?: { files(name: string): string | undefined };
-  /** The network's address, which the page /node asks where its user is at home. */
+  /** The network's address, which the /node page queries for the user's home node. */
   networkUrl?: () => string | undefined;
-  /** The paragraphs of the home page, which depend on who asks. */
+  /** Returns the home page's paragraphs for the requesting user. */
   welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
-  /** Tests hand in their own. */
+  /** Replaces the web client download in tests. */
   fetchClient?: ClientKeeperDeps['fetch'];
 }
 
 export interface WebOptions {
   /** Paths of scripts that the client's page loads before Galaxy's own. */
   scripts?: readonly string[];
-  /** Where copies of the client may be; left out: with the package, then in the data folder. */
+  /** Candidate folders of the web client. Defaults to the package's copy, then the data folder. */
   clientFolders?: readonly string[];
 }
 
-/** What the API gives the client to start with. */
+/** Returns the web client's startup configuration for a request. */
 export type Boot = (
   request: FastifyRequest,
   reply: FastifyReply,
@@ -67,12 +67,12 @@ export interface Web extends Part {
   page(request: FastifyRequest, reply: FastifyReply, boot: Boot): Promise<boolean>;
 }
 
-/** Client routes that make sense before sign-in. */
+/** Client routes that are available without signing in. */
 const OPEN_PAGES = new Set(['/login/start', '/register/start', '/login', '/register']);
 const REFRESH_SECONDS = 5;
 const YEAR_MS = 365 * 24 * 3_600_000;
 const DAY_MS = 24 * 3_600_000;
-/** Path → file, of the node's own scripts and their styles. */
+/** File names of the node's own scripts and styles, by URL path. */
 const VERSIONED = {
   [SANITIZE_SCRIPT]: 'sanitize.js',
   [CHARTS_SCRIPT]: 'charts.js',
@@ -86,12 +86,12 @@ const VERSIONED = {
   '/static/galaxy-node/parts.js': 'node/parts.js',
   '/static/galaxy-node/node.css': 'node/node.css',
 };
-/** webpack names these by their content. */
+/** Matches files that webpack names by their content hash. */
 const NAMED_BY_CONTENT = /(^|\/)[0-9a-f]{20}\.\w+$/;
 
 export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
   const { clock, log } = deps;
-  const keeper = new ClientKeeper(
+  const installer = new ClientKeeper(
     { clock, log, ...(deps.fetchClient ? { fetch: deps.fetchClient } : {}) },
     {
       folder: deps.options['client.folder'],
@@ -100,18 +100,18 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
   );
 
   const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: Boot): void => {
-    protect(reply);
-    const { state } = keeper;
+    restrictFraming(reply);
+    const { state } = installer;
     if (state.is !== 'ready') {
       reply.code(503).header('retry-after', String(REFRESH_SECONDS));
-      html(reply, waitingPage(deps.identity, waitingFor(state), REFRESH_SECONDS));
+      html(reply, waitingPage(deps.identity, describeInstallState(state), REFRESH_SECONDS));
       return;
     }
     const { mustSignIn, options: started, network } = boot(request, reply);
     const path = pathOf(request);
     if (mustSignIn && !OPEN_PAGES.has(path)) {
-      const wish = request.url === '/' ? '' : `?redirect=${encodeURIComponent(request.url)}`;
-      reply.redirect(`/login/start${wish}`, 302);
+      const query = request.url === '/' ? '' : `?redirect=${encodeURIComponent(request.url)}`;
+      reply.redirect(`/login/start${query}`, 302);
       return;
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
@@ -122,10 +122,10 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
   };
 
   return {
-    start: () => keeper.start(),
-    stop: () => keeper.stop(),
+    start: () => installer.start(),
+    stop: () => installer.stop(),
     get clientState() {
-      return keeper.state;
+      return installer.state;
     },
 
     async register(app, boot) {
@@ -134,17 +134,17 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         preCompressed: true,
         dotfiles: 'ignore',
         index: false,
-        // Ours are set below, per file.
+        // Cache-Control is set per route below.
         cacheControl: false,
       });
       const asFile = { config: { public: true } };
       app.get('/static/dist/*', asFile, (request, reply) => {
         const name = (request.params as { '*': string })['*'];
-        if (keeper.state.is !== 'ready') return reply.callNotFound();
-        reply.header('cache-control', cachingOf(name, request)).header('vary', 'accept-encoding');
-        return reply.sendFile(name, join(keeper.state.folder, 'dist'));
+        if (installer.state.is !== 'ready') return reply.callNotFound();
+        reply.header('cache-control', getCacheControl(name, request)).header('vary', 'accept-encoding');
+        return reply.sendFile(name, join(installer.state.folder, 'dist'));
       });
-      // Asked again each time (304 by their ETag): their scripts name each other without a version.
+      // Always revalidate by ETag, because visualisation scripts refer to each other without a version.
       app.get('/static/plugins/visualizations/:name/static/*', asFile, (request, reply) => {
         const { name, '*': file } = request.params as { name: string; '*': string };
         const files = deps.visualizations?.files(name);
@@ -169,7 +169,7 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
           reply.header('cache-control', `public, max-age=${DAY_MS / 1000}`).sendFile(name, own),
         );
       }
-      // They belong to this very version of the node: asked again each time (304 by their ETag).
+      // These files change with the node's version, so browsers always revalidate them by ETag.
       for (const [path, name] of Object.entries(VERSIONED)) {
         app.get(path, asFile, (_request, reply) =>
           reply.header('cache-control', 'public, no-cache').sendFile(name, own),
@@ -181,13 +181,13 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         return html(reply.header(POLICY_HEADER, chartPolicy(script, online !== undefined)), chartPage(script));
       });
       app.get('/node', asFile, (_request, reply) => {
-        protect(reply);
+        restrictFraming(reply);
         reply.header(POLICY_HEADER, nodePagePolicy(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {
         app.get(path, async (request, reply) => {
-          protect(reply);
+          restrictFraming(reply);
           return html(reply, welcomePage(deps.identity, await deps.welcome?.(request)));
         });
       }
@@ -209,21 +209,21 @@ function html(reply: FastifyReply, body: string): FastifyReply {
   return reply.header('cache-control', 'no-store').type('text/html; charset=utf-8').send(body);
 }
 
-function protect(reply: FastifyReply): void {
+function restrictFraming(reply: FastifyReply): void {
   reply.header('x-frame-options', 'SAMEORIGIN');
 }
 
 /**
- * What the page names with its version, and what is named by its content, never changes. The client asks for its other
- * chunks by number alone: those are asked again each time (304 by their ETag), or a new version would mix with an old.
+ * Returns the Cache-Control header of a client file. Versioned and content-hashed files are immutable. Other chunks are
+ * named only by number, so they are revalidated to avoid mixing versions.
  */
-function cachingOf(name: string, request: FastifyRequest): string {
+function getCacheControl(name: string, request: FastifyRequest): string {
   const versioned = (request.query as { v?: unknown }).v !== undefined;
   if (versioned || NAMED_BY_CONTENT.test(name)) return `public, max-age=${YEAR_MS / 1000}, immutable`;
   return 'public, no-cache';
 }
 
-/** Programs that ask for something we do not have must not take a page for the answer. */
+/** Whether the request accepts HTML. An API client that requests an unknown path must not receive the client's page. */
 function wantsPage(request: FastifyRequest): boolean {
   const accept = request.headers.accept;
   return accept === undefined || accept === '*/*' || accept.includes('text/html');
@@ -233,16 +233,20 @@ function pathOf(request: FastifyRequest): string {
   return (request.url.split('?')[0] ?? '/').replace(/(.)\/$/, '$1');
 }
 
-function waitingFor(state: Exclude<ClientState, { is: 'ready' }>): Waiting {
+function describeInstallState(state: Exclude<ClientState, { is: 'ready' }>): Waiting {
   switch (state.is) {
     case 'looking':
-      return { what: 'It is being looked for.' };
+      return { what: 'Looking for the web client.' };
     case 'fetching': {
       const all = state.bytesTotal > 0 ? ` of ${inBytes(state.bytesTotal)}` : '';
-      const unpacking = state.step === 'unpack' ? `It is being unpacked (${inBytes(state.bytes)}${all}).` : undefined;
-      return { what: unpacking ?? 'It is being fetched with npm (13 MB).' };
+      const unpacking =
+        state.step === 'unpack' ? `Unpacking the web client (${inBytes(state.bytes)}${all}).` : undefined;
+      return { what: unpacking ?? 'Downloading the web client with npm (13 MB).' };
     }
     case 'waiting':
-      return { what: `It is tried again within ${Math.ceil(state.nextTryMs / 1000)} s.`, problem: state.problem };
+      return {
+        what: `The download will be retried within ${Math.ceil(state.nextTryMs / 1000)} s.`,
+        problem: state.problem,
+      };
   }
 }

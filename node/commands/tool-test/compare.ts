@@ -39,7 +39,7 @@ const COMPARE: Record<string, Compare> = {
 
 function diff(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
   if (expected.bytes.equals(produced.bytes)) return undefined;
-  const [left, right] = opened(expected, produced, options);
+  const [left, right] = decompressIfRequested(expected, produced, options);
   if (left.bytes.equals(right.bytes)) return undefined;
   if (/\.pdf$/i.test(expected.name)) return pdf(left, right, options);
   if (!left.isText || !right.isText) {
@@ -76,7 +76,7 @@ function similarSize(expected: ProducedFile, produced: ProducedFile, { delta, de
 
 /** Checks that every line of the expected file occurs in the output. */
 function contains(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, options);
+  const [left, right] = decompressIfRequested(expected, produced, options);
   const missing = left.lines.filter((line) => !right.text.includes(line));
   if (missing.length <= options.linesDiff) return undefined;
   return [`${produced.name} lacks ${missing.length} lines of ${expected.name}`, ...excerpt(missing)].join('\n');
@@ -84,7 +84,7 @@ function contains(expected: ProducedFile, produced: ProducedFile, options: Compa
 
 /** Matches each output line against the regular expression on the same line of the expected file. */
 function matchLines(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, options);
+  const [left, right] = decompressIfRequested(expected, produced, options);
   const patterns = sorted(left.lines, options);
   const lines = sorted(right.lines, options);
   if (patterns.length !== lines.length) {
@@ -102,9 +102,9 @@ function matchLines(expected: ProducedFile, produced: ProducedFile, options: Com
   ].join('\n');
 }
 
-/** The whole file is one pattern. */
+/** Matches the output against the whole expected file as one regular expression. */
 function matchWhole(expected: ProducedFile, produced: ProducedFile, options: Comparison): string | undefined {
-  const [left, right] = opened(expected, produced, options);
+  const [left, right] = decompressIfRequested(expected, produced, options);
   const text = options.sort
     ? right.lines
         .toSorted()
@@ -115,7 +115,7 @@ function matchWhole(expected: ProducedFile, produced: ProducedFile, options: Com
   return `${produced.name} does not match the pattern in ${expected.name}`;
 }
 
-/** `md5` and `checksum="sha256$…"`. */
+/** Verifies the `md5` and `checksum="sha256$…"` attributes. Returns a message on a mismatch. */
 export function checkSums(
   produced: ProducedFile,
   { md5, checksum }: Pick<TestExpectation, 'md5' | 'checksum'>,
@@ -134,8 +134,8 @@ export function checkSums(
   return undefined;
 }
 
-/** Both, decompressed where the test says so. */
-function opened(expected: ProducedFile, produced: ProducedFile, { decompress }: Comparison) {
+/** Returns both files, decompressed if the test sets `decompress`. */
+function decompressIfRequested(expected: ProducedFile, produced: ProducedFile, { decompress }: Comparison) {
   return decompress ? ([expected.decompressed(), produced.decompressed()] as const) : ([expected, produced] as const);
 }
 

@@ -1,4 +1,4 @@
-/** What a job made, by the names that tests use. */
+/** Looks up a job's output datasets and collections by the names that tool tests use. */
 import type { AccountView, CollectionRecord, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { contentOf, metadataOf } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -11,14 +11,17 @@ export class JobOutputs {
     private readonly job: JobRecord,
     private readonly deps: {
       blobs: Pick<BlobStore, 'path' | 'has'>;
-      /** Keys of what was discovered: `output/designation`. */
+      /** Keys of the discovered datasets, as `output/designation`. */
       found: readonly string[];
-      /** Collections of a tool that is run over one, by output. */
+      /** Ids of the implicit collections created by mapping over a collection, by output name. */
       implicit?: Readonly<Record<string, string>>;
     },
   ) {}
 
-  /** As Galaxy counts: each dataset and each collection, and of a collection each element that the wrapper names. */
+  /**
+   * Number of outputs as Galaxy counts them: datasets, collections, and the collection elements that the wrapper
+   * declares.
+   */
   get count(): number {
     return Object.keys(this.job.outputs).length + Object.keys(this.job.outputCollections ?? {}).length;
   }
@@ -47,7 +50,7 @@ export class JobOutputs {
     return record && this.produced(record);
   }
 
-  /** The dataset itself, and what was discovered for it. */
+  /** Counts an output's primary dataset plus its discovered datasets. */
   countOf(output: string): number {
     return this.deps.found.filter((key) => key.startsWith(`${output}/`)).length + 1;
   }

@@ -1,20 +1,19 @@
 /**
- * What differs between two texts, line by line: how many lines, counted as Galaxy counts them (a changed line is one
- * that went and one that came), and the first of them to look at. Myers' algorithm; two texts that differ in more lines
- * than it is worth counting are compared roughly, which can only say too many, never too few.
+ * Line diff for tool tests, using Myers' algorithm. As in Galaxy, a changed line counts as one removal and one
+ * addition. Very different texts get an approximate count that is never too low.
  */
 import { diffArrays } from 'diff';
 
 export interface LineDiff {
-  /** Lines with + or -. */
+  /** Number of added and removed lines. */
   changed: number;
-  /** Those lines, without their sign. */
+  /** The added and removed lines, without a + or - prefix. */
   edits: string[];
-  /** The first of them, as a diff shows them. */
+  /** The first few edits in diff format. */
   excerpt: string[];
 }
 
-/** Edits beyond which the exact number does not matter to anybody. */
+/** Maximum number of edits for an exact diff. Beyond it, the count is approximated. */
 const EDITS_MAX = 1000;
 const EXCERPT_LINES = 12;
 const LINE_CHARS = 160;
@@ -50,7 +49,7 @@ function script(left: string[], right: string[]): Edit[] | undefined {
     .flatMap(({ added, value }) => value.map((line): Edit => ({ sign: added ? '+' : '-', line })));
 }
 
-/** As if no line were kept. */
+/** Approximates a diff by treating every line as removed or added. */
 function rough(left: readonly string[], right: readonly string[]): Edit[] {
   return [...left.map((line): Edit => ({ sign: '-', line })), ...right.map((line): Edit => ({ sign: '+', line }))];
 }

@@ -1,6 +1,6 @@
 /**
- * Regular expressions of tests, in Python's words, on a tool's output. They run on the interpreter's own machine: a
- * pattern that would never end is stopped after so many steps, which JavaScript's engine cannot be.
+ * Python regular expressions for tool tests. They run on the Cheetah interpreter's regex engine, which, unlike
+ * JavaScript's, can abort a runaway match after a step limit.
  */
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { Input, runRegex } from '../../toolbox/cheetah/regex-machine.js';
@@ -8,10 +8,10 @@ import { type Program, programOf } from '../../toolbox/cheetah/regex-program.js'
 import { FLAGS } from '../../toolbox/cheetah/regex-syntax.js';
 import type { Meter } from '../../toolbox/cheetah/values.js';
 
-/** About a minute of matching. */
+/** Maximum number of regex engine steps, which is about a minute of matching. */
 const STEPS_MAX = 40_000_000;
 
-/** A pattern that is none, or one that did not end: the test fails with this sentence. */
+/** Thrown for an invalid regular expression or one that exceeds the step limit. The test fails with this message. */
 export class PatternFault extends Error {}
 
 export class Pattern {
@@ -27,12 +27,12 @@ export class Pattern {
     }
   }
 
-  /** Anchored at the start, as `re.match` is. */
+  /** Whether the pattern matches at the start of the text, like Python's `re.match`. */
   matches(text: string): boolean {
     return this.run(new Input(text), 0, false) !== undefined;
   }
 
-  /** How often it is found, without overlaps. */
+  /** Counts the non-overlapping matches in the text. */
   count(text: string): number {
     const input = new Input(text);
     const meter = new Steps();
@@ -57,7 +57,7 @@ export class Pattern {
   }
 }
 
-/** For text that is meant as it stands. */
+/** Escapes text so that a regular expression matches it literally. */
 export function escaped(text: string): string {
   return text.replace(/[^A-Za-z0-9_]/gu, (char) => (char === '\n' ? '\\n' : `\\${char}`));
 }
@@ -67,6 +67,6 @@ class Steps implements Pick<Meter, 'step'> {
 
   step(count = 1): void {
     this.steps += count;
-    if (this.steps > STEPS_MAX) throw new Error('it takes too many steps');
+    if (this.steps > STEPS_MAX) throw new Error('the step limit was exceeded');
   }
 }

@@ -1,26 +1,26 @@
 /**
- * A file as tests look at it: its bytes, and as text when it is one. What is compressed is opened on demand, within a
- * bound: a small file may hold terabytes.
+ * Gives tool tests lazy access to a file as bytes or text. Decompression is size-limited, because a small file can
+ * expand to terabytes.
  */
 import { readFileSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { compressionOf } from '../../formats/datatypes/prefix.js';
 
-/** What a test may hold in memory of one file. */
+/** Maximum size of a file that a test loads into memory. */
 const BYTES_MAX = 512 * 2 ** 20;
 const PROBE_BYTES = 64 * 1024;
 
-/** Why a file cannot be looked at; the test fails, or is not run, with this sentence. */
+/** Thrown when a test cannot read or decode a file. The message becomes the test's result. */
 export class ContentFault extends Error {}
 
 export class ProducedFile {
   private held: Buffer | undefined;
   private asText: string | undefined;
 
-  /** Bytes that are there, or a file that is read when it is asked for. */
+  /** `source` is either the content, or the path of a file that is read on first use. */
   constructor(
     private readonly source: string | Buffer,
-    /** How it is named to people. */
+    /** The file's name in messages. */
     readonly name: string,
   ) {}
 
@@ -34,13 +34,13 @@ export class ProducedFile {
 
   get bytes(): Buffer {
     if (this.held === undefined) {
-      if (this.size > BYTES_MAX) throw new ContentFault(`${this.name} is larger than a test looks at (512 MiB)`);
+      if (this.size > BYTES_MAX) throw new ContentFault(`${this.name} is larger than the 512 MiB limit of tool tests`);
       this.held = typeof this.source === 'string' ? readFileSync(this.source) : this.source;
     }
     return this.held;
   }
 
-  /** With line ends as Python's text mode gives them. */
+  /** The content as UTF-8 text, with line endings normalised as in Python's text mode. */
   get text(): string {
     this.asText ??= this.bytes.toString('utf8').replace(/\r\n?/g, '\n');
     return this.asText;
@@ -59,11 +59,11 @@ export class ProducedFile {
   }
 }
 
-/** gzip and BGZF are opened, others are named; what is not compressed is itself. */
+/** Decompresses gzip and BGZF, and returns uncompressed data unchanged. Throws for other compression formats. */
 export function decompress(bytes: Buffer, name: string): Buffer {
   const kind = compressionOf(bytes);
   if (kind === undefined) return bytes;
-  if (kind !== 'gzip') throw new ContentFault(`${name} is compressed by ${kind}, which tests cannot open here`);
+  if (kind !== 'gzip') throw new ContentFault(`${name} is compressed with ${kind}, which tool tests do not support`);
   try {
     return gunzipSync(bytes, { maxOutputLength: BYTES_MAX });
   } catch (error) {
@@ -71,7 +71,7 @@ export function decompress(bytes: Buffer, name: string): Buffer {
   }
 }
 
-/** Without line ends; a last line without one counts. */
+/** Splits text into lines without their terminators. An unterminated last line is included. */
 export function linesOf(text: string): string[] {
   if (text === '') return [];
   const lines = text.split('\n');

@@ -1,7 +1,7 @@
-/** What became of a test, for people and in the form that the community's test programs write. */
+/** Tool test results, formatted as text and in the JSON format of Galaxy's test tools. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 
-/** `skip`: not run, or not all of it could be checked here; `error`: it could not be carried out. */
+/** Outcome of a test. `skip`: not run or not fully checked on this node. `error`: the test could not be executed. */
 export type TestStatus = 'success' | 'failure' | 'error' | 'skip';
 
 export interface JobFacts {
@@ -17,11 +17,11 @@ export interface TestResult {
   tool: string;
   version: string;
   file: string;
-  /** From 1; 0: the wrapper as a whole. */
+  /** The test's 1-based number, or 0 for a result about the whole wrapper. */
   number: number;
   status: TestStatus;
   seconds: number;
-  /** Each a sentence, perhaps with lines of a diff below it. */
+  /** Failure messages, each optionally followed by diff lines. */
   problems: string[];
   notRun: string[];
   inputs?: JsonValue;
@@ -47,7 +47,7 @@ export function totalsOf(results: readonly TestResult[]): Totals {
   };
 }
 
-/** 0: all that could be run passed; 1: one did not; 2: nothing ran. */
+/** Returns 0 if all runnable tests passed, 1 if any failed, and 2 if none ran. */
 export function exitCodeOf(results: readonly TestResult[]): 0 | 1 | 2 {
   const { passed, failed, errors } = totalsOf(results);
   if (failed + errors > 0) return 1;
@@ -56,13 +56,13 @@ export function exitCodeOf(results: readonly TestResult[]): 0 | 1 | 2 {
 
 const LABELS: Record<TestStatus, string> = { success: 'ok', failure: 'FAILED', error: 'ERROR', skip: 'not run' };
 
-/** One line, and below it why it did not pass. `progress`: `[3/20]`. */
+/** Formats a status line, followed by the reasons if the test did not pass. `progress` is a prefix such as `[3/20]`. */
 export function resultLines(result: TestResult, progress: string): string[] {
   const { tool, number, status, seconds, problems, notRun, job } = result;
   const name = number > 0 ? `${tool} test ${number}` : tool;
   const lines = [`${progress} ${LABELS[status].padEnd(7)} ${name} (${seconds.toFixed(1)} s)`];
-  const said = status === 'skip' ? notRun : problems;
-  for (const one of said)
+  const reasons = status === 'skip' ? notRun : problems;
+  for (const one of reasons)
     lines.push(...one.split('\n').map((line, index) => (index === 0 ? `    ${line}` : `      ${line}`)));
   if ((status === 'failure' || status === 'error') && job !== undefined) {
     const tail = job.stderr.trimEnd().split('\n').slice(-5).filter(Boolean);
@@ -77,9 +77,9 @@ export function totalsLine(results: readonly TestResult[], seconds: number): str
   if (tests === 0) return 'There was no test to run.';
   const parts = [`${passed} passed`];
   if (failed > 0) parts.push(`${failed} failed`);
-  if (errors > 0) parts.push(`${errors} could not be carried out`);
+  if (errors > 0) parts.push(`${errors} could not be executed`);
   if (notRun > 0) parts.push(`${notRun} not run`);
-  return `${tests} tests in ${seconds.toFixed(1)} s: ${parts.join(', ')}.`;
+  return `${tests} ${tests === 1 ? 'test' : 'tests'} in ${seconds.toFixed(1)} s: ${parts.join(', ')}.`;
 }
 
 /** The object that `--json` prints. */

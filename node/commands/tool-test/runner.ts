@@ -1,7 +1,7 @@
 /**
- * Runs the `<tests>` of wrappers on a node that is there for them: uploads, submits and reads the outcome the way the API
- * does, and compares. Tests of one wrapper run in their order, several wrappers at once; whoever waits, waits for events
- * with a deadline.
+ * This folder implements `galaxy-node tool test`. This file runs the `<tests>` of wrappers on a dedicated node: it
+ * uploads inputs, submits jobs as the API does, and verifies the outputs. One wrapper's tests run in order, and several
+ * wrappers run in parallel.
  */
 import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -38,19 +38,19 @@ export interface ToolTestDeps extends StagingDeps {
 export interface ToolTestOptions {
   account: string;
   history: string;
-  /** For copies of test data on their way in. */
+  /** Folder for temporary copies of test data during upload. */
   folder: string;
-  /** Wrappers whose tests run at the same time. */
+  /** Number of wrappers to test in parallel. */
   parallel: number;
-  /** For every test; else its own `maxseconds`, else five minutes. */
+  /** Time limit per test. Defaults to the test's `maxseconds`, or five minutes. */
   timeoutMs: number | undefined;
-  /** Ends the whole run. */
+  /** Aborts the whole test run. */
   signal: AbortSignal;
 }
 
 export interface Candidate {
   tool: LoadedTool;
-  /** What the user named: test-data beside it counts. */
+  /** The path given on the command line. A test-data folder next to it is searched too. */
   root: string;
   /** Which of the tool's tests to run. */
   tests: readonly ToolTest[];
@@ -58,7 +58,7 @@ export interface Candidate {
 
 export const TIMEOUT_MS = 5 * 60_000;
 
-/** For one run. */
+/** Runs tool tests. Each instance can be used for only one run. */
 export class ToolTestRunner {
   private readonly staging: Staging;
 
@@ -70,7 +70,7 @@ export class ToolTestRunner {
     this.staging = new Staging(deps, { account, history, folder: join(folder, 'staging'), signal });
   }
 
-  /** `onResult` as each test ends. Rejects only when the signal aborts. */
+  /** Runs the tests and calls `onResult` after each. Rejects only if the signal aborts. */
   async run(candidates: readonly Candidate[], onResult: (result: TestResult) => void): Promise<void> {
     const { signal } = this.options;
     let next = 0;
@@ -80,7 +80,7 @@ export class ToolTestRunner {
         const data = new TestData(tool.file, root);
         for (const test of tests) {
           signal.throwIfAborted();
-          const result = await this.one(tool, test, data);
+          const result = await this.runTest(tool, test, data);
           signal.throwIfAborted();
           onResult(result);
         }
@@ -93,29 +93,29 @@ export class ToolTestRunner {
     }
   }
 
-  private async one(tool: LoadedTool, test: ToolTest, data: TestData): Promise<TestResult> {
+  private async runTest(tool: LoadedTool, test: ToolTest, data: TestData): Promise<TestResult> {
     const { clock } = this.deps;
     const { signal } = this.options;
     const startedAt = clock.monotonic();
     const allowedMs = this.options.timeoutMs ?? (test.maxSeconds === undefined ? TIMEOUT_MS : test.maxSeconds * 1000);
     const limit = startDeadline(clock, allowedMs, signal);
     const base = { tool: tool.id, version: tool.version, file: tool.file, number: test.number };
-    let ran: Ran;
+    let result: AttemptResult;
     try {
-      ran = await this.attempt(tool, test, data, limit.signal);
+      result = await this.attempt(tool, test, data, limit.signal);
     } catch (error) {
       const late = limit.signal.aborted && !signal.aborted;
-      ran =
+      result =
         error instanceof StagingFault && error.kind === 'not-run'
           ? { ...nothing(), notRun: [error.message] }
           : late
-            ? { problems: [`it did not end within ${allowedMs / 1000} s`], notRun: [] }
+            ? { problems: [`the test did not finish within ${allowedMs / 1000} s`], notRun: [] }
             : { problems: [describeError(error)], notRun: [], broken: !(error instanceof StagingFault) };
     } finally {
       limit.cancel();
     }
     const seconds = (clock.monotonic() - startedAt) / 1000;
-    const { problems, notRun, inputs, job, broken } = ran;
+    const { problems, notRun, inputs, job, broken } = result;
     const status = inverted(statusOf(problems, notRun, broken ?? false), test);
     return {
       ...base,
@@ -128,18 +128,16 @@ export class ToolTestRunner {
     };
   }
 
-  private async attempt(tool: LoadedTool, test: ToolTest, data: TestData, signal: AbortSignal): Promise<Ran> {
+  private async attempt(tool: LoadedTool, test: ToolTest, data: TestData, signal: AbortSignal): Promise<AttemptResult> {
     if (test.problems.length > 0) {
-      const problems = test.problems.map(
-        ({ line, message }) => `the test (line ${line}) cannot be understood: ${message}`,
-      );
+      const problems = test.problems.map(({ line, message }) => `the test (line ${line}) is invalid: ${message}`);
       return { problems, notRun: [], broken: true };
     }
     const planned = planInputs(tool.inputs, test.inputs);
     if (planned.notRun.length > 0) return { ...nothing(), notRun: planned.notRun };
     if (planned.unknown.length > 0 && tool.rules.testNamesStrict) {
       return {
-        problems: [`it names no parameter of the tool: ${planned.unknown.join(', ')}`],
+        problems: [`the test sets parameters that the tool does not have: ${planned.unknown.join(', ')}`],
         notRun: [],
         broken: true,
       };
@@ -152,7 +150,7 @@ export class ToolTestRunner {
       file: (index) => ({ src: 'hda', id: files[index] ?? '' }),
       collection: (index) => ({ src: 'hdca', id: collections[index] ?? '' }),
     }) as JsonObject;
-    const refused = (reason: string): Ran =>
+    const refused = (reason: string): AttemptResult =>
       test.expectFailure
         ? { ...nothing(), inputs }
         : { problems: [`the tool refused the inputs: ${reason}`], notRun: [], inputs };
@@ -176,7 +174,7 @@ export class ToolTestRunner {
       await Promise.all(submitted.map(({ job }) => this.staging.whenEnded(job, signal)));
     } catch (error) {
       const cancelling = submitted.map(({ job }) =>
-        this.deps.jobs.cancel(this.options.account, job, 'the test is over'),
+        this.deps.jobs.cancel(this.options.account, job, 'the test timed out or was interrupted'),
       );
       await Promise.allSettled(cancelling);
       throw error;
@@ -193,17 +191,17 @@ export class ToolTestRunner {
     jobs: Awaited<ReturnType<JobService['submit']>>,
     data: TestData,
     signal: AbortSignal,
-  ): Promise<Ran> {
+  ): Promise<AttemptResult> {
     const view = await this.staging.view();
     const records = jobs.flatMap(({ job }) => view.get('job', job) ?? []);
     const [first] = records;
-    if (first === undefined) return { problems: ['nothing was submitted'], notRun: [], broken: true };
-    const facts = await this.factsOf(records.find(({ outcome }) => outcome?.state !== 'ok') ?? first);
-    const ran: Ran = { ...nothing(), job: facts };
-    this.verifyEnd(test, records, facts, ran);
-    this.verifyTexts(test, facts, first.outcome, ran);
-    // What a failed job left is looked at only when it was meant to fail.
-    if (ran.problems.length > 0 && !test.expectFailure) return ran;
+    if (first === undefined) return { problems: ['no job was submitted'], notRun: [], broken: true };
+    const jobInfo = await this.getJobInfo(records.find(({ outcome }) => outcome?.state !== 'ok') ?? first);
+    const result: AttemptResult = { ...nothing(), job: jobInfo };
+    this.verifyExitStatus(test, records, jobInfo, result);
+    this.verifyTexts(test, jobInfo, first.outcome, result);
+    // Check the outputs of a failed job only if the test expects the failure.
+    if (result.problems.length > 0 && !test.expectFailure) return result;
     const list = await readFound(this.deps.blobs, first.outcome ?? {});
     const outputs = new JobOutputs(view, first, {
       blobs: this.deps.blobs,
@@ -211,67 +209,76 @@ export class ToolTestRunner {
       implicit: jobs.find((one) => one.implicit !== undefined)?.implicit ?? {},
     });
     if (test.expectNumOutputs !== undefined && test.expectNumOutputs !== outputs.count) {
-      ran.problems.push(`${outputs.count} outputs came out, ${test.expectNumOutputs} were expected (${outputs.names})`);
+      result.problems.push(
+        `the number of outputs is ${outputs.count}, but ${test.expectNumOutputs} was expected (${outputs.names})`,
+      );
     }
     const context = { data, signal };
     for (const [index, expected] of test.outputs.entries()) {
-      // Old tests may call an output as they like: then its place counts.
+      // Old tests may use any name for an output, so fall back to its position.
       const produced = outputs.dataset(expected.name) ?? outputs.datasetAt(index);
       if (produced === undefined) {
-        ran.problems.push(`there is no output ${expected.name}; there are: ${outputs.names}`);
+        result.problems.push(`there is no output ${expected.name}; there are: ${outputs.names}`);
         continue;
       }
-      add(ran, await verifyDataset(expected.name, expected, produced, context));
+      add(result, await verifyDataset(expected.name, expected, produced, context));
       const { discovered, count } = expected;
       const found = outputs.countOf(expected.name);
       if (count !== undefined && count !== found) {
-        ran.problems.push(`${expected.name}: there are ${found} datasets with those discovered, not ${count}`);
+        result.problems.push(
+          `${expected.name}: the number of datasets, including discovered ones, is ${found} instead of ${count}`,
+        );
       }
       for (const one of discovered) {
         const what = `${expected.name} → ${one.designation}`;
         const dataset = outputs.discovered(expected.name, one.designation);
-        if (dataset === undefined) ran.problems.push(`${what}: it was not discovered`);
-        else add(ran, await verifyDataset(what, one, dataset, context));
+        if (dataset === undefined) result.problems.push(`${what}: the dataset was not discovered`);
+        else add(result, await verifyDataset(what, one, dataset, context));
       }
     }
     const inOrder = tool.rules.elementOrder;
     for (const expected of test.collections)
-      await this.verifyCollection(expected, outputs, { ...context, inOrder }, ran);
-    return ran;
+      await this.verifyCollection(expected, outputs, { ...context, inOrder }, result);
+    return result;
   }
 
-  private verifyEnd(test: ToolTest, records: readonly JobRecord[], facts: JobFacts, ran: Ran): void {
+  private verifyExitStatus(
+    test: ToolTest,
+    records: readonly JobRecord[],
+    jobInfo: JobFacts,
+    result: AttemptResult,
+  ): void {
     const failed = records.filter(({ outcome }) => outcome?.state !== 'ok');
     const message = records.map(({ outcome }) => outcome?.message).find((one) => one !== undefined && one !== '');
     if (failed.length > 0 && !test.expectFailure) {
-      ran.problems.push(
-        `the job ended as "${facts.state}" (exit code ${facts.exitCode ?? 'none'})${message ? `: ${message}` : ''}`,
+      result.problems.push(
+        `the job ended as "${jobInfo.state}" (exit code ${jobInfo.exitCode ?? 'none'})${message ? `: ${message}` : ''}`,
       );
     }
-    if (failed.length === 0 && test.expectFailure) ran.problems.push('the job was expected to fail, and did not');
-    if (test.expectExitCode !== undefined && test.expectExitCode !== facts.exitCode) {
-      ran.problems.push(`the exit code is ${facts.exitCode ?? 'none'}, not ${test.expectExitCode}`);
+    if (failed.length === 0 && test.expectFailure) result.problems.push('the job was expected to fail, and did not');
+    if (test.expectExitCode !== undefined && test.expectExitCode !== jobInfo.exitCode) {
+      result.problems.push(`the exit code is ${jobInfo.exitCode ?? 'none'}, not ${test.expectExitCode}`);
     }
   }
 
-  private verifyTexts(test: ToolTest, facts: JobFacts, outcome: JobRecord['outcome'], ran: Ran): void {
-    // What the node says of the end (a rule of <stdio> that matched) stands before what the tool said.
-    const said = outcome?.message ? `${outcome.message}\n` : '';
+  private verifyTexts(test: ToolTest, jobInfo: JobFacts, outcome: JobRecord['outcome'], result: AttemptResult): void {
+    // Prepend the job's message (such as a matched <stdio> rule) to the tool's own output.
+    const prefix = outcome?.message ? `${outcome.message}\n` : '';
     const texts = [
-      ['the command', test.command, facts.commandLine],
-      ['standard output', test.stdout, `${said}${facts.stdout}`],
-      ['standard error', test.stderr, `${said}${facts.stderr}`],
+      ['the command', test.command, jobInfo.commandLine],
+      ['standard output', test.stdout, `${prefix}${jobInfo.stdout}`],
+      ['standard error', test.stderr, `${prefix}${jobInfo.stderr}`],
       ['the version', test.commandVersion, outcome?.toolVersion],
     ] as const;
     for (const [what, assertions, text] of texts) {
       if (!assertions) continue;
       if (text === undefined) {
-        ran.notRun.push(`${what}: the job did not record it`);
+        result.notRun.push(`${what}: the job did not record it`);
         continue;
       }
       const { problems, notRun } = checkAssertions(new ProducedFile(Buffer.from(text), what), assertions);
-      ran.problems.push(...problems.map((one) => `${what}: ${one}`));
-      ran.notRun.push(...notRun.map((one) => `${what}: ${one}`));
+      result.problems.push(...problems.map((one) => `${what}: ${one}`));
+      result.notRun.push(...notRun.map((one) => `${what}: ${one}`));
     }
   }
 
@@ -279,22 +286,24 @@ export class ToolTestRunner {
     expected: TestOutputCollection,
     outputs: JobOutputs,
     context: Context,
-    ran: Ran,
+    result: AttemptResult,
   ): Promise<void> {
     const { name, type, count, elements } = expected;
     const collection = outputs.collection(name);
     if (collection === undefined) {
-      ran.problems.push(`there is no output collection ${name}; there are: ${outputs.names}`);
+      result.problems.push(`there is no output collection ${name}; there are: ${outputs.names}`);
       return;
     }
     if (type !== undefined && type !== collection.collectionType) {
-      ran.problems.push(`${name}: it is a ${collection.collectionType}, not a ${type}`);
+      result.problems.push(`${name}: the collection type is ${collection.collectionType}, not ${type}`);
     }
     const found = outputs.elementsOf(collection);
     if (count !== undefined && found.size !== count) {
-      ran.problems.push(`${name}: ${found.size} elements came out, not ${count} (${[...found.keys()].join(', ')})`);
+      result.problems.push(
+        `${name}: the number of elements is ${found.size}, not ${count} (${[...found.keys()].join(', ')})`,
+      );
     }
-    await this.verifyElements(name, elements, collection, outputs, context, ran);
+    await this.verifyElements(name, elements, collection, outputs, context, result);
   }
 
   private async verifyElements(
@@ -303,7 +312,7 @@ export class ToolTestRunner {
     collection: CollectionRecord,
     outputs: JobOutputs,
     context: Context,
-    ran: Ran,
+    result: AttemptResult,
   ): Promise<void> {
     const found = outputs.elementsOf(collection);
     const identifiers = [...found.keys()];
@@ -314,27 +323,29 @@ export class ToolTestRunner {
         identifiers,
       )
     ) {
-      ran.problems.push(`${what}: the elements are in another order than the test has: ${identifiers.join(', ')}`);
+      result.problems.push(`${what}: the elements are not in the expected order: ${identifiers.join(', ')}`);
     }
     for (const element of expected) {
       const here = `${what} → ${element.identifier}`;
       const one = found.get(element.identifier);
       if (one === undefined) {
-        ran.problems.push(`${here}: there is no such element; there are: ${[...found.keys()].join(', ') || 'none'}`);
+        result.problems.push(`${here}: there is no such element; there are: ${[...found.keys()].join(', ') || 'none'}`);
       } else if ('inner' in one) {
         if (element.count !== undefined && outputs.elementsOf(one.inner).size !== element.count) {
-          ran.problems.push(`${here}: ${outputs.elementsOf(one.inner).size} elements came out, not ${element.count}`);
+          result.problems.push(
+            `${here}: the number of elements is ${outputs.elementsOf(one.inner).size}, not ${element.count}`,
+          );
         }
-        await this.verifyElements(here, element.elements, one.inner, outputs, context, ran);
+        await this.verifyElements(here, element.elements, one.inner, outputs, context, result);
       } else if (element.elements.length > 0) {
-        ran.problems.push(`${here}: it is a dataset, not a collection`);
+        result.problems.push(`${here}: the element is a dataset, not a collection`);
       } else {
-        add(ran, await verifyDataset(here, element, one.dataset, context));
+        add(result, await verifyDataset(here, element, one.dataset, context));
       }
     }
   }
 
-  private async factsOf(job: JobRecord): Promise<JobFacts> {
+  private async getJobInfo(job: JobRecord): Promise<JobFacts> {
     const { outcome } = job;
     return {
       id: job.id,
@@ -355,14 +366,14 @@ export class ToolTestRunner {
 interface Context {
   data: TestData;
   signal: AbortSignal;
-  /** Elements must come in the order of the test. */
+  /** Whether collection elements must be in the order that the test lists them. */
   inOrder: boolean;
 }
 
-interface Ran extends Verdict {
+interface AttemptResult extends Verdict {
   inputs?: JsonValue;
   job?: JobFacts;
-  /** It could not be carried out, as opposed to: what came out is wrong. */
+  /** True if the test could not be executed, as opposed to producing wrong output. */
   broken?: boolean;
 }
 
@@ -371,9 +382,9 @@ function isInOrder(expected: readonly string[], found: readonly string[]): boole
   return places.every((place, index) => index === 0 || place > (places[index - 1] ?? -1));
 }
 
-function add(ran: Ran, { problems, notRun }: Verdict): void {
-  ran.problems.push(...problems);
-  ran.notRun.push(...notRun);
+function add(result: AttemptResult, { problems, notRun }: Verdict): void {
+  result.problems.push(...problems);
+  result.notRun.push(...notRun);
 }
 
 function statusOf(problems: readonly string[], notRun: readonly string[], broken: boolean): TestStatus {
@@ -381,7 +392,7 @@ function statusOf(problems: readonly string[], notRun: readonly string[], broken
   return notRun.length > 0 ? 'skip' : 'success';
 }
 
-/** `expect_test_failure`: a test of the test program itself. */
+/** Inverts the status for `expect_test_failure`, which tests of the test framework itself use. */
 function inverted(status: TestStatus, { expectTestFailure }: ToolTest): { status: TestStatus; problem?: string } {
   if (!expectTestFailure || status === 'skip') return { status };
   if (status === 'success') return { status: 'failure', problem: 'the test was expected to fail, and passed' };

@@ -1,4 +1,4 @@
-/** BAM as SAM text, by samtools where it is: two BAM files that hold the same may differ in every byte. */
+/** Converts BAM to SAM text with samtools for comparison, because equivalent BAM files can differ in every byte. */
 import { execFile } from 'node:child_process';
 import { ContentFault } from './produced.js';
 
@@ -9,7 +9,10 @@ export function isBam(extension: string | undefined): boolean {
   return extension !== undefined && /(^|\.)bam$|^cram$/.test(extension);
 }
 
-/** Undefined: there is no samtools. Rejects with ContentFault for what it cannot read. */
+/**
+ * Converts a BAM or CRAM file to SAM. Returns undefined if samtools is not installed.
+ * @throws `ContentFault` if samtools cannot read the file
+ */
 export function samOf(file: string, signal: AbortSignal): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
     const options = { encoding: 'buffer' as const, maxBuffer: BYTES_MAX, timeout: TIME_MAX_MS, signal };
@@ -17,7 +20,9 @@ export function samOf(file: string, signal: AbortSignal): Promise<Buffer | undef
       if (error === null) resolve(stdout);
       else if (error.code === 'ENOENT') resolve(undefined);
       else
-        reject(new ContentFault(`samtools cannot read it: ${stderr.toString('utf8').trim().split('\n').at(-1) ?? ''}`));
+        reject(
+          new ContentFault(`samtools cannot read the file: ${stderr.toString('utf8').trim().split('\n').at(-1) ?? ''}`),
+        );
     });
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Brings a test's files into the node as a user would, by upload, once each however many tests read them; waits for jobs
- * by their events and never looks at a clock for that.
+ * Uploads test input files to the node, once per file even if several tests use it. Waits for jobs through events,
+ * without polling.
  */
 
 import { constants } from 'node:fs';
@@ -19,7 +19,7 @@ import type { JobService } from '../../jobs/job.js';
 import type { TestData } from './test-data.js';
 import type { WantedCollection, WantedFile } from './test-inputs.js';
 
-/** Why a test cannot be run with what is there. */
+/** Thrown when a test's input is missing, remote or cannot be uploaded. */
 export class StagingFault extends Error {
   constructor(
     message: string,
@@ -39,9 +39,11 @@ export interface StagingDeps {
 export class Staging {
   private readonly uploads = new Map<string, Promise<string>>();
   private copies = 0;
-  private readonly ended: JobEnds;
+  private readonly ended: JobWaiter;
   private readonly closing = new AbortController();
-  /** For as long as there are tests: an upload belongs to all that read its file, and not to the one that came first. */
+  /**
+   * Aborts when the whole run finishes. Uploads are shared between tests, so one test's timeout must not cancel them.
+   */
   private readonly signal: AbortSignal;
 
   constructor(
@@ -49,7 +51,7 @@ export class Staging {
     private readonly options: { account: string; history: string; folder: string; signal: AbortSignal },
   ) {
     this.signal = AbortSignal.any([options.signal, this.closing.signal]);
-    this.ended = new JobEnds(deps, options.account);
+    this.ended = new JobWaiter(deps, options.account);
   }
 
   close(): void {
@@ -65,13 +67,13 @@ export class Staging {
     return this.ended.when(job, signal);
   }
 
-  /** The dataset's id. `signal`: how long this one test waits. */
+  /** Uploads a test file if necessary and returns its dataset id. `signal` aborts only this caller's wait. */
   async file(wanted: WantedFile, data: TestData, signal: AbortSignal): Promise<string> {
     const path = data.find(wanted.file);
     if (path === undefined) {
       if (wanted.location !== undefined) {
         throw new StagingFault(
-          `the file ${wanted.file} is remote (location=), and nothing is fetched for a test`,
+          `the file ${wanted.file} is remote (location=), and tool tests do not download files`,
           'not-run',
         );
       }
@@ -88,11 +90,11 @@ export class Staging {
     return orAborted(uploading, signal);
   }
 
-  /** The collection's id. */
+  /** Uploads the elements, creates the collection and returns its id. */
   async collection(wanted: WantedCollection, data: TestData, signal: AbortSignal): Promise<string> {
     const elements = await this.elements(wanted, data, signal);
     const { account, history } = this.options;
-    const made = await this.deps.collections.create(account, {
+    const collection = await this.deps.collections.create(account, {
       history,
       name: wanted.name,
       type: wanted.type,
@@ -100,7 +102,7 @@ export class Staging {
       copyElements: false,
       hideSource: false,
     });
-    return made.id;
+    return collection.id;
   }
 
   private elements(wanted: WantedCollection, data: TestData, signal: AbortSignal): Promise<NewElement[]> {
@@ -116,7 +118,7 @@ export class Staging {
     const { account, history, folder } = this.options;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     this.copies += 1;
-    // The upload takes its file away, and it is the wrapper's.
+    // Upload a copy, because the upload job consumes its source file.
     const copy = join(folder, `${this.copies}-${basename(path)}`);
     await copyFile(path, copy, constants.COPYFILE_FICLONE);
     const { job, outputs } = await this.deps.jobs.submitFetch(account, {
@@ -142,7 +144,7 @@ export class Staging {
     const content = dataset && contentOf(view, dataset);
     if (content === undefined || content.state === 'error') {
       throw new StagingFault(
-        `${wanted.file} could not be uploaded: ${content?.info ?? 'its job gave nothing'}`,
+        `${wanted.file} could not be uploaded: ${content?.info ?? 'the upload job produced no dataset'}`,
         'problem',
       );
     }
@@ -157,8 +159,8 @@ export class Staging {
   }
 }
 
-/** Which jobs have ended: those of one account, from the events. */
-class JobEnds {
+/** Waits for the jobs of one account to finish, using job change events. */
+class JobWaiter {
   private readonly waiting = new Map<string, Set<() => void>>();
   private readonly off: () => void;
 
@@ -168,7 +170,7 @@ class JobEnds {
   ) {
     this.off = deps.jobs.onChange(({ account: whose, job, state }) => {
       if (whose !== account || !(TERMINAL.has(state) || state === 'paused')) return;
-      for (const tell of this.waiting.get(job) ?? []) tell();
+      for (const notify of this.waiting.get(job) ?? []) notify();
       this.waiting.delete(job);
     });
   }
@@ -177,15 +179,15 @@ class JobEnds {
     this.off();
   }
 
-  /** Rejects with the signal's reason. */
+  /** Resolves when the job has finished or is paused. Rejects with the signal's reason on abort. */
   async when(job: string, signal: AbortSignal): Promise<void> {
-    const told = new Promise<void>((resolve) => {
+    const finished = new Promise<void>((resolve) => {
       const waiting = this.waiting.get(job) ?? new Set();
       this.waiting.set(job, waiting.add(resolve));
     });
-    // It may have ended before anybody listened.
+    // The job may have finished before the listener was registered.
     const view = await this.deps.log.view(this.account);
-    if (view.get('job', job)?.outcome === undefined) await orAborted(told, signal);
+    if (view.get('job', job)?.outcome === undefined) await orAborted(finished, signal);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Where a wrapper's test files are: in `test-data` beside it, or beside a folder above it, up to the root of what it
- * belongs to. A name never leads out of test-data.
+ * Locates a wrapper's test files in `test-data` folders next to the wrapper or its parent folders, up to the repository
+ * root. Names that point outside test-data are ignored.
  */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
@@ -12,12 +12,12 @@ const FILES_MAX = 10_000;
 export class TestData {
   private readonly folders: string[];
 
-  /** `root`: what the user named; test-data beside it counts for every wrapper in it. */
+  /** `root` is the path given on the command line. A test-data folder next to it applies to every wrapper under it. */
   constructor(wrapper: string, root: string) {
     this.folders = foldersFor(resolve(wrapper), resolve(root));
   }
 
-  /** The real path of a file or folder; undefined when there is none of that name. */
+  /** Returns the real path of a test file or folder, or undefined if it does not exist. */
   find(name: string): string | undefined {
     if (isAbsolute(name) || name.includes('\0')) return undefined;
     for (const folder of this.folders) {
@@ -29,7 +29,7 @@ export class TestData {
     return undefined;
   }
 
-  /** Relative to the folder, in order; symbolic links are not followed. */
+  /** Lists the files under a folder as sorted relative paths, without following symbolic links. */
   filesBelow(folder: string): string[] {
     const found = readdirSync(folder, { recursive: true, withFileTypes: true });
     return found

@@ -1,16 +1,16 @@
 /**
- * A test's inputs → the nested state that a request would carry, with the files it needs named. Pure. Names are looked
- * up as Galaxy does: `a|b|c` first, then with fewer groups in front (`b|c`, `c`), so that old tests, which name a nested
- * parameter alone, work. Of several inputs with one name the last counts, and each counts once: two parameters `c` in
- * two groups do not share one value, and a bare name that is there twice fills two instances of a repeat.
+ * Converts a test's inputs into the nested tool state of a request, and lists the files to upload. As in Galaxy, names
+ * are matched as `a|b|c`, then `b|c`, then `c`, so old tests with unqualified names work. Among inputs of the same name
+ * the last is used first, and each is used once: two parameters `c` in different groups do not share a value, and a
+ * name given twice fills two instances of a repeat.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
 import type { TestCollection, TestInput } from '../../toolbox/wrapper/test-case.js';
 
-/** A dataset that must be there before the tool runs. */
+/** An input file that must be uploaded before the test runs. */
 export interface WantedFile {
-  /** Relative to test-data. */
+  /** The file's path, relative to test-data. */
   file: string;
   name: string;
   ftype: string | undefined;
@@ -27,21 +27,21 @@ export interface WantedCollection {
   elements: { identifier: string; file?: WantedFile; collection?: WantedCollection }[];
 }
 
-/** The state with placeholders: `{__file: 0}` stands for the first of `files`. */
+/** A test's tool state, with placeholders such as `{__test_file: 0}` for the entries of `files` and `collections`. */
 export interface PlannedInputs {
   state: JsonObject;
   files: WantedFile[];
   collections: WantedCollection[];
-  /** What makes the test impossible here, in a sentence. */
+  /** Reasons why this node cannot run the test. */
   notRun: string[];
-  /** Inputs that name no parameter. */
+  /** Names of test inputs that match no tool parameter. */
   unknown: string[];
 }
 
 const FILE = '__test_file';
 const COLLECTION = '__test_collection';
 const DATA = new Set(['data', 'hidden_data']);
-/** More than a node takes. */
+/** Maximum number of repeat instances to build, which is more than a node accepts. */
 const INSTANCES_MAX = 1001;
 
 export function planInputs(parameters: readonly LoadedParameter[], inputs: readonly TestInput[]): PlannedInputs {
@@ -56,13 +56,13 @@ export function planInputs(parameters: readonly LoadedParameter[], inputs: reado
   };
 }
 
-/** One that a later one of its name replaces is known all the same. */
+/** Returns the names of unmatched inputs. An input overridden by a later one of the same name counts as matched. */
 function unknownOf(inputs: readonly TestInput[], used: ReadonlySet<TestInput>): string[] {
   const known = new Set([...used].map(({ path }) => path));
   return inputs.filter(({ path }) => !known.has(path)).map(({ path }) => path);
 }
 
-/** Puts what was uploaded into the state. */
+/** Replaces the file and collection placeholders in a tool state with references to the uploaded data. */
 export function settle(
   value: JsonValue,
   placed: { file(index: number): JsonValue; collection(index: number): JsonValue },
@@ -110,18 +110,21 @@ class Planner {
   private conditional(parameter: LoadedParameter, path: readonly string[]): JsonValue {
     const { test, cases = [] } = parameter;
     if (!test) return {};
-    const said = this.one(test, [...path, test.name]);
-    const chosen = said === undefined ? defaultCase(test) : caseTexts(test, said);
-    const found = cases.find(({ value }) => chosen.includes(value)) ?? this.caseOf(parameter, path, said);
+    const selected = this.one(test, [...path, test.name]);
+    const chosen = selected === undefined ? defaultCase(test) : caseTexts(test, selected);
+    const found = cases.find(({ value }) => chosen.includes(value)) ?? this.caseOf(parameter, path, selected);
     const state: JsonObject = {};
-    if (said !== undefined) state[test.name] = said;
+    if (selected !== undefined) state[test.name] = selected;
     else if (found && !chosen.includes(found.value)) state[test.name] = found.value;
     return { ...state, ...this.group(found?.inputs ?? [], path) };
   }
 
-  /** Nothing was said of the choice, and its default is not known: the case that has what the test names. */
-  private caseOf(parameter: LoadedParameter, path: readonly string[], said: JsonValue | undefined) {
-    if (said !== undefined) return undefined;
+  /**
+   * Infers a conditional's case from the parameters that the test sets, when the selector is unset and has no known
+   * default.
+   */
+  private caseOf(parameter: LoadedParameter, path: readonly string[], selected: JsonValue | undefined) {
+    if (selected !== undefined) return undefined;
     const prefix = `${path.join('|')}|`;
     const named = this.inputs.filter((input) => input.path.startsWith(prefix));
     return parameter.cases?.find(({ inputs }) =>
@@ -129,7 +132,7 @@ class Planner {
     );
   }
 
-  /** As many instances as something is said of. */
+  /** Builds repeat instances for as long as the test has inputs for them. */
   private repeat(parameter: LoadedParameter, path: readonly string[]): JsonValue | undefined {
     const head = path.slice(0, -1);
     const name = path.at(-1) as string;
@@ -209,7 +212,7 @@ class Planner {
   }
 
   private refuse(what: string): null {
-    this.notRun.push(`it needs ${what}`);
+    this.notRun.push(`the test needs ${what}, which is not supported`);
     return null;
   }
 }
@@ -221,20 +224,20 @@ function wantedFile({ ftype, dbkey, location, attributes, metadata, edits }: Tes
   return { file, name, ftype, dbkey, location, tags, metadata, edits };
 }
 
-/** `a|b|c`, `b|c`, `c`. */
+/** Returns the names under which a test may set a parameter: `a|b|c`, `b|c`, `c`. */
 function suffixes(path: readonly string[]): string[] {
   return path.map((_, index) => path.slice(index).join('|'));
 }
 
 function booleanOf(parameter: LoadedParameter, value: string): JsonValue {
   const { truevalue, falsevalue } = parameter.attributes;
-  // Older tests say what the template gets.
+  // Older tests give the `truevalue` or `falsevalue` instead of a boolean.
   if (truevalue !== undefined && value === truevalue && value !== falsevalue) return true;
   if (falsevalue !== undefined && value === falsevalue && value !== truevalue) return false;
   return ['true', 'yes', 'on', '1', 'checked'].includes(value.trim().toLowerCase());
 }
 
-/** By value, or by what people read. */
+/** Resolves a test's value for a select parameter, matching options by value and then by label. */
 function choiceOf({ options = [], multiple }: LoadedParameter, given: string | undefined): JsonValue {
   const known = (text: string) =>
     options.some(({ value }) => value === text) ? text : (options.find(({ label }) => label === text)?.value ?? text);
@@ -244,11 +247,11 @@ function choiceOf({ options = [], multiple }: LoadedParameter, given: string | u
   return given.split(',').map((one) => known(one.trim()));
 }
 
-function caseTexts(test: LoadedParameter, said: JsonValue): string[] {
+function caseTexts(test: LoadedParameter, selected: JsonValue): string[] {
   const { truevalue = 'true', falsevalue = 'false' } = test.attributes;
-  if (said === true) return ['true', truevalue];
-  if (said === false) return ['false', falsevalue];
-  return [String(said ?? '')];
+  if (selected === true) return ['true', truevalue];
+  if (selected === false) return ['false', falsevalue];
+  return [String(selected ?? '')];
 }
 
 function defaultCase(test: LoadedParameter): string[] {

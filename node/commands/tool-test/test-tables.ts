@@ -1,6 +1,6 @@
 /**
- * Data tables for a test run. Wrappers bring a `tool_data_table_conf.xml.test` that says where their tests' genomes and
- * indexes are; copies of these files, with their `${__HERE__}` filled in, go into the throw-away node's `tool-data`.
+ * Data tables for a test run. A wrapper's `tool_data_table_conf.xml.test` locates its test genomes and indexes. These
+ * files are copied to the temporary node's `tool-data`, with `${__HERE__}` expanded.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,7 @@ const BYTES_MAX = 1024 * 1024;
 const FILES_MAX = 1000;
 const DEPTH_MAX = 20;
 
-/** Absolute paths of wrappers or folders → the configurations that belong to them, each once. */
+/** Finds the distinct test data table configurations for the given absolute wrapper or folder paths. */
 export function testTableFiles(paths: readonly string[]): string[] {
   const found = new Set<string>();
   for (const path of paths) {
@@ -23,7 +23,7 @@ export function testTableFiles(paths: readonly string[]): string[] {
   return [...found].sort().slice(0, FILES_MAX);
 }
 
-/** `folder`: the node's `tool-data`. */
+/** Copies the test data table configurations into `folder`, the node's `tool-data`. */
 export function placeTestTables(paths: readonly string[], folder: string): void {
   const files = testTableFiles(paths);
   if (files.length > 0) mkdirSync(folder, { recursive: true, mode: 0o700 });

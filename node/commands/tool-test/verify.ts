@@ -1,4 +1,4 @@
-/** Whether one file that came out is what a test says: its datatype, sums, content, assertions, metadata. */
+/** Verifies one output against a test's expectations: datatype, checksums, content, assertions and metadata. */
 import { join } from 'node:path';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
@@ -9,18 +9,18 @@ import { ContentFault, ProducedFile } from './produced.js';
 import { isBam, samOf } from './sam.js';
 import type { TestData } from './test-data.js';
 
-/** A dataset as it came out. */
+/** An output dataset of a test job. */
 export interface ProducedDataset {
   name: string;
   extension: string;
-  /** Absolute; undefined when nothing was kept. */
+  /** Absolute path of the primary file, or undefined if none was stored. */
   path: string | undefined;
   state: string;
   info: string;
   metadata: Readonly<Record<string, JsonValue>>;
   genomeBuild: string;
   tags: readonly string[];
-  /** Relative path → absolute. */
+  /** Absolute paths of the extra files, by their relative paths. */
   extraFiles: ReadonlyMap<string, string>;
 }
 
@@ -39,63 +39,62 @@ export async function verifyDataset(
   produced: ProducedDataset,
   context: { data: TestData; signal: AbortSignal },
 ): Promise<Verdict> {
-  const verdict = nothing();
+  const result = nothing();
   const { ftype, metadata } = expected;
   if (ftype !== undefined && ftype !== produced.extension) {
-    verdict.problems.push(`${what}: its datatype is ${produced.extension}, not ${ftype}`);
+    result.problems.push(`${what}: its datatype is ${produced.extension}, not ${ftype}`);
   }
   for (const [name, value] of Object.entries(metadata)) {
     const found = metadataText(produced, name);
-    if (!found.includes(value)) verdict.problems.push(`${what}: ${name} is "${found[0] ?? ''}", not "${value}"`);
+    if (!found.includes(value)) result.problems.push(`${what}: ${name} is "${found[0] ?? ''}", not "${value}"`);
   }
   if (produced.path === undefined) {
-    if (readsContent(expected)) verdict.problems.push(`${what}: there is no file${info(produced)}`);
-    return verdict;
+    if (readsContent(expected)) result.problems.push(`${what}: there is no file${info(produced)}`);
+    return result;
   }
-  await verifyFile(what, expected, produced.path, { ...context, extension: produced.extension }, verdict);
+  await verifyFile(what, expected, produced.path, { ...context, extension: produced.extension }, result);
   for (const extra of expected.extraFiles) {
     const named = extra.name ?? '';
     if (extra.kind === 'directory') {
-      await verifyFolder(what, extra, produced, context, verdict);
+      await verifyFolder(what, extra, produced, context, result);
       continue;
     }
     const path = produced.extraFiles.get(named);
-    if (path === undefined) verdict.problems.push(`${what}: there is no extra file ${named}`);
-    else await verifyFile(`${what}/${named}`, extra, path, { ...context, extension: undefined }, verdict);
+    if (path === undefined) result.problems.push(`${what}: there is no extra file ${named}`);
+    else await verifyFile(`${what}/${named}`, extra, path, { ...context, extension: undefined }, result);
   }
-  return verdict;
+  return result;
 }
 
-/** Every file below the test's folder must be among the extra files, at the same place. */
+/** Checks that every file in the expected folder matches the extra file at the same relative path. */
 async function verifyFolder(
   what: string,
   expected: TestExpectation,
   { extraFiles }: ProducedDataset,
   context: { data: TestData; signal: AbortSignal },
-  verdict: Verdict,
+  result: Verdict,
 ): Promise<void> {
   const folder = expected.file === undefined ? undefined : context.data.find(expected.file);
   const files = folder === undefined ? [] : context.data.filesBelow(folder);
-  if (files.length === 0) verdict.problems.push(`${what}: test-data has no files in a folder ${expected.file ?? ''}`);
+  if (files.length === 0) result.problems.push(`${what}: test-data has no files in a folder ${expected.file ?? ''}`);
   for (const name of files) {
     const path = extraFiles.get(name);
     const file = join(expected.file ?? '', name);
-    if (path === undefined) verdict.problems.push(`${what}: there is no extra file ${name}`);
-    else
-      await verifyFile(`${what}/${name}`, { ...expected, file }, path, { ...context, extension: undefined }, verdict);
+    if (path === undefined) result.problems.push(`${what}: there is no extra file ${name}`);
+    else await verifyFile(`${what}/${name}`, { ...expected, file }, path, { ...context, extension: undefined }, result);
   }
 }
 
-/** Content alone. */
+/** Verifies a file's content, without its metadata, and adds any failures to the result. */
 export async function verifyFile(
   what: string,
   expected: TestExpectation,
   path: string,
   context: { data: TestData; signal: AbortSignal; extension: string | undefined },
-  verdict: Verdict,
+  result: Verdict,
 ): Promise<void> {
   const produced = new ProducedFile(path, what);
-  const problem = (text: string) => verdict.problems.push(`${what}: ${text}`);
+  const problem = (text: string) => result.problems.push(`${what}: ${text}`);
   try {
     const sums = checkSums(produced, expected);
     if (sums !== undefined) problem(sums);
@@ -103,12 +102,12 @@ export async function verifyFile(
       const wrong = jsonProblem(produced.text, expected.json);
       if (wrong !== undefined) problem(wrong);
     }
-    if (expected.file !== undefined) await compareWith(expected.file, expected, produced, context, verdict);
+    if (expected.file !== undefined) await compareWith(expected.file, expected, produced, context, result);
     if (expected.assertions) {
       const file = expected.decompress ? produced.decompressed() : produced;
       const { problems, notRun } = checkAssertions(file, expected.assertions);
       for (const one of problems) problem(one);
-      verdict.notRun.push(...notRun.map((one) => `${what}: ${one}`));
+      result.notRun.push(...notRun.map((one) => `${what}: ${one}`));
     }
   } catch (error) {
     if (!(error instanceof ContentFault)) throw error;
@@ -121,23 +120,23 @@ async function compareWith(
   expected: TestExpectation,
   produced: ProducedFile,
   context: { data: TestData; signal: AbortSignal; extension: string | undefined },
-  verdict: Verdict,
+  result: Verdict,
 ): Promise<void> {
   const local = context.data.find(name);
   if (local === undefined) {
-    if (expected.location !== undefined) verdict.notRun.push(`the file ${name} is remote (location=)`);
-    else verdict.problems.push(`${produced.name}: test-data has no file ${name}`);
+    if (expected.location !== undefined) result.notRun.push(`the file ${name} is remote (location=)`);
+    else result.problems.push(`${produced.name}: test-data has no file ${name}`);
     return;
   }
   let left = new ProducedFile(local, name);
   let right = produced;
-  // Only sizes count there, and those of the files as they are.
+  // `sim_size` compares the raw file sizes, so BAM is not converted for it.
   const isRead = expected.compare !== 'sim_size';
   const bam = isRead && isBam(expected.ftype ?? (expected.compare === 'diff' ? context.extension : undefined));
   if (bam && !left.bytes.equals(right.bytes)) {
     const sam = await bothAsSam(local, produced.path as string, expected.compare, context.signal);
     if (sam === 'no samtools') {
-      verdict.notRun.push(`${produced.name}: BAM is compared as SAM by samtools, which is not on PATH`);
+      result.notRun.push(`${produced.name}: BAM is compared as SAM by samtools, which is not on PATH`);
       return;
     }
     if (sam !== undefined) {
@@ -146,11 +145,14 @@ async function compareWith(
     }
   }
   const { problem, needs } = compareFiles(left, right, expected);
-  if (problem !== undefined) verdict.problems.push(problem);
-  if (needs !== undefined) verdict.notRun.push(`${produced.name}: ${needs}`);
+  if (problem !== undefined) result.problems.push(problem);
+  if (needs !== undefined) result.notRun.push(`${produced.name}: ${needs}`);
 }
 
-/** Undefined: they are compared as they are. A size needs no reading: a CRAM's reference may be elsewhere. */
+/**
+ * Converts both files to SAM. Returns undefined if that fails for a size comparison, as for a CRAM whose reference is
+ * missing.
+ */
 async function bothAsSam(
   expected: string,
   produced: string,
@@ -172,7 +174,7 @@ function readsContent({ file, md5, checksum, json, assertions, extraFiles }: Tes
   return [file, md5, checksum, json, assertions].some((one) => one !== undefined) || extraFiles.length > 0;
 }
 
-/** As people write it: a list with commas, in brackets or not. */
+/** Returns the accepted spellings of a metadata value. A list may be comma-separated, with or without brackets. */
 function metadataText(produced: ProducedDataset, name: string): string[] {
   switch (name) {
     case 'name':
@@ -195,13 +197,13 @@ function jsonProblem(text: string, wanted: JsonValue): string | undefined {
   try {
     return canonicalJson(JSON.parse(text) as JsonValue) === canonicalJson(wanted)
       ? undefined
-      : 'it is not the JSON that was expected';
+      : 'the output differs from the expected JSON';
   } catch {
-    return 'it is not JSON';
+    return 'the output is not valid JSON';
   }
 }
 
-function info({ info: said, state }: ProducedDataset): string {
-  if (said !== '') return ` (${said.slice(0, 200)})`;
+function info({ info: message, state }: ProducedDataset): string {
+  if (message !== '') return ` (${message.slice(0, 200)})`;
   return state === 'ok' ? '' : ` (its state is ${state})`;
 }

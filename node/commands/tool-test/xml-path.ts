@@ -1,6 +1,6 @@
 /**
- * XML that a tool wrote, and the paths by which tests name its elements: those of Python's ElementTree (`./a/b`, `.//b`,
- * `*`, `..`, `[@x]`, `[@x='1']`, `[b]`, `[b='text']`, `[.='text']`, `[2]`, `[last()]`, `{namespace}b`).
+ * Parses XML outputs and finds elements by Python ElementTree paths (`./a/b`, `.//b`, `*`, `..`, `[@x]`, `[@x='1']`,
+ * `[b]`, `[b='text']`, `[.='text']`, `[2]`, `[last()]`, `{namespace}b`).
  */
 
 import { escapeXml } from '../../../protocol/runtime/text/text.js';
@@ -10,24 +10,24 @@ import { readXml, XmlFault } from '../../toolbox/wrapper/xml-reader.js';
 export class XmlTestFault extends Error {}
 
 export interface XmlNode {
-  /** `{namespace}name`. */
+  /** The element's name, as `{namespace}name` if it has a namespace. */
   tag: string;
   attributes: Readonly<Record<string, string>>;
-  /** What stands before the first child, as ElementTree has it. */
+  /** The text before the first child element, as in ElementTree. */
   text: string;
   children: XmlNode[];
   parent: XmlNode | undefined;
   source: XmlElement;
 }
 
-/** A DOCTYPE is left out: what it refers to is never read, and what it declares is not needed to find elements. */
+/** Parses a tool's XML output. Any DOCTYPE is dropped, so external entities are never read. */
 export function parseOutputXml(text: string): XmlNode {
   try {
     const root = readXml(withoutDoctype(text.replace(/^\ufeff/, '')), 'output');
     return build(root, undefined, new Map());
   } catch (error) {
     if (!(error instanceof XmlFault)) throw error;
-    throw new XmlTestFault(`it is not valid XML: ${error.reason} (line ${error.line})`);
+    throw new XmlTestFault(`the output is not valid XML: ${error.reason} (line ${error.line})`);
   }
 }
 
@@ -45,7 +45,7 @@ export function xmlText(node: XmlNode): string {
 
 export function findAll(root: XmlNode, path: string): XmlNode[] {
   let current: XmlNode[] = [root];
-  // An absolute path means the same from the root here, as ElementTree has it.
+  // Treat an absolute path as relative to the root element, as ElementTree does.
   const steps = splitSteps(path.replace(/^\/(?!\/)/, ''));
   for (const step of steps) {
     if (step === '' || step === '.') continue;
@@ -58,7 +58,7 @@ export function findAll(root: XmlNode, path: string): XmlNode[] {
       continue;
     }
     const found = /^((?:\{[^}]*\})?[^[\]]+)((?:\[[^\]]*\])*)$/.exec(step);
-    if (!found) throw new XmlTestFault(`the path "${path}" cannot be read at "${step}"`);
+    if (!found) throw new XmlTestFault(`the path "${path}" has invalid syntax at "${step}"`);
     const [, name = '', predicates = ''] = found;
     const tests = [...predicates.matchAll(/\[([^\]]*)\]/g)].map(([, inner = '']) => inner.trim());
     current = unique(
@@ -103,7 +103,7 @@ function filtered(nodes: XmlNode[], test: string, path: string): XmlNode[] {
   const last = /^last\(\)(?:\s*-\s*(\d+))?$/.exec(test);
   if (last) return nodes.slice(nodes.length - 1 - Number(last[1] ?? 0)).slice(0, 1);
   const found = /^(@?)([^=!\s]+)\s*(?:(!?=)\s*(?:'([^']*)'|"([^"]*)"))?$/.exec(test);
-  if (!found) throw new XmlTestFault(`the path "${path}" cannot be read at "[${test}]"`);
+  if (!found) throw new XmlTestFault(`the path "${path}" has invalid syntax at "[${test}]"`);
   const [, at, name = '', operator, single, double] = found;
   const wanted = single ?? double;
   return nodes.filter((node) => {

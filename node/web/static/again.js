@@ -1,3 +1,3 @@
-/* On a page that waits: goes on to its link by itself, with what follow.js noted behind the address. */
+/** On a waiting page, follows the page's link after a delay and preserves the URL fragment that follow.js set. */
 const { seconds } = document.currentScript.dataset;
 setTimeout(() => location.replace(document.querySelector('main a').href + location.hash), Number(seconds) * 1000);

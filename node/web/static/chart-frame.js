@@ -38,7 +38,7 @@
   }
 
   addEventListener('message', ({ source, data, ports: [port] }) => {
-    // The message holds code, so it is refused should a proxy have removed the policy that sandboxes this page.
+    // The message contains code, so ignore it unless this frame is sandboxed. A proxy may have removed the CSP.
     if (source !== parent || window.origin !== 'null') return;
     draw(data, port).catch((error) => port.postMessage({ error: String(error.message ?? error) }));
   });

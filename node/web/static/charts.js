@@ -59,7 +59,7 @@
           return reject(new Error(error));
         }
         frame.style.height = `${Math.min(height, HEIGHT_MAX)}px`;
-        // The frame follows the width of its container by itself.
+        // `resize` is a no-op, because the frame already follows its container's width.
         resolve({ view: { resize() {}, finalize: () => port.close() } });
       };
     });

@@ -1,27 +1,26 @@
-/*
- * An open page survives its node. When a call to this node fails on the wire, or is answered that the account has moved
- * (410), this asks the network's address where its home is now and takes the window there, to the same page. A page at
- * the network's own address stays: its next calls go to the new home. Changes that were under way are counted and told of
- * after the arrival, and so are those that only the former node has; none is ever sent again: nobody knows how far it got.
+/**
+ * Moves an open page to the user's new home node. After a network error or a 410 (account moved), it looks up the home
+ * and opens the same route there. A page at the network's own address stays in place. In-flight and unreplicated
+ * changes are reported to the user. They are never resent, as they may have been applied.
  */
 (() => {
   const network = window.galaxyNetwork;
   if (!network) return;
   const SLOW_MS = 10000;
   const TRIES_MAX = 90;
-  const TELL_AGAIN_MS = 10000;
-  const ask = window.fetch.bind(window);
+  const RECHECK_MS = 10000;
+  const rawFetch = window.fetch.bind(window);
   const wait = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
   const unsaved = new Set();
   const staysHere = new URL(network.url).origin === location.origin;
   let moved = false;
   let following = false;
-  let telling = false;
+  let warning = false;
   let servedBy;
   let banner;
 
-  /** A live region has to be there before its text, or it is not read out. */
-  function say(text, link, close) {
+  /** Shows a banner. Screen readers announce a live region only if it exists before its text. */
+  function show(text, link, close) {
     if (!banner) {
       banner = document.createElement('div');
       banner.id = 'galaxy-follow';
@@ -53,17 +52,17 @@
   const goUrl = () => `${network.url}/network/go?to=${encodeURIComponent(path())}`;
 
   const reach = (url, ms, options) =>
-    ask(url, { cache: 'no-store', signal: AbortSignal.timeout(ms), ...options }).catch(() => {});
+    rawFetch(url, { cache: 'no-store', signal: AbortSignal.timeout(ms), ...options }).catch(() => {});
 
   async function askNetwork() {
     const account = network.account ? `&account=${network.account}` : '';
     const url = `${network.url}/api/network/home?to=${encodeURIComponent(path())}${account}`;
-    const answer = await reach(url, 8000, { credentials: 'include' });
-    return answer?.ok ? answer.json().catch(() => {}) : undefined;
+    const response = await reach(url, 8000, { credentials: 'include' });
+    return response?.ok ? response.json().catch(() => {}) : undefined;
   }
 
-  /** It may be there and not talk to pages of this address. */
-  const isThere = (url) => reach(url, 5000, { mode: 'no-cors' });
+  /** Probes a URL with no-cors, as a live server may deny this origin. */
+  const probe = (url) => reach(url, 5000, { mode: 'no-cors' });
 
   function leave(url) {
     const note = `#galaxy-moved=${Math.min(unsaved.size, 999)}`;
@@ -71,15 +70,15 @@
     (window.top ?? window).location.replace(to + note);
   }
 
-  /** While the network's address is gone, any other node leads to her Galaxy. */
+  /** Shows the move's status. If the network is down, links to another node. */
   async function describe(home, tries) {
-    if (home?.hold) return say(`Your Galaxy node does not answer: ${home.hold}.`);
-    if (home || tries <= 2) return say('Your Galaxy is moving to another node…');
+    if (home?.hold) return show(`Your Galaxy node is not responding: ${home.hold}.`);
+    if (home || tries <= 2) return show('Your Galaxy is moving to another node…');
     const gone = 'Neither this Galaxy nor its network can be reached.';
     for (const url of network.entrances ?? []) {
-      if (await isThere(`${url}/api/version`)) return say(`${gone} Sign in at another node to go on.`, url + path());
+      if (await probe(`${url}/api/version`)) return show(`${gone} Sign in at another node to continue.`, url + path());
     }
-    say(`${gone} It is tried again…`);
+    show(`${gone} Retrying…`);
   }
 
   async function follow() {
@@ -90,40 +89,40 @@
       }
       const home = await askNetwork();
       await describe(home, tries);
-      const ready = home?.ready || (!home && tries > 1 && (await isThere(network.url)));
+      const ready = home?.ready || (!home && tries > 1 && (await probe(network.url)));
       if (ready && (moved || !staysHere)) {
         leave(home?.url);
         await wait(SLOW_MS);
       }
       await wait(Math.min(5000, Math.max(home?.retryAfterMs ?? 0, 400 * 1.3 ** tries)));
     }
-    say('Your Galaxy could not be found.', goUrl());
+    show('Your Galaxy could not be found.', goUrl());
   }
 
   const counted = (count) => (count === 1 ? '1 change' : `${count} changes`);
 
-  /** What did not come along, for as long as that is so or until it is closed. */
-  async function tell(lost) {
-    if (telling) return;
-    telling = true;
+  /** Reports missing changes until they arrive or the banner is closed. */
+  async function warn(lost) {
+    if (warning) return;
+    warning = true;
     const close = () => {
-      telling = false;
+      warning = false;
       hide();
     };
-    while (telling) {
-      const answer = await reach('/api/node/status', 5000);
-      const status = answer?.ok ? await answer.json().catch(() => {}) : undefined;
+    while (warning) {
+      const response = await reach('/api/node/status', 5000);
+      const status = response?.ok ? await response.json().catch(() => {}) : undefined;
       const waiting = status?.waitingElsewhere ?? [];
-      const words = waiting.map(
-        ({ name, changes, what }) => `${what} ${changes === 1 ? 'waits' : 'wait'} at ${name} until it is back.`,
+      const lines = waiting.map(
+        ({ name, changes, what }) => `${what} ${changes === 1 ? 'is' : 'are'} unavailable until ${name} is back.`,
       );
-      if (lost > 0) words.unshift(`${counted(lost)} may not have been saved: please look again.`);
-      if (telling && !following) {
-        if (words.length > 0) say(`Your Galaxy has moved. ${words.join(' ')}`, undefined, close);
+      if (lost > 0) lines.unshift(`${counted(lost)} may not have been saved: please check.`);
+      if (warning && !following) {
+        if (lines.length > 0) show(`Your Galaxy has moved. ${lines.join(' ')}`, undefined, close);
         else if (status) close();
-        if (status && waiting.length === 0) telling = false;
+        if (status && waiting.length === 0) warning = false;
       }
-      if (telling) await wait(TELL_AGAIN_MS);
+      if (warning) await wait(RECHECK_MS);
     }
   }
 
@@ -139,7 +138,7 @@
     });
   }
 
-  /** Only calls to this node; one that takes long makes it look whether the node is still there. */
+  /** Monitors a same-origin request. A slow one triggers a liveness check. */
   function watch(method, url) {
     try {
       if (new URL(url, location.href).origin !== location.origin) return undefined;
@@ -155,33 +154,33 @@
         const node = header('x-galaxy-node');
         if (status === 410 && header('x-galaxy-moved')) return trouble(call, true);
         if (!node || node === 'coordinator' || node === servedBy) return;
-        if (servedBy) void tell(0);
+        if (servedBy) void warn(0);
         servedBy = node;
       },
     };
   }
 
   window.fetch = (input, init) => {
-    const answer = ask(input, init);
+    const response = rawFetch(input, init);
     const isRequest = input instanceof Request;
     const call = watch(init?.method ?? (isRequest ? input.method : 'GET'), isRequest ? input.url : input);
-    answer
+    response
       .finally(() => call?.ended())
       .then(
         ({ status, headers }) => call?.answered(status, (name) => headers.get(name)),
         (error) => error?.name !== 'AbortError' && call?.failed(),
       );
-    return answer;
+    return response;
   };
 
-  const asked = new WeakMap();
+  const opened = new WeakMap();
   const { open, send } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (...args) {
-    asked.set(this, args);
+    opened.set(this, args);
     return open.apply(this, args);
   };
   XMLHttpRequest.prototype.send = function (...args) {
-    const call = watch(...(asked.get(this) ?? []));
+    const call = watch(...(opened.get(this) ?? []));
     if (call) {
       this.addEventListener('loadend', call.ended);
       this.addEventListener('error', call.failed);
@@ -190,10 +189,10 @@
     return send.apply(this, args);
   };
 
-  if (network.notice) addEventListener('load', () => say(network.notice, undefined, hide));
+  if (network.notice) addEventListener('load', () => show(network.notice, undefined, hide));
   const lost = /^#galaxy-moved=(\d{1,3})$/.exec(location.hash)?.[1];
   if (lost) {
     history.replaceState(history.state, '', path());
-    void tell(Number(lost));
+    void warn(Number(lost));
   }
 })();

@@ -1,19 +1,20 @@
-/*
- * Galaxy's client opens the form of a landing request for data and for workflows; of one for a tool it shows the values as
- * text. This takes the visitor to the tool's form instead, which the node fills in with them.
+/**
+ * Redirects a tool landing request to the tool's form, which the node pre-fills. Galaxy's client opens a form for data
+ * and workflow landings, but shows a tool landing's values only as text.
  */
 (() => {
   const PAGE = /^\/tool_landings\/([0-9a-f-]{36})\/?$/i;
   const { fetch } = window;
-  window.fetch = async (...asked) => {
-    const answer = await fetch.apply(window, asked);
+  window.fetch = async (...args) => {
+    const response = await fetch.apply(window, args);
     const uuid = PAGE.exec(location.pathname)?.[1];
-    if (!uuid || !answer.ok || !new URL(answer.url).pathname.startsWith(`/api/tool_landings/${uuid}`)) return answer;
-    const { tool_id: tool, tool_version: version } = await answer.clone().json();
-    if (tool === '__DATA_FETCH__') return answer;
+    if (!uuid || !response.ok || !new URL(response.url).pathname.startsWith(`/api/tool_landings/${uuid}`))
+      return response;
+    const { tool_id: tool, tool_version: version } = await response.clone().json();
+    if (tool === '__DATA_FETCH__') return response;
     const form = new URLSearchParams({ tool_id: tool, ...(version ? { version } : {}), landing_uuid: uuid });
     location.replace(`/?${form}`);
-    // The page goes on waiting until the next one is there.
+    // Never resolve, so that the client keeps waiting until the redirect completes.
     return new Promise(() => {});
   };
 })();

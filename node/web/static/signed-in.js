@@ -1,6 +1,6 @@
-/*
- * After a new password or a new account for an identity the visitor is signed in, but Galaxy's client goes on in the page
- * that was loaded for nobody. This loads it anew.
+/**
+ * Reloads the page after a password reset or an OpenID sign-up. Both sign the user in, but Galaxy's client would keep
+ * its anonymous state.
  */
 (() => {
   const SIGNS_IN = /^\/(user\/change_password|authnz\/[^/]+\/create_user)$/;

@@ -1,12 +1,11 @@
-/*
- * Says why an upload does not go on. Galaxy's client tries a refused upload again every ten seconds, for ever, and shows
- * nothing of the reason; the node gives one (a full disk, a file that is too large). Nothing is changed of what the client
- * does: this only listens to the answers of its uploads.
+/**
+ * Shows why the node rejected an upload, such as a full disk or an oversized file. Galaxy's client retries every ten
+ * seconds without showing the reason. This script only observes the responses.
  */
 (() => {
   const UPLOADS = '/api/upload/resumable_upload';
-  /** Answers of the upload protocol, and of an account that has moved: the client, or follow.js, goes on from there. */
-  const USUAL = new Set([401, 403, 404, 409, 410, 423]);
+  /** Statuses that need no banner, because the upload client or follow.js handles them. */
+  const HANDLED_STATUSES = new Set([401, 403, 404, 409, 410, 423]);
   let banner;
 
   function hide() {
@@ -14,8 +13,8 @@
     banner = undefined;
   }
 
-  /** A live region has to be there before its text, or it is not read out. */
-  function say(text) {
+  /** Shows a banner. Screen readers announce a live region only if it exists before its text. */
+  function showBanner(text) {
     if (!banner) {
       banner = document.createElement('div');
       banner.id = 'galaxy-uploads';
@@ -47,23 +46,23 @@
     }
   }
 
-  function answered({ status, responseText }) {
+  function onResponse({ status, responseText }) {
     if (status < 400) return hide();
-    if (USUAL.has(status)) return;
-    const reason = reasonIn(responseText) ?? 'The node did not say why.';
-    say(`Your upload was refused. ${reason} This page goes on trying until it is reloaded.`);
+    if (HANDLED_STATUSES.has(status)) return;
+    const reason = reasonIn(responseText) ?? 'The node gave no reason.';
+    showBanner(`Your upload was rejected. ${reason} This page keeps retrying until you reload it.`);
   }
 
-  const asked = new WeakMap();
+  const openArguments = new WeakMap();
   const { open, send } = XMLHttpRequest.prototype;
   XMLHttpRequest.prototype.open = function (...args) {
-    asked.set(this, args);
+    openArguments.set(this, args);
     return open.apply(this, args);
   };
   XMLHttpRequest.prototype.send = function (...args) {
-    const url = new URL(String(asked.get(this)?.[1] ?? ''), location.href);
+    const url = new URL(String(openArguments.get(this)?.[1] ?? ''), location.href);
     if (url.origin === location.origin && url.pathname.startsWith(UPLOADS)) {
-      this.addEventListener('load', () => answered(this));
+      this.addEventListener('load', () => onResponse(this));
     }
     return send.apply(this, args);
   };

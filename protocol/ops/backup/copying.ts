@@ -1,4 +1,4 @@
-/** Reading and writing files for backups and restores: hashed on the way, synced, and read back. */
+/** File I/O for backups and restores. Content is hashed as it is copied, then fsynced and read back. */
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { BlobRef } from '../../blobs/blob.js';
@@ -16,17 +16,17 @@ export interface BackupDeps {
   random: Random;
   disk: Pick<Disk, 'write' | 'freeBytes'>;
   signal: AbortSignal;
-  /** Bytes so far of what is being done; a total of 0 is not known. */
+  /** Reports the bytes processed in the phase `doing`. A total of 0 means unknown. */
   progress: (doing: string, done: number, total: number) => void;
 }
 
-/** Something that is not as it should be, for people. */
+/** A damaged or missing item, described for the operator. */
 export interface Damage {
   what: string;
   reason: string;
 }
 
-/** A file could not be read. It is told apart from failures of the place that is written to. */
+/** Thrown when a source file cannot be read, to distinguish that from a write failure at the destination. */
 export class ReadFailure extends Error {
   readonly errno: string | undefined;
 
@@ -34,17 +34,17 @@ export class ReadFailure extends Error {
     readonly file: string,
     cause: unknown,
   ) {
-    super(errnoOf(cause) === 'ENOENT' ? 'it is missing' : describeError(cause), { cause });
+    super(errnoOf(cause) === 'ENOENT' ? 'the file is missing' : describeError(cause), { cause });
     this.errno = errnoOf(cause);
   }
 
-  /** The file is gone or the disk cannot give it, as opposed to rights that are lacking. */
+  /** Whether the file is missing or corrupt, as opposed to inaccessible because of permissions. */
   get isDamage(): boolean {
     return ['ENOENT', 'EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR', 'ELOOP'].includes(this.errno ?? '');
   }
 }
 
-export const WRONG_BYTES = 'its bytes do not match their hash';
+export const WRONG_BYTES = 'the content does not match its checksum';
 
 export function isFull(error: unknown): boolean {
   for (let inner = error; inner instanceof Error; inner = inner.cause) {
@@ -53,7 +53,10 @@ export function isFull(error: unknown): boolean {
   return false;
 }
 
-/** As far as the file reached when it was opened, and never through a symbolic link. Throws `ReadFailure`. */
+/**
+ * Reads a file in chunks up to its size when opened, without following a symbolic link.
+ * @throws `ReadFailure`
+ */
 export async function* piecesIn(file: string, pieceBytes: number): AsyncGenerator<Buffer, void, undefined> {
   const failed = (cause: unknown): never => {
     throw new ReadFailure(file, cause);
@@ -72,7 +75,7 @@ export async function* piecesIn(file: string, pieceBytes: number): AsyncGenerato
   }
 }
 
-/** A new file, on the disk when this resolves. */
+/** Creates a file and syncs it to disk before resolving. */
 export async function writeSynced(
   { disk, signal }: Pick<BackupDeps, 'disk' | 'signal'>,
   file: string,
@@ -93,7 +96,7 @@ export async function writeSynced(
   }
 }
 
-/** Finds out which blob some bytes are while they pass. */
+/** Computes a blob's id from its content as the content streams through. */
 export class BlobHash {
   private readonly hashes = new HashList();
   private size = 0;
@@ -112,7 +115,10 @@ export class BlobHash {
   }
 }
 
-/** Writes a blob into a new file. False: `content` is not that blob, and the file is the caller's to remove. */
+/**
+ * Writes a blob to a new file. Returns false if `content` does not match the blob's id; the caller must then remove the
+ * file.
+ */
 export async function writeBlob(
   deps: Pick<BackupDeps, 'disk' | 'signal'>,
   ref: BlobRef,
@@ -130,12 +136,12 @@ export async function holdsBlob(file: string, { blob }: BlobRef, signal: AbortSi
   return manifestId((await hashFile(file, signal)).manifest) === blob;
 }
 
-/** It counts as a failure of the disk, like those that the system reports. */
+/** Creates the error for a file that differs when read back. It has the code EIO, like a disk failure. */
 export function notAsWritten(file: string): Error {
-  return Object.assign(new Error(`${file} does not read back as it was written`), { code: 'EIO' });
+  return Object.assign(new Error(`${file} had different content when it was read back`), { code: 'EIO' });
 }
 
-/** Counts bytes, and tells how far one phase is. */
+/** Returns a callback that accumulates processed bytes and reports the progress of one phase. */
 export function meter({ progress }: Pick<BackupDeps, 'progress'>, doing: string, total: number) {
   let done = 0;
   progress(doing, 0, total);

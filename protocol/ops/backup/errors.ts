@@ -1,45 +1,46 @@
+/** Errors of the backup and restore commands. */
 import { defineErrors } from '../../runtime/errors.js';
 
 export const backupErrors = defineErrors('backup', {
   'no-parent': {
     kind: 'bad-request',
-    say: 'There is no folder {parent} to make {target} in.',
-    mend: 'Mount its file system, or make that folder.',
+    say: 'Cannot create {target}, because the folder {parent} does not exist.',
+    mend: 'Mount its file system, or create that folder.',
   },
   'not-a-target': {
     kind: 'bad-request',
     say: '{target} holds other files ({files}) and no backups; nothing was written there.',
-    mend: 'Name a new or an empty folder.',
+    mend: 'Choose a new or empty folder for backups.',
   },
   'no-backups': {
     kind: 'not-found',
     say: 'There is no finished backup in {target}.',
-    mend: 'Name the folder that `backup` wrote to, and look whether its file system is mounted.',
+    mend: 'Pass the folder that `backup` wrote to, and check that its file system is mounted.',
   },
   'no-snapshot': {
     kind: 'not-found',
     say: '{target} has no snapshot {id}.',
-    mend: '`backup list {target}` shows those that it has.',
+    mend: '`backup list {target}` shows the available snapshots.',
   },
   'in-data-folder': {
     kind: 'bad-request',
-    say: '{inner} lies in {outer}: backups and data would be lost together.',
-    mend: 'Keep backups in a folder of their own, best on another disk.',
+    say: '{inner} is inside {outer}, so the backups and the data could be lost together.',
+    mend: 'Store backups in a separate folder, preferably on another disk.',
   },
   'other-kind': {
     kind: 'bad-request',
     say: '{target} holds backups of a {found}, not of a {kind}.',
-    mend: 'Use galaxy-{found} for it, or name another folder.',
+    mend: 'Use galaxy-{found} for these backups, or choose another folder.',
   },
   'other-peer': {
     kind: 'conflict',
     say: '{target} holds the backups of another {kind} ({found}).',
-    mend: 'Give each {kind} a folder of its own.',
+    mend: 'Use a separate backup folder for each {kind}.',
   },
   'other-user': {
     kind: 'bad-request',
-    say: '{target} belongs to another user (uid {uid}), who could not read what this command would write there.',
-    mend: 'Run the command as that user, or give the folder to this one.',
+    say: '{target} belongs to another user (uid {uid}), who would be unable to read the files that this command writes.',
+    mend: "Run the command as that user, or change the folder's owner to the current user.",
   },
   newer: {
     kind: 'bad-request',
@@ -49,37 +50,37 @@ export const backupErrors = defineErrors('backup', {
   locked: {
     kind: 'conflict',
     say: '{folder} is in use by another backup or restore: process {pid}{where}.',
-    mend: 'Wait until it has ended. A killed one counts no longer: at once on its own machine, after ten minutes elsewhere.',
+    mend: 'Wait for that command to finish. If it was killed, its lock expires immediately on the same machine, and after ten minutes on others.',
   },
   'lock-lost': {
     kind: 'conflict',
-    say: 'This command stood still for so long that another one has taken {folder} over.',
-    mend: 'Run it again.',
+    say: 'This command stalled for so long that another command took over its lock on {folder}.',
+    mend: 'Run the command again.',
   },
   'under-way': {
     kind: 'conflict',
-    say: 'Another backup of {folder} is under way.',
-    mend: 'Wait until it has ended.',
+    say: 'Another backup of {folder} is in progress.',
+    mend: 'Wait for that backup to finish.',
   },
   starting: {
     kind: 'unavailable',
-    say: 'Process {pid} uses {folder} and takes no commands yet.',
-    mend: 'Run the backup again when it has started, or ended.',
+    say: 'Process {pid} is using {folder} but does not accept commands yet.',
+    mend: 'Run the backup again once that process has finished starting, or has exited.',
   },
   'half-a-store': {
     kind: 'conflict',
-    say: 'The store of {folder} is only half there, because going back to its copy was interrupted.',
+    say: 'The store in {folder} is incomplete, because restoring its pre-upgrade copy was interrupted.',
     mend: 'Run `upgrade --undo --from-copy` again, and then the backup.',
   },
   'older-process': {
     kind: 'conflict',
     say: 'The process on {folder} runs an older version, which cannot be backed up while it runs.',
-    mend: 'Stop it with the command `stop`, not with a signal, and run the backup again.',
+    mend: 'Stop the process with the `stop` command, not with a signal, and run the backup again.',
   },
   'broken-off': {
     kind: 'unavailable',
-    say: 'The backup of {folder} was broken off: {reason}.',
-    mend: 'Earlier backups are whole. Run it again; what was copied is not copied twice.',
+    say: 'The backup of {folder} was aborted: {reason}.',
+    mend: 'Earlier backups are intact. Run the backup again; data that was already copied is reused.',
   },
   unreadable: {
     kind: 'unavailable',
@@ -88,47 +89,47 @@ export const backupErrors = defineErrors('backup', {
   },
   'too-many-files': {
     kind: 'too-large',
-    say: '{folder} holds more than {max} files besides those of its users.',
-    mend: 'Move what does not belong to it elsewhere.',
+    say: '{folder} contains more than {max} files, not counting user data.',
+    mend: 'Move unrelated files out of the data folder.',
   },
   full: {
     kind: 'no-space',
-    say: 'The disk that holds {target} is full; earlier backups are whole.',
+    say: 'The disk that holds {target} is full; earlier backups are intact.',
     mend: 'Free some space, for example with `backup prune {target} --keep 2`, and run the command again.',
   },
   unusable: {
     kind: 'unavailable',
     say: '{target} cannot be used: {reason}.',
-    mend: 'Check its disk, its owner and its permissions.',
+    mend: "Check the backup folder's disk, owner and permissions.",
   },
   damaged: {
     kind: 'corrupt',
     say: 'The backup in {target} is damaged: {what}: {reason}.',
-    mend: '`backup verify {target}` names all damage and the snapshots that are whole.',
+    mend: '`backup verify {target}` lists all damage and the snapshots that are intact.',
   },
   'damaged-file': {
     kind: 'corrupt',
     say: 'The backup in {target} is damaged: {what}: {reason}.',
-    mend: 'Nothing was restored. Choose another snapshot with --snapshot, or go on without such files with --skip-damaged.',
+    mend: 'Nothing was restored. Choose another snapshot with --snapshot, or skip damaged files with --skip-damaged.',
   },
   'not-pruned': {
     kind: 'corrupt',
-    say: 'Nothing was removed from {target}, because snapshot {id} is to stay and cannot be read: {reason}.',
+    say: 'Nothing was removed from {target}, because snapshot {id} must be kept but cannot be read: {reason}.',
     mend: 'Delete {file}, and prune again.',
   },
   occupied: {
     kind: 'conflict',
     say: '{folder} is not empty ({files}); nothing was written there.',
-    mend: 'Move it aside, or name a new folder with --data.',
+    mend: 'Move that folder aside, or choose a new one with --data.',
   },
   'no-room': {
     kind: 'no-space',
-    say: 'The disk that holds {folder} has no room for the backup ({needed}); nothing was restored.',
-    mend: 'Free some space, or name a folder on another disk.',
+    say: 'The disk that holds {folder} has too little free space for the restore ({needed} needed); nothing was restored.',
+    mend: 'Free some space, or choose a folder on another disk.',
   },
   'no-bucket': {
     kind: 'bad-request',
-    say: '--skip-bucket would leave out the only copy of the files: this coordinator keeps none in a bucket.',
-    mend: 'Leave that flag out.',
+    say: '--skip-bucket would omit the only copy of the user files, because this coordinator does not use a bucket.',
+    mend: 'Run the command without --skip-bucket.',
   },
 });

@@ -1,6 +1,6 @@
 /**
- * Copies the files of a data folder that are neither store nor blobs, whatever they are. Nothing holds them still. So the folder
- * is walked once before the backup's moment, which does the long work, and again after it until a walk finds nothing changed.
+ * Backs up all files of a data folder other than the store and blobs. These files can change at any time, so the folder
+ * is walked once before the snapshot point, which copies most data, and then repeatedly until nothing changes.
  */
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
@@ -15,32 +15,36 @@ import type { Target } from './target.js';
 export type Entries = Map<string, Entry>;
 
 const ENTRIES_MAX = 2_000_000;
-/** File systems keep coarse times: a second change so soon after the first may leave the stamp as it was. */
-const SAME_TIME_MS = 2000;
+/** Files changed this recently get no change stamp, because coarse timestamps could hide a second change. */
+const TIMESTAMP_GRANULARITY_MS = 2000;
 
 export interface Walk {
   root: string;
-  /** Folders below `root`; the empty text is `root` itself. */
+  /** The folders to walk, relative to `root`. An empty string means `root` itself. */
   from: readonly string[];
-  /** What an earlier walk or backup found. */
+  /** Entries from an earlier walk or backup, used to skip unchanged files. */
   known: ReadonlyMap<string, Entry>;
   onBytes: (bytes: number) => void;
 }
 
-/** Throws `ReadFailure`. What vanishes meanwhile is passed over, and so are sockets, pipes and devices. */
+/**
+ * Copies a folder's files to the backup and returns their entries. Skips sockets, pipes, devices and files deleted
+ * meanwhile.
+ * @throws `ReadFailure`
+ */
 export async function walkFolder(deps: BackupDeps, target: Target, walk: Walk): Promise<Entries> {
   const entries: Entries = new Map();
   let count = 0;
   const visit = async (begin: Begin, folder: string): Promise<void> => {
     const here = join(walk.root, folder);
-    for (const name of (await unlessGone(here, readdir(here))) ?? []) {
+    for (const name of (await ignoreMissing(here, readdir(here))) ?? []) {
       const path = folder === '' ? name : `${folder}/${name}`;
       const file = join(walk.root, path);
       if (isLeftOut(path)) continue;
-      const found = await unlessGone(file, lstat(file, { bigint: true }));
+      const found = await ignoreMissing(file, lstat(file, { bigint: true }));
       if (found === undefined) {
         if (name.includes('\ufffd'))
-          throw new ReadFailure(file, new Error('its name is not UTF-8, and must be changed'));
+          throw new ReadFailure(file, new Error('the file name is not valid UTF-8, so the file must be renamed'));
         continue;
       }
       count += 1;
@@ -49,7 +53,7 @@ export async function walkFolder(deps: BackupDeps, target: Target, walk: Walk): 
         entries.set(path, { is: 'folder', mode: modeOf(found) });
         await visit(begin, path);
       } else if (found.isSymbolicLink()) {
-        const to = await unlessGone(file, readlink(file));
+        const to = await ignoreMissing(file, readlink(file));
         if (to !== undefined) entries.set(path, { is: 'link', to });
       } else if (found.isFile()) {
         await begin(async () => {
@@ -65,7 +69,7 @@ export async function walkFolder(deps: BackupDeps, target: Target, walk: Walk): 
   return entries;
 }
 
-/** Undefined: it is gone. */
+/** Copies a file to the backup unless it is unchanged. Returns its entry, or undefined if the file was deleted. */
 export async function saveFile(
   { clock, signal }: Pick<BackupDeps, 'clock' | 'signal'>,
   target: Target,
@@ -74,7 +78,7 @@ export async function saveFile(
 ): Promise<FileEntry | undefined> {
   const stamp = [found.ino, found.size, found.mtimeNs, found.ctimeNs].join(':');
   if (known?.is === 'file' && known.stamp === stamp && (await hasAll(target, known.pieces))) return known;
-  const isFresh = clock.now() - Number(found.ctimeMs) < SAME_TIME_MS;
+  const isFresh = clock.now() - Number(found.ctimeMs) < TIMESTAMP_GRANULARITY_MS;
   const pieces: string[] = [];
   let size = 0;
   try {
@@ -109,8 +113,8 @@ function modeOf({ mode }: BigIntStats): number {
   return Number(mode) & 0o777;
 }
 
-function unlessGone<T>(file: string, look: Promise<T>): Promise<T | undefined> {
-  return look.catch((cause: unknown) => {
+function ignoreMissing<T>(file: string, operation: Promise<T>): Promise<T | undefined> {
+  return operation.catch((cause: unknown) => {
     const failure = new ReadFailure(file, cause);
     if (failure.errno === 'ENOENT' || failure.errno === 'ENOTDIR') return undefined;
     throw failure;

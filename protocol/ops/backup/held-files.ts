@@ -1,6 +1,6 @@
 /**
- * Keeps the files of uploads under way as they were at a backup's moment. Each gets a second name, which costs no room and
- * outlasts the job that deletes the first.
+ * Preserves the files of in-progress uploads at a backup's snapshot point. Each gets a hard link, which takes no space
+ * and survives when the job deletes the original.
  */
 import { constants, copyFileSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { copyFile, link, rm } from 'node:fs/promises';
@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { errnoOf } from '../../blobs/disk.js';
 import { HOLD_FOLDER, UNDER_WAY } from './layout.js';
 
-/** Where there are no hard links, as between two file systems, a copy has to do. */
+/** Flag for the copy that is used where hard links fail, such as across file systems. */
 const COPY = constants.COPYFILE_FICLONE;
 
 /**
- * Calls `atMoment` and holds the files of that moment. Most are held before it, while the process goes on. Those that came since are
- * held in the same turn, so no job can end in between and delete a file that the store of that moment still names.
+ * Calls `atMoment` and hard-links the upload files that exist at that instant. Most are linked asynchronously
+ * beforehand. The rest are linked in the same tick, so no job can delete a file that the store snapshot refers to.
  */
 export async function holdFiles(folder: string, signal: AbortSignal, atMoment: () => void): Promise<void> {
   const pathsOf = (path: string) => [join(folder, path), join(folder, HOLD_FOLDER, path)] as const;
@@ -23,7 +23,7 @@ export async function holdFiles(folder: string, signal: AbortSignal, atMoment: (
     signal.throwIfAborted();
     await link(...pathsOf(path))
       .catch(() => copyFile(...pathsOf(path), COPY))
-      .then(() => early.add(path), unlessGone);
+      .then(() => early.add(path), ignoreMissing);
   }
   atMoment();
   for (const place of UNDER_WAY) {
@@ -36,7 +36,7 @@ export function releaseFiles(folder: string): Promise<void> {
   return rm(join(folder, HOLD_FOLDER), { recursive: true, force: true });
 }
 
-/** What a process that was killed during a backup has left. */
+/** Removes hard links left by a process that was killed during a backup. */
 export function releaseLeftovers(folder: string): void {
   rmSync(join(folder, HOLD_FOLDER), { recursive: true, force: true });
 }
@@ -49,7 +49,7 @@ function holdNow(file: string, name: string): void {
       copyFileSync(file, name, COPY);
     }
   } catch (error) {
-    unlessGone(error);
+    ignoreMissing(error);
   }
 }
 
@@ -58,11 +58,11 @@ function filesIn(folder: string, place: string): string[] {
     const found = readdirSync(join(folder, place), { withFileTypes: true });
     return found.filter((entry) => entry.isFile()).map(({ name }) => `${place}/${name}`);
   } catch (error) {
-    unlessGone(error);
+    ignoreMissing(error);
     return [];
   }
 }
 
-function unlessGone(error: unknown): void {
+function ignoreMissing(error: unknown): void {
   if (errnoOf(error) !== 'ENOENT') throw error;
 }

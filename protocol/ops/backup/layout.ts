@@ -1,38 +1,47 @@
-/** What a backup does with each thing in a data folder. Whatever is not named here is copied, so new things need no line. */
+/**
+ * Defines which paths of a data folder a backup treats specially. Everything not listed is copied, so new files need no
+ * entry.
+ */
 import { SHARE_NOTE } from '../../blobs/shared-folder.js';
 import { CONTROL_SOCKET } from '../../runtime/data-folder.js';
 
-/** Second names of the files in `UNDER_WAY`, while a backup of a running node reads them. */
+/** Folder of hard links to in-progress uploads, which exists during the backup of a running node. */
 export const HOLD_FOLDER = 'backup-hold';
-/** What a restore has written so far. */
+/** Staging folder of a restore in progress. */
 export const RESTORE_FOLDER = 'restore-unfinished';
 export const LAST_BACKUP_FILE = 'last-backup.json';
 export const RESTORED_FILE = 'restored.json';
 
 /**
- * Uploads that are not datasets yet. The store names them, and they are deleted when their job has ended. A file moves from the first
- * of these folders to the second, so one that moves while they are listed in this order is seen.
+ * Folders of uploads that are not datasets yet. The store refers to these files, which are deleted when their job
+ * finishes. Files move from the first folder to the second, so listing in this order never misses one.
  */
 export const UNDER_WAY = ['uploads/incoming', 'uploads/claimed', 'jobs/spool'] as const;
 
-/** Unfinished downloads of bundles. Each lies on the disk of its destination, so that one rename installs it. */
+/**
+ * Folders of unfinished bundle downloads. Each is on its destination's file system, so that one rename installs a
+ * bundle.
+ */
 export const BUNDLE_STAGING = { code: 'tools/.incoming', data: 'tool-data/.incoming' } as const;
 
 const LEFT_OUT: ReadonlySet<string> = new Set([
-  // These are saved in ways of their own.
+  // These paths are backed up by dedicated steps.
   ...['folder.json', 'store', 'blobs', ...UNDER_WAY],
-  // These are made or fetched again. A job that ran begins again, so its folder is not needed.
+  // These paths are regenerated or downloaded again. Running jobs restart, so their folders are not needed.
   ...['cache', 'conda', 'galaxy-client', 'geo', 'visualizations', 'jobs', ...Object.values(BUNDLE_STAGING)],
   // A restored store has a new id, and the usage tables are then filled again from its logs.
   'usage',
-  // The copies that an upgrade keeps are the way back for this store alone.
+  // The pre-upgrade copies can roll back only this particular store.
   'upgrade',
-  // These are true only of this process, this machine or this folder.
+  // These paths are specific to this process, machine or folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
   ...[HOLD_FOLDER, RESTORE_FOLDER, LAST_BACKUP_FILE, RESTORED_FILE],
 ]);
 
-/** `path` is relative to the data folder. An interrupted write leaves a `.tmp`. */
+/**
+ * Whether the folder walk skips `path` (relative to the data folder), including its `.tmp` file from an interrupted
+ * write.
+ */
 export function isLeftOut(path: string): boolean {
   return LEFT_OUT.has(path.replace(/\.tmp$/, ''));
 }

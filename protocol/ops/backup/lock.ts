@@ -1,9 +1,10 @@
 /**
- * Who uses a target, or a folder that is being restored: many readers, or one writer. Each makes an empty file that names it, and
- * then looks at the others. Empty files can be made on a full disk, which is when pruning is needed, and they work over NFS.
+ * Reader-writer lock for a backup target or a folder being restored. Each process creates an empty file named after
+ * itself, then checks for conflicting ones. Empty files work over NFS and on a full disk, which is when pruning is
+ * needed.
  *
- * A killed command leaves its file. On the same machine the process is looked for; from another one the file counts while it is
- * touched every minute.
+ * A killed command leaves its file behind. A local lock is stale once its process has exited, and another machine's
+ * once it is no longer refreshed every minute.
  */
 import { createHash } from 'node:crypto';
 import { readlinkSync } from 'node:fs';
@@ -19,44 +20,50 @@ import { backupErrors } from './errors.js';
 export const LOCKS = 'locks';
 const TOUCH_EVERY_MS = 60_000;
 const STALE_MS = 10 * 60_000;
-/** Two that come at the same moment both step back, and one of them is the first to try again. */
-const TRIES = 3;
+/** Attempts to acquire the lock. Two simultaneous processes both back off, and retry after a random delay. */
+const ATTEMPTS_MAX = 3;
 const PAUSE_MS_MAX = 100;
 const NAME = /^(read|write)-([0-9a-f]+)-([1-9]\d*)-(\w+)-[0-9a-f]+$/;
 
 export interface Lock {
-  /** Whose the files are that this process makes there. */
+  /** Owner of the files that this process creates in the locked folder. */
   uid: number;
-  /** Before anything is made final. Error: `backup/lock-lost`. */
+  /**
+   * Verifies that the lock is still held. Call this before committing changes.
+   * @throws `backup/lock-lost`
+   */
   assertHeld(): Promise<void>;
   release(): Promise<void>;
 }
 
 type LockDeps = Pick<BackupDeps, 'clock' | 'random' | 'signal'>;
 
-/** Error: `backup/locked`. `shown` is the folder's name for people. */
+/**
+ * Locks a folder for reading or writing. `shown` is the path used in messages.
+ * @throws `backup/locked`
+ */
 export async function takeLock(deps: LockDeps, folder: string, use: 'read' | 'write', shown = folder): Promise<Lock> {
   const { clock, random, signal } = deps;
   const locks = join(folder, LOCKS);
-  const name = [use, machine(), process.pid, processStart(process.pid) ?? 'x', randomHex(random, 4)].join('-');
+  const name = [use, getMachineId(), process.pid, processStart(process.pid) ?? 'x', randomHex(random, 4)].join('-');
   const file = join(locks, name);
   await mkdir(locks, { recursive: true, mode: 0o700 });
-  for (let tries = 1; ; tries++) {
+  for (let attempt = 1; ; attempt++) {
     await writeFile(file, '', { flag: 'wx', mode: 0o600 });
-    const other = await rivalOf(locks, name);
+    const other = await findConflictingLock(locks, name);
     if (other === undefined) break;
     await rm(file, { force: true });
-    if (tries === TRIES) throw backupErrors('locked', { folder: shown, ...other });
+    if (attempt === ATTEMPTS_MAX) throw backupErrors('locked', { folder: shown, ...other });
     await sleep(clock, random.float() * PAUSE_MS_MAX, signal);
   }
   const { uid, mtimeMs } = await stat(file);
-  // Ages are reckoned by the file server's clock, which may differ from this one.
+  // Lock ages are measured by the file server's clock, which may differ from the local one.
   const aheadMs = mtimeMs - clock.now();
   const touch = () => {
     const seconds = (clock.now() + aheadMs) / 1000;
     return utimes(file, seconds, seconds);
   };
-  // A lock that is gone is noticed by `assertHeld`.
+  // Ignore refresh errors: `assertHeld` detects a missing lock file.
   const cancel = clock.every(TOUCH_EVERY_MS, () => void touch().catch(() => {}));
   return {
     uid,
@@ -67,35 +74,38 @@ export async function takeLock(deps: LockDeps, folder: string, use: 'read' | 'wr
     },
     release: async () => {
       cancel();
-      // One that stays behind is as harmless as that of a killed command.
+      // Ignore errors: a leftover lock file is treated as stale, like that of a killed command.
       await rm(file, { force: true }).catch(() => {});
     },
   };
 }
 
-/** Removes the files of commands that have ended on its way. */
-async function rivalOf(locks: string, own: string): Promise<{ pid: number; where: string } | undefined> {
+/** Returns the process that holds a conflicting lock, if any, and removes stale lock files. */
+async function findConflictingLock(locks: string, own: string): Promise<{ pid: number; where: string } | undefined> {
   const nowMs = (await stat(join(locks, own))).mtimeMs;
   for (const name of await readdir(locks)) {
     const [, use, from, pid, started = ''] = NAME.exec(name) ?? [];
     if (name === own || use === undefined || (use === 'read' && own.startsWith('read'))) continue;
     const touched = await stat(join(locks, name)).catch(() => undefined);
     if (touched === undefined) continue;
-    const isHere = from === machine();
+    const isHere = from === getMachineId();
     const counts = isHere ? isAlive({ pid: Number(pid), started }) : nowMs - touched.mtimeMs < STALE_MS;
-    if (counts) return { pid: Number(pid), where: isHere ? '' : ' of another machine' };
+    if (counts) return { pid: Number(pid), where: isHere ? '' : ' on another machine' };
     await rm(join(locks, name), { force: true });
   }
   return undefined;
 }
 
-/** Containers of one host do not see each other's processes, so each counts as a machine. */
-function machine(): string {
+/**
+ * Returns an id for this host and PID namespace. Containers count as separate machines, as they cannot see each other's
+ * processes.
+ */
+function getMachineId(): string {
   let processes = '';
   try {
     processes = readlinkSync('/proc/self/ns/pid');
   } catch {
-    // A system without /proc has one list of processes.
+    // Without /proc, assume a single PID namespace.
   }
   return createHash('sha256').update(`${hostname()} ${processes}`).digest('hex').slice(0, 12);
 }

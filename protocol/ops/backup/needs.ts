@@ -1,4 +1,7 @@
-/** Which files of a target snapshots need: what `verify` reads, and what pruning leaves. */
+/**
+ * Collects the files in a backup target that snapshots refer to. Verification reads these files, and pruning keeps
+ * them.
+ */
 import { isDomainError } from '../../runtime/errors.js';
 import { FILE_PIECE_BYTES, type Snapshot } from './snapshot.js';
 import { blobsOf, entriesOf, lackingOf, TABLE_NAMES } from './tables.js';
@@ -6,16 +9,16 @@ import type { Area, Target } from './target.js';
 
 export interface Need {
   area: Area;
-  /** About how many bytes it holds. */
+  /** Approximate size of the file in bytes. */
   size: number;
-  /** What it is a part of, for people. */
+  /** Describes what the file belongs to, for messages. */
   what: string;
 }
 
 export class Needs {
-  /** By the file's name. It grows with the target, as the index of blobs does with a node. */
+  /** The referenced files by name. The map grows with the size of the backup target. */
   readonly all = new Map<string, Need>();
-  /** Snapshots share most pieces of their lists, and each is read once. */
+  /** Hashes of the table pieces already scanned. Snapshots share most pieces, so each is read only once. */
   private readonly listed = new Set<string>();
 
   constructor(
@@ -23,7 +26,7 @@ export class Needs {
     private readonly signal: AbortSignal,
   ) {}
 
-  /** Gives why a part of its lists cannot be read; what the other parts name is added all the same. */
+  /** Adds the files that a snapshot refers to. If a table piece is damaged, adds the rest and returns the reason. */
   async add({ tables }: Snapshot): Promise<string | undefined> {
     const { target, all } = this;
     for (const name of ['store', 'blobs', 'lacking', 'files'] as const) {
@@ -50,7 +53,7 @@ export class Needs {
           if (lacking.has(blob)) isWhole = false;
           else all.set(blob, { area: 'blobs', size, what: `the user's file ${blob}` });
         }
-        // Another snapshot with the same list may have what this one lacks.
+        // Rescan a piece with skipped blobs next time: another snapshot that shares it may have those blobs.
         if (isWhole) this.listed.add(hash);
       });
     }

@@ -1,7 +1,7 @@
 /**
- * The folder that a restore fills. It may be a mount point, so it cannot be renamed into place. Everything is written into a
- * subfolder and moved up when all is verified, `folder.json` last: without that file nothing starts there, and `init` refuses a folder
- * that is not empty. The next restore takes away what a killed one left.
+ * The destination folder of a restore. It may be a mount point, so it cannot be renamed into place. Files are staged in
+ * a subfolder and moved up once verified. `folder.json` moves last: no server starts without it, and `init` rejects a
+ * non-empty folder. The next restore cleans up after a killed one.
  */
 import { existsSync } from 'node:fs';
 import { chmod, lchown, mkdir, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { type Lock, takeLock } from './lock.js';
 import { jsonIn, named, namesIn } from './target.js';
 
 const IDENTITY = 'folder.json';
-/** The names that are being moved up. */
+/** Journal file that lists the entries being moved out of the staging folder. */
 const MOVING = 'moving.json';
 
 export interface Owner {
@@ -25,7 +25,7 @@ export interface Owner {
 }
 
 export class NewFolder {
-  /** Where the restore writes. */
+  /** The staging folder that the restore writes to. */
   readonly staging: string;
   private readonly work: string;
 
@@ -33,14 +33,17 @@ export class NewFolder {
     readonly path: string,
     private readonly lock: Lock,
     private readonly wasThere: boolean,
-    /** Who is given all files: root restores for the user who owns the empty folder. */
+    /** The owner to give the restored files to, when root restores into another user's empty folder. */
     readonly owner: Owner | undefined,
   ) {
     this.work = join(path, RESTORE_FOLDER);
     this.staging = join(this.work, 'data');
   }
 
-  /** Errors: `backup/occupied`, `backup/locked`, `folder/unwritable`. */
+  /**
+   * Creates and locks the destination, and prepares its staging folder.
+   * @throws `backup/occupied`, `backup/locked`, `folder/unwritable`
+   */
   static async take(deps: BackupDeps, given: string): Promise<NewFolder> {
     const path = resolve(given);
     const wasThere = existsSync(path);
@@ -63,7 +66,8 @@ export class NewFolder {
     const { path, staging, work } = this;
     await settleTree(staging, this.owner);
     await this.lock.assertHeld();
-    // It holds keys. Somebody who may only write into the folder cannot change that, and the files are private anyway.
+    // Make the folder private, as it holds keys. This fails for a non-owner, which is fine because the files are
+    // private too.
     await chmod(path, 0o700).catch(() => {});
     const names = (await readdir(staging)).filter((name) => name !== IDENTITY);
     writeDurably(work, MOVING, JSON.stringify(names));
@@ -74,7 +78,7 @@ export class NewFolder {
     await this.leave();
   }
 
-  /** Leaves things as they were before the restore. */
+  /** Rolls back the restore, leaving the destination as it was. */
   async abandon(): Promise<void> {
     await this.clear();
     await this.leave();
@@ -93,7 +97,7 @@ export class NewFolder {
   }
 }
 
-/** What a killed restore had moved up. Anything else that is there is somebody's, and refuses the restore. */
+/** Lists the entries left by a killed restore. Throws if the folder contains anything else. */
 async function leftoversIn(folder: string): Promise<string[]> {
   const names = (await namesIn(folder)).filter((name) => name !== RESTORE_FOLDER && name !== 'lost+found');
   const moving = await readFile(join(folder, RESTORE_FOLDER, MOVING)).then(jsonIn, () => undefined);
@@ -103,7 +107,7 @@ async function leftoversIn(folder: string): Promise<string[]> {
   return names;
 }
 
-/** Gives a tree to its owner, and makes its names durable. */
+/** Recursively sets a tree's owner, if one is given, and fsyncs its folders. */
 export async function settleTree(folder: string, owner: Owner | undefined): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name);

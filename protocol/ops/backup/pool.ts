@@ -1,16 +1,19 @@
-/** Work of any length, a few pieces at a time: each file waits for its fsync, and a disk does many of those together. */
+/**
+ * Runs any number of tasks with limited concurrency. Each file waits for an fsync, and disks handle several of those at
+ * once.
+ */
 
-/** Resolves when the work has begun. Rejects with the first failure of earlier work. */
+/** Submits a task to the pool. Resolves when the task has started, and rejects if an earlier task has failed. */
 export type Begin = (work: () => Promise<void>) => Promise<void>;
 
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 
-/** Nothing runs any more when this has ended, whichever way. */
+/** Runs the tasks that `feed` submits. Settles only after all of them have finished, even on failure. */
 export async function inPool<T>(signal: AbortSignal, feed: (begin: Begin) => Promise<T>): Promise<T> {
   const running = new Set<Promise<void>>();
   const failures: unknown[] = [];
   const begin: Begin = async (work) => {
-    while (running.size >= AT_ONCE) await Promise.race(running);
+    while (running.size >= CONCURRENCY) await Promise.race(running);
     signal.throwIfAborted();
     if (failures.length > 0) throw failures[0];
     const one: Promise<void> = work()

@@ -1,6 +1,6 @@
 /**
- * Removes old snapshots, and then the files that no other one needs, those of killed backups among them. In this order a command that
- * is killed leaves only files that the next one removes.
+ * Removes old snapshots, then all unreferenced files, including those of killed backups. In that order, an interrupted
+ * prune leaves only files that the next one removes.
  */
 import { lstat, rm } from 'node:fs/promises';
 import { isBlobId } from '../../blobs/manifest.js';
@@ -19,18 +19,21 @@ export interface Pruned {
   freed: Amount;
 }
 
-/** What somebody else has put there stays. */
-const isOurs = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.test(name);
+/** Whether a file name is one that backups create. Other files are never removed. */
+const isBackupFileName = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.test(name);
 
-/** `target` is locked for writing. Error: `backup/not-pruned`. */
+/**
+ * Keeps the newest `keep` snapshots and deletes all other data. `target` must be locked for writing.
+ * @throws `backup/not-pruned`
+ */
 export async function prune(deps: BackupDeps, target: Target, keep: number): Promise<Pruned> {
   const ids = await target.ids();
   const removed = toRemove(ids, keep);
   const kept = ids.slice(removed.length);
-  const needs = new Needs(target, deps.signal);
+  const referenced = new Needs(target, deps.signal);
   for (const id of kept) {
     const reason = await target.snapshot(id).then(
-      (snapshot) => needs.add(snapshot),
+      (snapshot) => referenced.add(snapshot),
       (error: unknown) => (isDomainError(error, 'backup/damaged') ? String(error.data.reason) : Promise.reject(error)),
     );
     if (reason !== undefined) {
@@ -42,13 +45,13 @@ export async function prune(deps: BackupDeps, target: Target, keep: number): Pro
   if (removed.length > 0) await syncPath(target.file('snapshots'));
 
   const freed: Amount = { files: 0, bytes: 0 };
-  const onBytes = meter(deps, 'removing what no snapshot needs', 0);
+  const onBytes = meter(deps, 'removing unreferenced files', 0);
   await inPool(deps.signal, async (begin) => {
     for (const area of AREAS) {
       for (const fan of (await namesIn(target.file(area))).filter(({ length }) => length === 2)) {
         await target.assertHeld();
         for (const name of await namesIn(target.file(area, fan))) {
-          if (needs.all.has(name) || !isOurs(name)) continue;
+          if (referenced.all.has(name) || !isBackupFileName(name)) continue;
           await begin(async () => {
             const file = target.file(area, fan, name);
             const { size } = await lstat(file);

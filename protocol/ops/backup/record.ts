@@ -1,6 +1,6 @@
 /**
- * What a data folder knows of its backups: when the last good one was taken, and whether it was itself restored from one. Both
- * are small files and not rows, because the backup of a stopped process does not write to its store.
+ * Records a data folder's last successful backup, and the backup that it was restored from. These are files rather than
+ * store rows, because backing up a stopped server must not write to its store.
  */
 import { existsSync, lchownSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { writeDurably } from '../../runtime/data-folder.js';
 import { inDate } from '../../runtime/text/amounts.js';
 import { LAST_BACKUP_FILE, RESTORED_FILE } from './layout.js';
 
-/** A `Date` takes no larger number. */
+/** A timestamp in ms since 1970, up to the largest value that `Date` accepts. */
 export const momentSchema = z.number().int().nonnegative().max(8.64e15);
 const lastBackup = z.object({ takenAt: momentSchema.optional(), targets: z.array(z.string()).optional() });
 const TARGETS_MAX = 100;
@@ -18,16 +18,16 @@ const restored = z.object({ snapshot: z.number().int(), takenAt: momentSchema, r
 export type RestoredFrom = z.output<typeof restored>;
 
 export interface BackupStatus {
-  /** The moment that the last good backup shows, ms since 1970; null: none was made. */
+  /** Snapshot time of the last successful backup in ms since 1970, or null if there is none. */
   lastBackupAt: number | null;
-  /** Null: this folder was not made by `restore`. */
+  /** The snapshot that this folder was restored from, or null if `restore` did not create it. */
   restoredFrom: RestoredFrom | null;
 }
 
 export function backupStatus(folder: string): BackupStatus {
   return {
-    lastBackupAt: recordIn(folder, LAST_BACKUP_FILE, lastBackup)?.takenAt ?? null,
-    restoredFrom: recordIn(folder, RESTORED_FILE, restored) ?? null,
+    lastBackupAt: readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.takenAt ?? null,
+    restoredFrom: readRecord(folder, RESTORED_FILE, restored) ?? null,
   };
 }
 
@@ -42,11 +42,11 @@ export function recordBackup(folder: string, takenAt: number): void {
   updateLastBackup(folder, { takenAt });
 }
 
-/** The folders that hold backups of this one. A node hides them from its jobs. */
+/** Returns the folders that hold backups of this data folder. A node hides them from its jobs. */
 export function backupTargets(folder: string): string[] {
-  // Every job asks, and a failed read costs more than this check.
+  // This function runs for every job, and an existence check is cheaper than a failed read.
   if (!existsSync(join(folder, LAST_BACKUP_FILE))) return [];
-  return recordIn(folder, LAST_BACKUP_FILE, lastBackup)?.targets ?? [];
+  return readRecord(folder, LAST_BACKUP_FILE, lastBackup)?.targets ?? [];
 }
 
 export function recordBackupTarget(folder: string, target: string): void {
@@ -55,10 +55,10 @@ export function recordBackupTarget(folder: string, target: string): void {
 }
 
 function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): void {
-  const record = { ...recordIn(folder, LAST_BACKUP_FILE, lastBackup), ...change };
+  const record = { ...readRecord(folder, LAST_BACKUP_FILE, lastBackup), ...change };
   writeDurably(folder, LAST_BACKUP_FILE, `${JSON.stringify(record)}\n`);
   if (process.getuid?.() !== 0) return;
-  // The service runs as the folder's owner, and has to read what root has noted.
+  // The service runs as the folder's owner, and must be able to read the file that root wrote.
   const { uid, gid } = statSync(folder);
   lchownSync(join(folder, LAST_BACKUP_FILE), uid, gid);
 }
@@ -68,8 +68,11 @@ export function recordRestore(folder: string, from: RestoredFrom): void {
   recordBackup(folder, from.takenAt);
 }
 
-/** A file that cannot be read says nothing: "no backup" is then the answer that makes somebody look. */
-function recordIn<T>(folder: string, name: string, schema: z.ZodType<T>): T | undefined {
+/**
+ * Reads a JSON record, or returns undefined on any error. Reporting "no backup" then prompts the operator to
+ * investigate.
+ */
+function readRecord<T>(folder: string, name: string, schema: z.ZodType<T>): T | undefined {
   try {
     return schema.safeParse(JSON.parse(readFileSync(join(folder, name), 'utf8'))).data;
   } catch {

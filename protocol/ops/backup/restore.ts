@@ -1,6 +1,6 @@
 /**
- * Makes a data folder from a snapshot. Every byte is held against its hash on the way. The folder then knows that it was restored: it
- * is another store, which has confirmed nothing to anybody, and `restored.json` says from which moment.
+ * Restores a data folder from a snapshot, verifying all content against its hash. The restored store gets a new id, so
+ * its earlier confirmations to peers no longer count. `restored.json` records the snapshot's time.
  */
 import { chmod, mkdir, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -38,25 +38,28 @@ import { refuseNested } from './take.js';
 import type { Target } from './target.js';
 import { damageIn } from './verify.js';
 
-/** A folder without one of these would not start, or would start as something else. */
+/**
+ * Matches key and configuration files. They are never skipped, because the server would not start correctly without
+ * them.
+ */
 const KEYS_AND_OPTIONS = /^[^/]+\.(?:key|yml)$/;
 
 export interface RestoreOptions {
   folder: string;
-  /** Undefined: the newest. */
+  /** Id of the snapshot to restore. Defaults to the newest. */
   snapshot?: number | undefined;
-  /** Blobs go into the node's subfolder of it, and not into the data folder. */
+  /** If set, blobs are restored to the node's subfolder of this shared folder instead of the data folder. */
   sharedFolder?: string | undefined;
-  /** Blobs stay out, because the bucket has them. */
+  /** Do not restore blobs, because the repository's bucket still has them. */
   skipBucket?: boolean | undefined;
-  /** Damaged files stay out and are named. The store and the keys cannot be done without. */
+  /** Skip and report damaged files. Damage to the store or the keys still fails the restore. */
   skipDamaged?: boolean | undefined;
 }
 
 export interface Restored {
   folder: string;
   snapshot: Snapshot;
-  /** What the backup never had, and what was damaged in it. */
+  /** Files that were not restored, because the backup lacked them or they were damaged. */
   leftOut: Damage[];
   notes: string[];
 }
@@ -80,7 +83,7 @@ export async function restore(deps: BackupDeps, target: Target, options: Restore
     folder = await NewFolder.take(deps, options.folder);
     return await new Restore(deps, target, snapshot, folder, options).run();
   } catch (error) {
-    // What stays behind does not start, and the next restore removes it.
+    // Ignore cleanup errors: a partial folder cannot be started, and the next restore removes it.
     await folder?.abandon().catch(() => {});
     const path = resolve(options.folder);
     if (isFull(error))
@@ -96,7 +99,7 @@ function refuseShareInside(sharedFolder: string, folder: string): void {
   }
 }
 
-/** The restore is done by then, and must not fail because the old folder is somebody else's. */
+/** Returns the process running on a folder. Ignores permission errors, which must not fail a completed restore. */
 function runningOn(folder: string) {
   try {
     return DataFolder.running(folder);
@@ -120,7 +123,8 @@ class Restore {
   async run(): Promise<Restored> {
     const { deps, target, snapshot, folder } = this;
     const { sharedFolder, skipBucket } = this.options;
-    // The store is packed on the disk, and a file system may pack the rest: only what cannot fit is refused at once.
+    // Fail early only if the data clearly cannot fit: the store is compressed, and the file system may compress the
+    // rest.
     const atLeast = snapshot.files.bytes + (skipBucket || sharedFolder !== undefined ? 0 : snapshot.blobs.bytes);
     if (deps.disk.freeBytes(folder.path) < atLeast / 2) {
       throw backupErrors('no-room', { folder: folder.path, needed: inBytes(atLeast) });
@@ -142,7 +146,7 @@ class Restore {
 
   private async writeStore(): Promise<void> {
     const { deps, target, snapshot } = this;
-    const onBytes = meter(deps, 'the store', snapshot.tables.store.bytes);
+    const onBytes = meter(deps, 'restoring the store', snapshot.tables.store.bytes);
     async function* pages() {
       for await (const rows of pagesOf(target, snapshot.tables.store, TABLE_NAMES.store)) {
         deps.signal.throwIfAborted();
@@ -155,10 +159,13 @@ class Restore {
     if (snapshot.storeFormat !== undefined) writeStoreFormat(store, snapshot.storeFormat);
   }
 
-  /** Gives the symbolic links. They are made when all else is there, so that nothing is written through one. */
+  /**
+   * Restores files and folders, and returns the symbolic links. Links are created last, so that nothing is written
+   * through one.
+   */
   private writeFiles(): Promise<[path: string, to: string][]> {
     const { deps, target, snapshot, folder } = this;
-    const onBytes = meter(deps, 'keys, tools and other files', snapshot.files.bytes);
+    const onBytes = meter(deps, 'restoring keys, tools and other files', snapshot.files.bytes);
     return inPool(deps.signal, async (begin) => {
       const links: [string, string][] = [];
       for await (const [path, entry] of entriesOf(target, snapshot.tables.files)) {
@@ -191,7 +198,7 @@ class Restore {
       await utimes(file, entry.mtimeMs / 1000, entry.mtimeMs / 1000);
     } catch (error) {
       if (KEYS_AND_OPTIONS.test(path)) throw error;
-      this.passOver(error);
+      this.skipIfDamaged(error);
       await rm(file, { force: true });
     }
   }
@@ -199,19 +206,19 @@ class Restore {
   private async writeBlobs(blobs: string): Promise<void> {
     const { deps, target, snapshot } = this;
     const lacking = await lackingOf(target, snapshot.tables.lacking);
-    const onBytes = meter(deps, "users' files", snapshot.blobs.bytes);
+    const onBytes = meter(deps, 'restoring user files', snapshot.blobs.bytes);
     await mkdir(join(blobs, 'tmp'), { recursive: true });
     await inPool(deps.signal, async (begin) => {
       for await (const ref of blobsOf(target, snapshot.tables.blobs)) {
         await begin(async () => {
           const file = join(blobs, ref.blob.slice(-2), ref.blob);
-          // A shared folder may have outlived the data folder.
+          // The blob may already exist in a shared folder that survived the loss of the data folder.
           if (await holdsBlob(file, ref, deps.signal).catch(() => false)) return onBytes(ref.size);
           const reason = lacking.get(ref.blob);
-          // A later backup may have brought it.
+          // A later backup may have copied a blob that this snapshot lacks.
           if (reason !== undefined && !(await target.hasBlob(ref))) {
             this.leftOut.push({ what: `the user's file ${ref.blob}`, reason: `when the backup was made, ${reason}` });
-          } else await this.writeBlob(ref, blobs, file, onBytes).catch((error: unknown) => this.passOver(error));
+          } else await this.writeBlob(ref, blobs, file, onBytes).catch((error: unknown) => this.skipIfDamaged(error));
         });
       }
     });
@@ -237,20 +244,24 @@ class Restore {
   private async writeLinks(links: readonly (readonly [string, string])[]): Promise<void> {
     for (const [path, to] of links) {
       await symlink(to, join(this.folder.staging, path)).catch((error: unknown) => {
-        // `uploads` was a link to another disk, and is a folder here, with the uploads that were under way.
+        // The path can exist already: if `uploads` was a link to another disk, it was restored as a folder of pending
+        // uploads.
         if (errnoOf(error) !== 'EEXIST') throw error;
       });
     }
   }
 
-  /** Throws unless it is damage and the operator has said to go on. */
-  private passOver(error: unknown): void {
+  /** Records a damaged file as skipped if `skipDamaged` is set, and throws otherwise. */
+  private skipIfDamaged(error: unknown): void {
     const damage = damageIn(error);
     if (!this.options.skipDamaged) throw backupErrors('damaged-file', { target: this.target.path, ...damage });
     this.leftOut.push(damage);
   }
 
-  /** As `galaxy-node rejoin` does it. All other fields stay as they were, the format first of all. */
+  /**
+   * Writes folder.json with a new store id and boot number, as `galaxy-node rejoin` does. Other fields, notably the
+   * format, are preserved.
+   */
   private writeIdentity(): void {
     const { clock, random } = this.deps;
     const { staging } = this.folder;
@@ -272,7 +283,7 @@ class Restore {
     const notes: string[] = [];
     if (this.deps.clock.now() < takenAt - CLOCK_SKEW_MAX_MS) {
       notes.push(
-        `This machine's clock is before ${inDate(takenAt)}. Set it right before the start, or ids may repeat.`,
+        `This machine's clock is earlier than the backup (${inDate(takenAt)}). Correct it before starting, or ids may be reused.`,
       );
     }
     if (uid !== 0 && (await stat(folder.path)).uid === 0) {
@@ -282,7 +293,9 @@ class Restore {
       notes.push("Users' files were not restored: the bucket has them.");
     const original = path === folder.path ? undefined : runningOn(path);
     if (original !== undefined) {
-      notes.push(`The original still runs on ${path} (process ${original.pid}). Do not start this copy beside it.`);
+      notes.push(
+        `The original is still running on ${path} (process ${original.pid}). Do not start this copy while it runs.`,
+      );
     }
     return notes;
   }

@@ -1,8 +1,7 @@
 /**
- * Sorted rows as bytes, and where a long run of them is cut into pieces. Pure.
- *
- * Whether a piece ends after a row depends on that row alone: on the hash of its key, and on its size. So a row that comes, goes or
- * changes makes one piece new and leaves the others as they were. Pieces of a fixed length would all shift.
+ * Serialises sorted rows and splits them into content-defined pieces. Whether a piece ends after a row depends only on
+ * the row's key hash and size. Adding, removing or changing a row therefore changes one piece, whereas fixed-size
+ * pieces would all shift.
  */
 import { crc32c } from '../../runtime/store/crc32c.js';
 import type { StoreRow as Row } from '../../runtime/store/store-snapshots.js';
@@ -17,15 +16,16 @@ export function bytesOfRow([key, value]: Row): number {
   return LENGTHS_BYTES + key.length + value.length;
 }
 
-/** `pieceBytes` includes this row. */
+/** Whether a piece should end after this row. `pieceBytes` is the piece's size including the row. */
 export function endsPiece(row: Row, pieceBytes: number): boolean {
   if (pieceBytes >= PIECE_BYTES_MAX) return true;
-  // The product spreads the checksums of keys that differ in one digit. A cryptographic hash would cost more than reading the row.
+  // The multiplication spreads the checksums of similar keys. A cryptographic hash would cost more than reading the
+  // row.
   const chance = (Math.imul(crc32c(row[0]), 0x9e3779b1) >>> 0) / 2 ** 32;
   return chance < bytesOfRow(row) / PIECE_BYTES_USUAL;
 }
 
-/** Each row is the lengths of key and value, 4 bytes big-endian each, and then both. */
+/** Encodes each row as its key length and value length (4 bytes each, big-endian), followed by the key and value. */
 export function packRows(rows: readonly Row[]): Buffer {
   const bytes = Buffer.allocUnsafe(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
   let at = 0;
@@ -40,7 +40,7 @@ export function packRows(rows: readonly Row[]): Buffer {
   return bytes;
 }
 
-/** Undefined when the bytes end within a row. The rows are views of `bytes`. */
+/** Decodes rows as views into `bytes`. Returns undefined if the last row is truncated. */
 export function unpackRows(bytes: Buffer): Row[] | undefined {
   const rows: Row[] = [];
   for (let at = 0; at < bytes.length; ) {

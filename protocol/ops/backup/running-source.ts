@@ -1,4 +1,4 @@
-/** The command's side of service.ts. */
+/** Reads a backup from a running server through its control socket. This is the client of service.ts. */
 import { join } from 'node:path';
 import { z } from 'zod';
 import { callControl, controlErrors } from '../../runtime/control.js';
@@ -13,59 +13,66 @@ import { unpackRows } from './rows.js';
 import { SILENCE_MS_MAX } from './service.js';
 import { inRanges, type Source } from './source.js';
 
-const ANSWER_MS = 5 * 60_000;
+const RESPONSE_TIMEOUT_MS = 5 * 60_000;
 const END_MS = 30_000;
-/** The control socket takes few connections, and `status` needs one too. */
-const QUESTIONS_AT_ONCE = 4;
+/** Maximum concurrent requests. The control socket accepts few connections, and `status` needs one too. */
+const CONCURRENT_REQUESTS_MAX = 4;
 
 const opened = z.object({ session: z.string(), hasBucket: z.boolean() });
 const bytes = z.string().transform((text) => Buffer.from(text, 'base64'));
-const unexpected = () => controlErrors('malformed', { reason: 'an unexpected answer' });
+const unexpected = () => controlErrors('malformed', { reason: 'an unexpected response' });
 
-/** Errors: `backup/under-way`, `backup/broken-off`, `backup/older-process`. */
+/**
+ * Opens a backup session with the server that is running on `folder`.
+ * @throws `backup/under-way`, `backup/broken-off`, `backup/older-process`
+ */
 export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, folder: string): Promise<Source> {
   const { clock } = deps;
-  const brokenOff = (reason: string) => backupErrors('broken-off', { folder, reason });
-  const explained = (error: unknown) => {
-    // The usual mend is a restart, which would drain such a node and upgrade its folder before the backup.
+  const abortedError = (reason: string) => backupErrors('broken-off', { folder, reason });
+  const translateError = (error: unknown) => {
+    // Replace the generic hint to restart: that would drain an old node and upgrade its folder before the backup.
     if (isDomainError(error, 'control/unknown-command')) return backupErrors('older-process', { folder });
     const hasEnded = isDomainError(error, 'control/broken') || isDomainError(error, 'control/not-running');
-    return hasEnded ? brokenOff('its process has ended') : error;
+    return hasEnded ? abortedError('the server process has exited') : error;
   };
-  const inTime = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
+  const withTimeout = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
     within(clock, ms, signal, (limit) =>
-      orAborted(work, limit, () => (signal?.aborted ? signal.reason : brokenOff('its process does not answer'))),
+      orAborted(work, limit, () =>
+        signal?.aborted ? signal.reason : abortedError('the server process is not responding'),
+      ),
     );
 
-  const gone = new AbortController();
+  const closed = new AbortController();
   const first = new Promise<unknown>((resolve, reject) => {
     void callControl(folder, 'backup', {}, resolve)
-      .then(() => brokenOff('the running process has given it up'), explained)
+      .then(() => abortedError('the server process closed the backup session'), translateError)
       .then((error) => {
-        gone.abort(error);
+        closed.abort(error);
         reject(error);
       });
   });
-  const { session, hasBucket } = shaped(opened, await inTime(ANSWER_MS, deps.signal, first));
-  const tell = (command: string, args: object = {}) =>
-    callControl(folder, command, { session, ...args }).catch((error: unknown) => Promise.reject(explained(error)));
-  const questions = new Limit(QUESTIONS_AT_ONCE);
-  const ask = <T>(schema: z.ZodType<T>, command: string, args?: object) =>
-    questions.run(async () => shaped(schema, await inTime(ANSWER_MS, deps.signal, tell(command, args))));
-  // Should the process be gone, the connection of the session says so.
-  const cancel = clock.every(SILENCE_MS_MAX / 10, () => void tell('backup-alive').catch(() => {}));
+  const { session, hasBucket } = parseResponse(opened, await withTimeout(RESPONSE_TIMEOUT_MS, deps.signal, first));
+  const send = (command: string, args: object = {}) =>
+    callControl(folder, command, { session, ...args }).catch((error: unknown) => Promise.reject(translateError(error)));
+  const semaphore = new Limit(CONCURRENT_REQUESTS_MAX);
+  const request = <T>(schema: z.ZodType<T>, command: string, args?: object) =>
+    semaphore.run(async () =>
+      parseResponse(schema, await withTimeout(RESPONSE_TIMEOUT_MS, deps.signal, send(command, args))),
+    );
+  // Ignore keep-alive errors: the session's own connection reports it if the server exits.
+  const cancel = clock.every(SILENCE_MS_MAX / 10, () => void send('backup-alive').catch(() => {}));
 
   return {
     isRunning: true,
-    signal: gone.signal,
+    signal: closed.signal,
     freeze: async () => {
-      const { takenAt } = await ask(z.object({ takenAt: momentSchema }), 'backup-moment');
+      const { takenAt } = await request(z.object({ takenAt: momentSchema }), 'backup-moment');
       return { takenAt, underWay: join(folder, HOLD_FOLDER) };
     },
     rows: async () => {
       const parts: Buffer[] = [];
       for (let isWhole = false; !isWhole; ) {
-        const page = await ask(z.object({ bytes, isWhole: z.boolean() }), 'backup-rows');
+        const page = await request(z.object({ bytes, isWhole: z.boolean() }), 'backup-rows');
         parts.push(page.bytes);
         isWhole = page.isWhole;
       }
@@ -75,18 +82,18 @@ export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, 
     },
     fromBucket: hasBucket
       ? ({ blob, size }) =>
-          inRanges(size, async (range) => (await ask(z.object({ bytes }), 'backup-blob', { blob, ...range })).bytes)
+          inRanges(size, async (range) => (await request(z.object({ bytes }), 'backup-blob', { blob, ...range })).bytes)
       : undefined,
-    confirm: async () => void (await ask(z.unknown(), 'backup-alive')),
+    confirm: async () => void (await request(z.unknown(), 'backup-alive')),
     close: async (isGood) => {
       cancel();
-      await inTime(END_MS, undefined, tell('backup-end', { isGood }));
+      await withTimeout(END_MS, undefined, send('backup-end', { isGood }));
     },
   };
 }
 
-function shaped<T>(schema: z.ZodType<T>, answer: unknown): T {
-  const parsed = schema.safeParse(answer);
+function parseResponse<T>(schema: z.ZodType<T>, response: unknown): T {
+  const parsed = schema.safeParse(response);
   if (!parsed.success) throw unexpected();
   return parsed.data;
 }

@@ -1,10 +1,9 @@
 /**
- * A running process's part in its backup, through the control socket. The process writes nothing outside its folder: it holds
- * still what the command is going to read, and hands out what only it can read, which is its store and its bucket.
+ * The server side of an online backup, on the control socket. The server writes nothing outside its folder. It pins the
+ * files that the command will read, and serves its store and bucket, which only it can read.
  *
- *   none → holding (`backup`: no blob is deleted) → frozen (`backup-moment`) → none
- *
- * A session ends with `backup-end`, with the connection of `backup`, or when the command has been silent for too long.
+ * `backup` opens a session and suspends blob deletion, and `backup-moment` takes the snapshot. The session closes on
+ * `backup-end`, when the `backup` connection closes, or after an idle timeout.
  */
 import { z } from 'zod';
 import type { BlobStore } from '../../blobs/blob.js';
@@ -23,9 +22,9 @@ import { packRows } from './rows.js';
 import { blobIdSchema, sizeSchema } from './snapshot.js';
 
 export const RANGE_BYTES_MAX = 4 * 2 ** 20;
-/** One answer of rows. Users' requests come between two of them. */
+/** Maximum bytes of rows per response, so that user requests are served between pages. */
 const PAGE_BYTES_MAX = 2 ** 20;
-/** A command that was suspended must not keep deletion off for ever. */
+/** Idle timeout of a backup session, so that a suspended command cannot block blob deletion indefinitely. */
 export const SILENCE_MS_MAX = 10 * 60_000;
 
 const inSession = z.object({ session: z.string().max(64) });
@@ -57,7 +56,7 @@ export function backupCommands(deps: BackupServiceDeps): Record<string, ControlH
       const { data, problem } = check(schema, args);
       if (problem !== undefined) throw controlErrors('malformed', { reason: sentenceOf(problem) });
       if (current?.name !== data.session || current.signal.aborted) {
-        throw backupErrors('broken-off', { folder, reason: 'the running process has given it up' });
+        throw backupErrors('broken-off', { folder, reason: 'the server process closed the backup session' });
       }
       current.heard();
       return work(current, data);
@@ -65,7 +64,7 @@ export function backupCommands(deps: BackupServiceDeps): Record<string, ControlH
 
   return {
     backup: async (_args, progress, signal) => {
-      // One whose command has just gone is only cleaning up.
+      // Wait for an aborted session to finish cleaning up, instead of rejecting the new one.
       if (current?.signal.aborted) await current.over;
       if (current !== undefined) throw backupErrors('under-way', { folder });
       count += 1;
@@ -92,14 +91,14 @@ export function backupCommands(deps: BackupServiceDeps): Record<string, ControlH
 }
 
 class Session {
-  /** Resolves when nothing is held any more. */
+  /** Resolves when the session has released all its resources. */
   over: Promise<void> = Promise.resolve();
   private readonly ended = new AbortController();
-  /** Cleaning up waits for the step that is under way. */
+  /** Serialises the session's operations, so that cleanup waits for the one in progress. */
   private readonly steps = new Limit(1);
   private frozen: { rows: StoreSnapshot; takenAt: number } | undefined;
   private unsent: Buffer = Buffer.alloc(0);
-  private cancelSilence = () => {};
+  private cancelIdleTimer = () => {};
 
   constructor(
     private readonly deps: BackupServiceDeps,
@@ -121,7 +120,7 @@ class Session {
       onHeld();
       await ended;
     } finally {
-      this.cancelSilence();
+      this.cancelIdleTimer();
       release?.();
       await this.steps.run(async () => {
         await this.frozen?.rows.close();
@@ -130,10 +129,11 @@ class Session {
     }
   }
 
+  /** Restarts the session's idle timeout. */
   heard(): void {
-    this.cancelSilence();
-    this.cancelSilence = this.deps.clock.after(SILENCE_MS_MAX, () => {
-      this.deps.log.warn({}, 'a backup was given up, because its command says nothing any more');
+    this.cancelIdleTimer();
+    this.cancelIdleTimer = this.deps.clock.after(SILENCE_MS_MAX, () => {
+      this.deps.log.warn({}, 'aborted a backup because the backup command stopped responding');
       this.ended.abort();
     });
   }
@@ -144,7 +144,7 @@ class Session {
       if (this.frozen === undefined) {
         await holdFiles(folder.path, this.signal, () => {
           const rows = store.snapshot?.();
-          if (rows === undefined) throw new Error('this store gives no snapshots');
+          if (rows === undefined) throw new Error('this store does not support snapshots');
           this.frozen = { rows, takenAt: momentSchema.parse(Math.floor(clock.now())) };
         });
       }
@@ -152,7 +152,10 @@ class Session {
     });
   }
 
-  /** `isWhole`: the bytes end with a row. No bytes: there are no more rows. */
+  /**
+   * Returns the next page of encoded rows, which is empty at the end. `isWhole` is true if the page ends on a row
+   * boundary.
+   */
   rows(): Promise<{ bytes: string; isWhole: boolean }> {
     return this.steps.run(async () => {
       if (this.unsent.length === 0) this.unsent = packRows(await this.moment.rows.next());
@@ -168,12 +171,13 @@ class Session {
     if (!isGood) return {};
     const { takenAt } = this.moment;
     recordBackup(this.deps.folder.path, takenAt);
-    this.deps.log.info({ takenAt }, 'a backup was made');
+    this.deps.log.info({ takenAt }, 'backup completed');
     return {};
   }
 
   private get moment(): { rows: StoreSnapshot; takenAt: number } {
-    if (this.frozen === undefined) throw controlErrors('malformed', { reason: 'the backup has no moment yet' });
+    if (this.frozen === undefined)
+      throw controlErrors('malformed', { reason: 'the backup snapshot has not been taken yet' });
     return this.frozen;
   }
 }

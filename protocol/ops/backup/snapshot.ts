@@ -1,13 +1,11 @@
 /**
- * What a snapshot says: one backup, as four tables of sorted rows. Each table is a list of pieces, named by their hashes, so
- * snapshots share what is equal. Pure.
+ * The snapshot format. A snapshot is one backup, stored as four tables of sorted rows. Each table is a list of
+ * content-addressed pieces, so snapshots share unchanged data.
  *
- * | table   | key                       | value                        |
- * |---------|---------------------------|------------------------------|
- * | store   | as the database has it    | as the database has it       |
- * | blobs   | a blob's id               | its size                     |
- * | lacking | a blob's id               | why it could not be copied   |
- * | files   | a path in the data folder | an `Entry`                   |
+ * - `store`: the database's keys and values
+ * - `blobs`: blob id → size
+ * - `lacking`: blob id → why the blob could not be copied
+ * - `files`: path in the data folder → `Entry`
  */
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../blobs/manifest.js';
@@ -27,31 +25,34 @@ const kind = z.enum(['node', 'coordinator']) satisfies z.ZodType<FolderKind>;
 export type Amount = z.output<typeof amount>;
 export type Table = z.output<typeof table>;
 
-/** `backup.json`: whose backups a target holds. */
+/** Schema of `backup.json`, which identifies the node or coordinator whose backups a target holds. */
 export const targetSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });
 export type TargetInfo = z.output<typeof targetSchema>;
 
 export const snapshotSchema = z.object({
-  /** Counts up from 1. Times would not do for the order, because clocks step back. */
+  /** Sequence number, starting at 1. Timestamps cannot order snapshots, because clocks can step back. */
   id: z.number().int().positive(),
-  /** The moment that it shows, ms since 1970. */
+  /** The point in time that the snapshot captures, in ms since 1970. */
   takenAt: count,
-  /** The version of the program that made it. */
+  /** Version of the program that created the snapshot. */
   version: z.string().max(64),
   wasRunning: z.boolean(),
-  /** Where the data folder was, and whose. */
+  /** Original path of the data folder. `uid` was its owner. */
   path: z.string(),
   uid: count,
   /** `folder.json` with all its fields, those that this version does not know included. */
   folder: z.looseObject({ format: count }),
-  /** What `store/FORMAT` said, if it was there. It is below the folder's format while an upgrade has not ended. */
+  /**
+   * The value of `store/FORMAT`, if that file existed. It is lower than the folder's format during an unfinished
+   * upgrade.
+   */
   storeFormat: z.number().int().positive().optional(),
   /** Whether the blobs are in a bucket, and whether they were left out for that reason. */
   bucket: z.enum(['none', 'copied', 'skipped']),
   tables: z.object({ store: table, blobs: table, lacking: table, files: table }),
   blobs: amount,
   files: amount,
-  /** What this backup added to the target. */
+  /** The number and size of the files that this backup added to the target. */
   copied: amount,
 });
 export type Snapshot = z.output<typeof snapshotSchema>;
@@ -66,7 +67,7 @@ export const entrySchema = z.discriminatedUnion('is', [
     mode,
     size: count,
     mtimeMs: z.number(),
-    /** A file with the same stamp is not read again. It is empty where a change could have gone unnoticed. */
+    /** The file's inode, size and times, used to skip unchanged files. Empty if a change could have gone unnoticed. */
     stamp: z.string(),
     pieces: z.array(hash),
   }),
@@ -74,7 +75,7 @@ export const entrySchema = z.discriminatedUnion('is', [
 export type Entry = z.output<typeof entrySchema>;
 export type FileEntry = Extract<Entry, { is: 'file' }>;
 
-/** A restore writes nowhere but into its folder, whatever a backup says. */
+/** A relative path that cannot escape the restore folder, even in a tampered backup. */
 export const pathSchema = z
   .string()
   .refine((path) => path.split('/').every((part) => !['', '.', '..'].includes(part) && !part.includes('\0')));
@@ -85,12 +86,12 @@ export function hashOf(bytes: Uint8Array): string {
   return Buffer.from(blake3(bytes)).toString('hex');
 }
 
-/** All that a restore of it writes, bytes. */
+/** Returns the total number of bytes that restoring the snapshot writes. */
 export function bytesOf({ tables, blobs, files }: Snapshot): number {
   return tables.store.bytes + blobs.bytes + files.bytes;
 }
 
-/** All but the newest `keep`, oldest first. The very newest always stays. */
+/** Returns all snapshot ids except the newest `keep`, oldest first. The newest snapshot is always kept. */
 export function toRemove(ids: readonly number[], keep: number): number[] {
   return [...ids].sort((a, b) => a - b).slice(0, Math.max(0, ids.length - Math.max(1, keep)));
 }

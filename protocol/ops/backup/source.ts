@@ -1,21 +1,26 @@
-/** What a backup reads from: a process that runs (running-source.ts), or the folder of one that does not (stopped-source.ts). */
+/**
+ * The source of a backup: a running server (running-source.ts) or a stopped server's data folder (stopped-source.ts).
+ */
 import type { BlobRef } from '../../blobs/blob.js';
 import type { Row } from './rows.js';
 import { RANGE_BYTES_MAX } from './service.js';
 
 export interface Source {
   readonly isRunning: boolean;
-  /** Aborts when the source is gone. */
+  /** Aborts when the source becomes unavailable. */
   readonly signal: AbortSignal;
-  /** Fixes the moment. `underWay` is the folder in which the files of uploads lie as they were then. */
+  /** Takes the point-in-time snapshot. `underWay` is the folder that holds the pending uploads as of that time. */
   freeze(): Promise<{ takenAt: number; underWay: string }>;
-  /** The next rows of the store at that moment; none when all were given. */
+  /** Returns the next rows of the store snapshot, or an empty list at the end. */
   rows(): Promise<Row[]>;
-  /** Undefined where there is no bucket. */
+  /** Reads a blob from the repository's bucket. Undefined if there is no bucket. */
   readonly fromBucket: ((ref: BlobRef) => AsyncIterable<Uint8Array>) | undefined;
-  /** Throws `backup/broken-off` unless all that was read belongs to the moment. */
+  /**
+   * Verifies that everything read so far belongs to the snapshot.
+   * @throws `backup/broken-off`
+   */
   confirm(): Promise<void>;
-  /** `isGood`: the data folder notes the moment as that of its last backup. */
+  /** Releases the source. If `isGood`, records the snapshot's time in the data folder as its last backup. */
   close(isGood: boolean): Promise<void>;
 }
 

@@ -1,9 +1,9 @@
 /**
- * The folder of a process that does not run. Opening a store writes to it, and files of root's would keep the service from
- * starting. So a stand-in is opened: a scratch folder with copies of the store's few small files, and links to its tables, which the
- * database never changes.
+ * Reads a backup from a stopped server's data folder. Opening a store writes to it, and root-owned files would prevent
+ * the service from starting. A scratch store is opened instead, with copies of the small files and links to the
+ * immutable tables.
  *
- * The folder is not locked either: a nightly backup must not keep a service from starting. The backup gives way instead.
+ * The folder is not locked, because a nightly backup must not block a service from starting. The backup aborts instead.
  */
 import { copyFile, mkdir, readdir, rm, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ const SMALL = /^(?:\d+\.log|MANIFEST-\d+|CURRENT)$/;
 
 export interface StoppedOptions {
   folder: DataFolder;
-  /** It does not exist yet. */
+  /** Path for the scratch copy of the store. It must not exist yet. */
   scratch: string;
   bucket: Bucket | undefined;
 }
@@ -51,7 +51,9 @@ export function stoppedSource(
         await (TABLE.test(name) ? symlink(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
       }
       rows = await snapshotOfFolder(scratch).catch((error: unknown) => {
-        throw isFull(error) ? Object.assign(new Error('no room', { cause: error }), { code: 'ENOSPC' }) : error;
+        throw isFull(error)
+          ? Object.assign(new Error('the disk is full', { cause: error }), { code: 'ENOSPC' })
+          : error;
       });
       return { takenAt: frozen.takenAt, underWay: folder.path };
     },
@@ -61,7 +63,7 @@ export function stoppedSource(
       const isTouched = frozen !== undefined && frozen.files !== JSON.stringify(await filesOf(store));
       const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
       if (isTouched || boot !== folder.info.boot || DataFolder.running(folder.path) !== undefined) {
-        throw backupErrors('broken-off', { folder: folder.path, reason: 'a process has started on it' });
+        throw backupErrors('broken-off', { folder: folder.path, reason: 'a server was started on that folder' });
       }
     },
     close: async (isGood) => {
@@ -72,7 +74,7 @@ export function stoppedSource(
   };
 }
 
-/** Every opening of a store changes this list. */
+/** Lists the store's files with their sizes. Opening the store always changes this list. */
 async function filesOf(store: string): Promise<{ name: string; size: number }[]> {
   try {
     const names = (await readdir(store)).filter((name) => TABLE.test(name) || SMALL.test(name)).sort();
@@ -85,7 +87,10 @@ async function filesOf(store: string): Promise<{ name: string; size: number }[]>
   }
 }
 
-/** Errors: `blobs/damaged` when the bucket says that it lacks the blob, else `blobs/bucket-away`. */
+/**
+ * Reads a byte range of a blob from the bucket.
+ * @throws `blobs/damaged` if the bucket reports the blob as missing, otherwise `blobs/bucket-away`
+ */
 async function fromBucket(
   bucket: Bucket,
   { blob, size }: BlobRef,
@@ -98,6 +103,6 @@ async function fromBucket(
     const isWhole = async () =>
       (await bucket.has(blob, signal)) && ((await bucket.size?.(blob, signal)) ?? size) === size;
     if (await isWhole().catch(() => true)) throw blobErrors('bucket-away', { reason: describeError(cause) }, { cause });
-    throw blobErrors('damaged', { blob, reason: 'it is missing in the bucket' }, { cause });
+    throw blobErrors('damaged', { blob, reason: 'it is missing from the bucket' }, { cause });
   }
 }

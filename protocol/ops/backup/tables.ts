@@ -1,4 +1,4 @@
-/** The tables of a snapshot, written to a target and read from it a piece at a time: none is ever whole in memory. */
+/** Writes and reads a snapshot's tables one piece at a time, so that no table is ever fully in memory. */
 import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
 import type { Begin } from './pool.js';
@@ -6,7 +6,7 @@ import { bytesOfRow, endsPiece, packRows, type Row, unpackRows } from './rows.js
 import { blobIdSchema, type Entry, entrySchema, hashOf, pathSchema, sizeSchema, type Table } from './snapshot.js';
 import { jsonIn, type Target } from './target.js';
 
-/** What people are told a damaged piece belongs to. */
+/** Descriptions of the snapshot tables, used in damage reports. */
 export const TABLE_NAMES = {
   store: 'the store',
   blobs: "the list of users' files",
@@ -19,7 +19,7 @@ export class TableWriter {
   private rows: Row[] = [];
   private bytes = 0;
 
-  /** The pieces are written when the pool of `begin` has ended. */
+  /** Pieces are written through the task pool of `begin`, and are complete only when that pool has finished. */
   constructor(
     private readonly target: Pick<Target, 'putPiece'>,
     private readonly begin: Begin,
@@ -54,11 +54,14 @@ export class TableWriter {
 
 type Pieces = Pick<Table, 'pieces'>;
 
-/** The rows of one piece after the other. Error: `backup/damaged`. */
+/**
+ * Yields a table's rows, one piece at a time.
+ * @throws `backup/damaged`
+ */
 export async function* pagesOf(target: Target, { pieces }: Pieces, what: string): AsyncGenerator<Row[]> {
   for (const hash of pieces) {
     const rows = unpackRows(await target.piece(hash, what));
-    if (rows === undefined) throw target.damage(what, 'it ends within a row');
+    if (rows === undefined) throw target.damage(what, 'a row is truncated');
     yield rows;
   }
 }
@@ -72,7 +75,7 @@ async function* pairsOf<T>(
   for await (const rows of pagesOf(target, table, what)) {
     for (const [key, value] of rows) {
       const pair = schema.safeParse([Buffer.from(key).toString('utf8'), jsonIn(value)]).data;
-      if (pair === undefined) throw target.damage(what, 'it holds a row that no backup writes');
+      if (pair === undefined) throw target.damage(what, 'a row is invalid');
       yield pair;
     }
   }
@@ -86,14 +89,14 @@ export async function* blobsOf(target: Target, table: Pieces): AsyncGenerator<Bl
   for await (const [blob, size] of pairsOf(target, table, TABLE_NAMES.blobs, blobRow)) yield { blob, size };
 }
 
-/** Why each could not be copied, by its id. */
+/** Reads the blobs that a backup could not copy, as a map from blob id to reason. */
 export async function lackingOf(target: Target, table: Pieces): Promise<Map<string, string>> {
   const lacking = new Map<string, string>();
   for await (const pair of pairsOf(target, table, TABLE_NAMES.lacking, lackingRow)) lacking.set(...pair);
   return lacking;
 }
 
-/** A folder comes before what is in it. */
+/** Yields a snapshot's file entries, with each folder before its contents. */
 export function entriesOf(target: Target, table: Pieces): AsyncGenerator<[string, Entry]> {
   return pairsOf(target, table, TABLE_NAMES.files, fileRow);
 }

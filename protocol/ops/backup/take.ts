@@ -1,6 +1,7 @@
 /**
- * Makes one backup: the folder's other files, the moment, those files again, the uploads of that moment, the store, the blobs that
- * the store names, and last the snapshot. See docs/decisions/041-backups.md.
+ * This folder implements incremental backup and restore of a data folder. This file creates a backup. It copies the
+ * ordinary files, takes the snapshot, re-copies changed files, copies pending uploads, the store and its blobs, and
+ * finally commits the snapshot. See docs/decisions/041-backups.md.
  */
 import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
@@ -32,26 +33,28 @@ import { stoppedSource } from './stopped-source.js';
 import { blobsOf, entriesOf, lackingOf, TableWriter } from './tables.js';
 import { jsonIn, named, Target, targetError } from './target.js';
 
-/** Walks after the moment. A file that changes between each two of them is taken as it was last read. */
+/** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
 const WALKS_MAX = 4;
 
 export interface BackupOptions {
   folder: DataFolder;
   target: string;
-  /** The configuration file that is in force, and the name that it has in a data folder. */
+  /** The active configuration file, and its standard name inside a data folder. */
   config?: { file: string; name: string } | undefined;
-  /** The bucket of a stopped coordinator. A running one reads its own. */
+  /** Opens a stopped coordinator's bucket. A running coordinator reads the bucket itself. */
   openBucket?: (() => Promise<Bucket | undefined>) | undefined;
   skipBucket?: boolean | undefined;
-  /** Afterwards only so many snapshots stay. */
+  /** If set, prune to this many snapshots after the backup. */
   keep?: number | undefined;
 }
 
 export interface Made {
   snapshot: Snapshot;
-  /** Blobs that the store names and that could not be read. */
+  /** Blobs that the store refers to but that could not be read. */
   lacking: Damage[];
-  /** False: a blob is lacking that the backup before did not lack. */
+  /**
+   * Whether the backup counts as successful: false if it lacks a blob that the previous backup did not already lack.
+   */
   isGood: boolean;
   pruned: Pruned | null;
   notes: string[];
@@ -65,13 +68,15 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     target = await Target.prepare(deps, options.target, folder.info);
     await target.take('write');
     const notes = hideFromJobs(folder, target);
-    const made = await withSource(deps, target, options);
-    made.notes.push(...notes);
+    const result = await withSource(deps, target, options);
+    result.notes.push(...notes);
     if (!(await target.isPrivate())) {
-      made.notes.push(`Other users can read ${target.path}, and it holds keys: its file system keeps no permissions.`);
+      result.notes.push(
+        `Other users can read ${target.path}, which holds private keys, because its file system does not support permissions.`,
+      );
     }
-    // Nothing is thrown away on the day on which the disk shows damage.
-    return keep === undefined || !made.isGood ? made : { ...made, pruned: await prune(deps, target, keep) };
+    // Do not prune after finding new damage: older snapshots may hold the last good copy.
+    return keep === undefined || !result.isGood ? result : { ...result, pruned: await prune(deps, target, keep) };
   } catch (error) {
     if (!(error instanceof ReadFailure)) throw targetError(options.target, error);
     throw backupErrors('unreadable', { file: error.file, reason: error.message }, { cause: error });
@@ -80,7 +85,10 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
   }
 }
 
-/** Runs before any key is copied. Returns a note if it fails: a full or read-only data folder must still get its backup. */
+/**
+ * Records the target so that the node hides it from jobs, before any key is copied. A failure only returns a note,
+ * because a full or read-only data folder must still be backed up.
+ */
 function hideFromJobs(folder: BackupOptions['folder'], target: Target): string[] {
   try {
     if (folder.info.kind === 'node') recordBackupTarget(folder.path, target.path);
@@ -90,7 +98,10 @@ function hideFromJobs(folder: BackupOptions['folder'], target: Target): string[]
   }
 }
 
-/** Error: `backup/in-data-folder`. Neither has to exist. */
+/**
+ * Checks that neither path is inside the other. The paths need not exist.
+ * @throws `backup/in-data-folder`
+ */
 export async function refuseNested(one: string, other: string): Promise<void> {
   const [inner = '', outer = ''] = [await realPathOf(one), await realPathOf(other)].sort((a, b) => b.length - a.length);
   if (`${inner}${sep}`.startsWith(`${outer}${sep}`)) throw backupErrors('in-data-folder', { inner, outer });
@@ -108,30 +119,33 @@ async function withSource(deps: BackupDeps, target: Target, options: BackupOptio
     throw backupErrors('starting', { folder: folder.path, pid: running.pid });
   }
   if (isPuttingBack(folder)) throw backupErrors('half-a-store', { folder: folder.path });
-  // This refuses a newer store, in which this program might not find the names of all files.
+  // Throws for a store of a newer format, in which this version might miss references to files.
   formatsOf(folder);
   const source = running
     ? await runningSource(deps, folder.path)
     : stoppedSource(deps, { folder, scratch: await target.scratch(), bucket: await options.openBucket?.() });
-  let made: Made;
+  let result: Made;
   try {
     const signal = AbortSignal.any([deps.signal, source.signal]);
-    made = await new Backup({ ...deps, signal }, target, source, options).run();
+    result = await new Backup({ ...deps, signal }, target, source, options).run();
   } catch (error) {
-    // A process that has started or ended meanwhile is the cause of whatever else went wrong.
+    // If the server started or exited during the backup, report that as the root cause.
     const cause = deps.signal.aborted ? undefined : await source.confirm().catch((why: unknown) => why);
     await source.close(false).catch(() => {});
     throw isDomainError(cause, 'backup/broken-off') ? cause : error;
   }
-  await source.close(made.isGood).catch((error: unknown) => {
-    made.notes.push(`The backup is whole, but \`status\` will not show its time: ${describeError(error)}`);
+  await source.close(result.isGood).catch((error: unknown) => {
+    result.notes.push(`The backup is complete, but \`status\` will not show its time: ${describeError(error)}`);
   });
-  return made;
+  return result;
 }
 
 class Backup {
   private readonly notes: string[] = [];
-  /** Small blobs whose files a power cut may have taken, and no start has made again. The blob store's backlog bounds them. */
+  /**
+   * Content of small blobs that is still in the store, because a power failure may have lost their files. The blob
+   * store's backlog limits their number.
+   */
   private readonly unsynced = new Map<string, Uint8Array>();
 
   constructor(
@@ -147,7 +161,7 @@ class Backup {
     if (skipBucket && source.fromBucket === undefined) throw backupErrors('no-bucket');
     const blobFolders = await blobFoldersOf(folder.path);
     const lastId = (await target.ids()).at(-1) ?? 0;
-    const before = await this.earlier(lastId);
+    const before = await this.loadPrevious(lastId);
     await this.checkStore();
     const { takenAt, entries } = await this.copyFiles(before.entries);
     const { blobs, ...tables } = await this.copyStore(before.storeBytes);
@@ -174,15 +188,15 @@ class Backup {
     return {
       snapshot,
       lacking: [...lacking].map(([blob, reason]) => ({ what: `the user's file ${blob}`, reason })),
-      // A file that was lost for good must not fail every backup from then on.
+      // A permanently lost file must not fail every later backup.
       isGood: [...lacking.keys()].every((blob) => before.lacking.has(blob)),
       pruned: null,
       notes: this.notes,
     };
   }
 
-  /** What the last backup knew. It only saves work, so a damaged one is as good as none. */
-  private async earlier(id: number) {
+  /** Loads the previous snapshot's entries. They are only an optimisation, so a damaged snapshot is ignored. */
+  private async loadPrevious(id: number) {
     const { target } = this;
     const entries: Entries = new Map();
     try {
@@ -195,7 +209,10 @@ class Backup {
     }
   }
 
-  /** The database reads a changed byte as it is, and the backup would seal it with a hash of its own. */
+  /**
+   * Verifies the store's block checksums. The database would return corrupt bytes unnoticed, and the backup would hash
+   * them as valid.
+   */
   private async checkStore(): Promise<void> {
     const folder = this.options.folder.file('store');
     const onBytes = meter(this.deps, 'checking the store', 0);
@@ -207,7 +224,7 @@ class Backup {
 
   private async copyFiles(known: Entries): Promise<{ takenAt: number; entries: Entries }> {
     const { deps, target, notes } = this;
-    const onBytes = meter(deps, 'keys, tools and other files', 0);
+    const onBytes = meter(deps, 'copying keys, tools and other files', 0);
     const root = this.options.folder.path;
     let entries = await walkFolder(deps, target, { root, from: [''], known, onBytes });
     const { takenAt, underWay } = await this.source.freeze();
@@ -236,7 +253,7 @@ class Backup {
     return { takenAt, entries };
   }
 
-  /** A configuration file from elsewhere is restored into the data folder, where it is found without a flag. */
+  /** Adds an external configuration file, so that it is restored into the data folder and found without --config. */
   private async addConfig(entries: Entries, onBytes: (bytes: number) => void): Promise<void> {
     const { config, folder } = this.options;
     if (config === undefined || resolve(config.file) === folder.file(config.name)) return;
@@ -250,14 +267,14 @@ class Backup {
 
   private copyStore(bytesBefore: number): Promise<{ store: Table; list: Table; blobs: Amount }> {
     const { deps, target, source } = this;
-    const onBytes = meter(deps, 'the store', bytesBefore);
+    const onBytes = meter(deps, 'copying the store', bytesBefore);
     return inPool(deps.signal, async (begin) => {
       const [store, list] = [new TableWriter(target, begin), new TableWriter(target, begin)];
       const blobs: Amount = { files: 0, bytes: 0 };
       for (let rows = await source.rows(); rows.length > 0; rows = await source.rows()) {
         for (const row of rows) {
           const place = placeOfRow(row);
-          // The target gets such a blob as a file, like every other.
+          // Leave out rows that hold a small blob's content: the blob is backed up as a file, like any other.
           const small = this.options.skipBucket ? undefined : blobInRow(place);
           if (small === undefined) await store.add(row);
           else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
@@ -274,23 +291,23 @@ class Backup {
     });
   }
 
-  /** Gives the blobs that could not be read, each with the reason. */
+  /** Copies new blobs to the target. Returns those that could not be read, each with the reason. */
   private async copyBlobs(list: Table, all: Amount, folders: readonly string[]): Promise<Map<string, string>> {
     const { deps, target } = this;
     const lacking = new Map<string, string>();
-    // The estimate of the time goes by what has to be copied.
+    // Find the missing blobs first, so that the time estimate covers only the data to be copied.
     const wanted: BlobRef[] = [];
-    const onLooked = meter(deps, "looking for users' new files", all.bytes);
+    const onChecked = meter(deps, 'looking for new user files', all.bytes);
     await inPool(deps.signal, async (begin) => {
       for await (const ref of blobsOf(target, list)) {
         await begin(async () => {
           if (!(await target.hasBlob(ref))) wanted.push(ref);
-          onLooked(ref.size);
+          onChecked(ref.size);
         });
       }
     });
     const bytes = wanted.reduce((sum, { size }) => sum + size, 0);
-    const onBytes = bytes === 0 ? () => {} : meter(deps, "users' new files", bytes);
+    const onBytes = bytes === 0 ? () => {} : meter(deps, 'copying new user files', bytes);
     await inPool(deps.signal, async (begin) => {
       for (const ref of wanted) {
         await begin(async () => {
@@ -302,19 +319,19 @@ class Backup {
     return lacking;
   }
 
-  /** From the first place that has it whole. Gives why none has. */
+  /** Copies a blob from the first location that has it intact. Returns the reason if none does. */
   private async copyBlob(ref: BlobRef, folders: readonly string[], onBytes: (bytes: number) => void) {
     const { fromBucket } = this.source;
     const unsynced = this.unsynced.get(ref.blob);
-    const places: (() => AsyncIterable<Uint8Array>)[] = [
+    const readers: (() => AsyncIterable<Uint8Array>)[] = [
       ...folders.map((folder) => () => piecesIn(join(folder, ref.blob.slice(-2), ref.blob), CHUNK_BYTES)),
       ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
       ...(unsynced === undefined
         ? []
         : [() => inRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
     ];
-    let reason = 'it is missing';
-    for (const content of places) {
+    let reason = 'the file is missing';
+    for (const content of readers) {
       try {
         if (await this.target.putBlob(ref, content(), onBytes)) return undefined;
         reason = WRONG_BYTES;

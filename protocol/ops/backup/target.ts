@@ -1,14 +1,14 @@
 /**
- * The folder that holds the backups of one node or coordinator.
+ * A backup target: the folder that holds the backups of one node or coordinator.
  *
- *   backup.json        whose they are, and the format
- *   snapshots/N.json   one backup (snapshot.ts), with its own hash
- *   pieces/xx/HASH     a piece of a table or of a file, gzipped, named by the BLAKE3 of its content
- *   blobs/xx/ID        a user's file, as it is
- *   tmp/ locks/
+ * - `backup.json`: the owner and the format
+ * - `snapshots/N.json`: one backup (snapshot.ts), with its hash
+ * - `pieces/xx/HASH`: a gzipped piece of a table or file, named by the BLAKE3 of its content
+ * - `blobs/xx/ID`: a user's file, unmodified
+ * - `tmp/`, `locks/`
  *
- * Every file is written aside, synced, read back and then renamed, and none is changed afterwards. A snapshot's file comes last.
- * So a command that is killed at any point leaves nothing but whole files, which the next one uses.
+ * Every file is written under a temporary name, synced, read back and renamed, and never modified afterwards. The
+ * snapshot file is written last. A killed command therefore leaves only complete files, which the next backup reuses.
  */
 import { chmod, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -39,16 +39,16 @@ const INFO = 'backup.json';
 const TMP = 'tmp';
 export const AREAS = ['pieces', 'blobs'] as const;
 export type Area = (typeof AREAS)[number];
-/** A piece ends with the row that fills it, however large that is. */
+/** Limit on a piece's decompressed size. It is generous because a piece's last row can be very large. */
 const PIECE_BYTES_MAX = 2 ** 30;
 const NAMED_MAX = 3;
 
 const sealed = z.object({ hash: z.string(), snapshot: z.unknown().refine((value) => value !== undefined) });
-const pack = promisify(gzip);
-const unpack = promisify(gunzip);
+const compress = promisify(gzip);
+const decompress = promisify(gunzip);
 
 export class Target {
-  /** What was added through this object, as it lies on the disk. */
+  /** The number and on-disk size of the files added through this instance. */
   readonly copied: Amount = { files: 0, bytes: 0 };
   private lock: Lock | undefined;
 
@@ -58,7 +58,10 @@ export class Target {
     readonly info: TargetInfo,
   ) {}
 
-  /** Takes no lock. Errors: `backup/no-backups`, `…/other-kind`, `…/newer`, `…/damaged`. */
+  /**
+   * Opens an existing target without locking it.
+   * @throws `backup/no-backups`, `backup/other-kind`, `backup/newer`, `backup/damaged`
+   */
   static async open(deps: BackupDeps, path: string, kind: FolderKind): Promise<Target> {
     const target = resolve(path);
     const info = await infoOf(target, kind);
@@ -66,7 +69,10 @@ export class Target {
     return new Target(deps, target, info);
   }
 
-  /** Makes the folder, but never its parent: that would fill the disk under a mount point. `take('write')` finishes it. */
+  /**
+   * Creates the target folder if needed; `take('write')` then initialises it. The parent is never created, because it
+   * may belong to an unmounted disk.
+   */
   static async prepare(deps: BackupDeps, path: string, { kind, peerId }: Omit<TargetInfo, 'format'>): Promise<Target> {
     const target = resolve(path);
     await mkdir(target, { mode: 0o700 }).catch((cause: unknown) => {
@@ -74,11 +80,14 @@ export class Target {
       throw errnoOf(cause) === 'ENOENT' ? backupErrors('no-parent', { target, parent: dirname(target) }) : cause;
     });
     const prepared = new Target(deps, target, { format: BACKUP_FORMAT, kind, peerId });
-    await prepared.isMarked();
+    await prepared.isInitialized();
     return prepared;
   }
 
-  /** Whoever may only read the folder goes on without a lock. Errors: `backup/locked`, `backup/other-user`. */
+  /**
+   * Locks the target. A reader without write permission continues without a lock.
+   * @throws `backup/locked`, `backup/other-user`
+   */
   async take(use: 'read' | 'write'): Promise<void> {
     try {
       this.lock = await takeLock(this.deps, this.path, use);
@@ -89,14 +98,14 @@ export class Target {
     const { uid } = await stat(this.path);
     if (uid !== this.lock?.uid) {
       await this.release();
-      // A folder of locks that belongs to this user would keep the owner out.
+      // Remove a locks folder that this user created, because it would lock out the target's owner.
       if ((await stat(this.file(LOCKS))).uid !== uid) await rm(this.file(LOCKS), { recursive: true });
       throw backupErrors('other-user', { target: this.path, uid });
     }
-    // Some file systems have no permissions; `isPrivate` tells.
+    // Some file systems do not support permissions. `isPrivate` detects that.
     await chmod(this.path, 0o700).catch(() => {});
     await rm(this.file(TMP), { recursive: true, force: true });
-    if (await this.isMarked()) return;
+    if (await this.isInitialized()) return;
     await this.put(this.file(INFO), Buffer.from(`${JSON.stringify(this.info, null, 2)}\n`));
     await syncPath(this.path);
     await syncPath(dirname(this.path));
@@ -118,7 +127,10 @@ export class Target {
     return join(this.path, ...parts);
   }
 
-  /** Ids of blobs all begin alike, so the folders go by the end. */
+  /**
+   * Returns the path of a piece or blob. Subfolders use the name's last two characters, because blob ids share a
+   * prefix.
+   */
   fileOf(area: Area, name: string): string {
     return this.file(area, name.slice(-2), name);
   }
@@ -127,13 +139,13 @@ export class Target {
     return this.file('snapshots', `${id}.json`);
   }
 
-  /** A name that the next writer removes if it is left behind. */
+  /** Returns a new temporary path in the target. The next writer removes any leftovers. */
   async scratch(): Promise<string> {
     await mkdir(this.file(TMP), { recursive: true, mode: 0o700 });
     return this.file(TMP, randomHex(this.deps.random, 12));
   }
 
-  /** Oldest first. */
+  /** Lists the snapshot ids, oldest first. */
   async ids(): Promise<number[]> {
     const names = await namesIn(this.file('snapshots'));
     return names
@@ -142,7 +154,10 @@ export class Target {
       .sort((a, b) => a - b);
   }
 
-  /** The given one, or the newest. Errors: `backup/no-backups`, `backup/no-snapshot`. */
+  /**
+   * Returns `id` if that snapshot exists, or the newest id if none is given.
+   * @throws `backup/no-backups`, `backup/no-snapshot`
+   */
   async choose(id: number | undefined): Promise<number> {
     const ids = await this.ids();
     const newest = ids.at(-1);
@@ -151,7 +166,10 @@ export class Target {
     return id ?? newest;
   }
 
-  /** Error: `backup/damaged`. */
+  /**
+   * Reads and verifies a snapshot.
+   * @throws `backup/damaged`
+   */
   async snapshot(id: number): Promise<Snapshot> {
     const what = `snapshot ${id}`;
     const found = sealed.safeParse(jsonIn(await this.read(this.snapshotFile(id), what))).data;
@@ -163,9 +181,9 @@ export class Target {
     return { ...data, id };
   }
 
-  /** From here on the backup exists. */
+  /** Syncs all data and writes the snapshot file, which completes the backup. */
   async commit(snapshot: Snapshot): Promise<void> {
-    // A killed backup may have left names that no sync has covered, and this one counts on them.
+    // Sync every folder: this backup may reuse files of a killed one, whose folder entries were never synced.
     for (const area of AREAS) {
       const fans = await namesIn(this.file(area));
       for (const fan of fans) await syncPath(this.file(area, fan));
@@ -185,15 +203,18 @@ export class Target {
 
   async putPiece(hash: string, bytes: Uint8Array): Promise<void> {
     if (await this.hasPiece(hash)) return;
-    const packed = await pack(bytes, { level: 1 });
-    await this.put(this.fileOf('pieces', hash), packed);
-    this.count(packed.length);
+    const compressed = await compress(bytes, { level: 1 });
+    await this.put(this.fileOf('pieces', hash), compressed);
+    this.count(compressed.length);
   }
 
-  /** Verified. Error: `backup/damaged`, which names `what`. */
+  /**
+   * Reads, decompresses and verifies a piece.
+   * @throws `backup/damaged`, with `what` as the damaged item
+   */
   async piece(hash: string, what: string): Promise<Buffer> {
-    const packed = await this.read(this.fileOf('pieces', hash), what);
-    const bytes = await unpack(packed, { maxOutputLength: PIECE_BYTES_MAX }).catch(() => undefined);
+    const compressed = await this.read(this.fileOf('pieces', hash), what);
+    const bytes = await decompress(compressed, { maxOutputLength: PIECE_BYTES_MAX }).catch(() => undefined);
     if (bytes === undefined || hashOf(bytes) !== hash) throw this.damage(what, WRONG_BYTES);
     return bytes;
   }
@@ -202,7 +223,7 @@ export class Target {
     return (await sizeOf(this.fileOf('blobs', blob))) === size;
   }
 
-  /** False: `content` is not that blob, and nothing was kept. */
+  /** Stores a blob. Returns false and stores nothing if `content` does not match the blob's id. */
   async putBlob(ref: BlobRef, content: AsyncIterable<Uint8Array>, onBytes: (bytes: number) => void): Promise<boolean> {
     const isWhole = await this.place(this.fileOf('blobs', ref.blob), (file) =>
       writeBlob(this.deps, ref, content, { file, mode: 0o600, onBytes }),
@@ -211,7 +232,7 @@ export class Target {
     return isWhole;
   }
 
-  /** So that the next backup writes it anew. Where the target may only be read, it stays. */
+  /** Renames a damaged file so that the next backup rewrites it. Does nothing on a read-only target. */
   async moveAside(area: Area, name: string): Promise<void> {
     const file = this.fileOf(area, name);
     await rename(file, `${file}.damaged`).catch(() => {});
@@ -221,7 +242,7 @@ export class Target {
     return backupErrors('damaged', { target: this.path, what, reason });
   }
 
-  /** What a failed read of one of its files means. */
+  /** Converts a read failure into a damage error or an error about the target's accessibility. */
   readError(failure: ReadFailure, what: string): unknown {
     return failure.isDamage ? this.damage(what, failure.message) : targetError(this.path, failure.cause);
   }
@@ -238,27 +259,30 @@ export class Target {
   }
 
   private async put(file: string, bytes: Buffer): Promise<void> {
-    await this.place(file, async (aside) => {
-      await writeSynced(this.deps, aside, [bytes]);
-      if (!bytes.equals(await readFile(aside))) throw notAsWritten(aside);
+    await this.place(file, async (temporary) => {
+      await writeSynced(this.deps, temporary, [bytes]);
+      if (!bytes.equals(await readFile(temporary))) throw notAsWritten(temporary);
       return true;
     });
   }
 
-  private async place(file: string, write: (aside: string) => Promise<boolean>): Promise<boolean> {
-    const aside = await this.scratch();
+  private async place(file: string, write: (temporary: string) => Promise<boolean>): Promise<boolean> {
+    const temporary = await this.scratch();
     try {
-      if (!(await write(aside))) return false;
+      if (!(await write(temporary))) return false;
       await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-      await rename(aside, file);
+      await rename(temporary, file);
       return true;
     } finally {
-      await rm(aside, { force: true });
+      await rm(temporary, { force: true });
     }
   }
 
-  /** False: it is empty. Throws when it is somebody else's. */
-  private async isMarked(): Promise<boolean> {
+  /**
+   * Whether the target is initialised; false if it is empty. Throws if it holds unrelated files or another peer's
+   * backups.
+   */
+  private async isInitialized(): Promise<boolean> {
     const { path: target, info } = this;
     const names = await readdir(target);
     const found = await infoOf(target, info.kind);
@@ -272,7 +296,7 @@ export class Target {
   }
 }
 
-/** Puts what the system says of a target into words. Other errors pass. */
+/** Converts a file system error on a target into a backup error. Other errors are returned unchanged. */
 export function targetError(path: string, error: unknown): unknown {
   const target = resolve(path);
   if (isDomainError(error) || errnoOf(error) === undefined) return error;
@@ -305,7 +329,7 @@ async function infoOf(target: string, kind: FolderKind): Promise<TargetInfo | un
   });
   if (bytes === undefined) return undefined;
   const value = jsonIn(bytes);
-  // A newer format may have other fields, and is no damage.
+  // Check the format first: a newer one may have different fields, which must not be reported as damage.
   const found = targetSchema.pick({ format: true }).safeParse(value).data?.format ?? 0;
   if (found > BACKUP_FORMAT) throw backupErrors('newer', { what: target, found, format: BACKUP_FORMAT });
   const { data, problem } = check(targetSchema, value);
@@ -324,7 +348,7 @@ export function jsonIn(bytes: Uint8Array): unknown {
   }
 }
 
-/** A folder that is not there has none. */
+/** Lists a folder's entries, or none if the folder does not exist. */
 export function namesIn(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: unknown) => {
     if (errnoOf(error) === 'ENOENT') return [];

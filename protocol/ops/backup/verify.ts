@@ -1,4 +1,4 @@
-/** Looks at the backups in a target: what there is, and whether every byte of it is as it was written. */
+/** Lists the snapshots in a backup target, and verifies their content against its hashes. */
 
 import { isDomainError } from '../../runtime/errors.js';
 import { CHUNK_BYTES } from '../../wire/limits.js';
@@ -11,10 +11,10 @@ import type { Target } from './target.js';
 export type Listed = { id: number; snapshot: Snapshot; damage?: undefined } | { id: number; damage: Damage };
 
 export interface Verified {
-  /** Snapshots that can be restored as they were made. */
+  /** Ids of the snapshots that are intact. */
   whole: number[];
   damaged: number[];
-  /** `file` is its path in the target. */
+  /** The damaged items. `file` is each item's path in the target. */
   damage: (Damage & { file: string })[];
   checked: Amount;
 }
@@ -32,11 +32,14 @@ export async function listSnapshots(target: Target, ids: readonly number[]): Pro
   return listed;
 }
 
-/** Reads each file once, however many snapshots share it. A damaged one is moved aside, so that the next backup writes it anew. */
+/**
+ * Verifies snapshots, reading each shared file only once. Damaged files are renamed so that the next backup rewrites
+ * them.
+ */
 export async function verify(deps: BackupDeps, target: Target, ids: readonly number[]): Promise<Verified> {
   const damage: Verified['damage'] = [];
   const snapshots: Snapshot[] = [];
-  const needs = new Needs(target, deps.signal);
+  const referenced = new Needs(target, deps.signal);
   const unlisted = new Map<number, string>();
   for (const listed of await listSnapshots(target, ids)) {
     if (listed.damage !== undefined) {
@@ -44,16 +47,16 @@ export async function verify(deps: BackupDeps, target: Target, ids: readonly num
       continue;
     }
     snapshots.push(listed.snapshot);
-    const problem = await needs.add(listed.snapshot);
+    const problem = await referenced.add(listed.snapshot);
     if (problem !== undefined) unlisted.set(listed.id, problem);
   }
 
-  const checked: Amount = { files: needs.all.size, bytes: 0 };
-  for (const { size } of needs.all.values()) checked.bytes += size;
+  const checked: Amount = { files: referenced.all.size, bytes: 0 };
+  for (const { size } of referenced.all.values()) checked.bytes += size;
   const onBytes = meter(deps, 'verifying', checked.bytes);
   const bad = new Map<string, Need>();
   await inPool(deps.signal, async (begin) => {
-    for (const [name, need] of needs.all) {
+    for (const [name, need] of referenced.all) {
       await begin(() =>
         checkFile(deps, target, name, need, onBytes).catch((error: unknown) => {
           damage.push({ ...damageIn(error), file: target.fileOf(need.area, name) });
@@ -63,7 +66,7 @@ export async function verify(deps: BackupDeps, target: Target, ids: readonly num
     }
   });
   if (bad.size === 0) {
-    // Its pieces match their hashes, and hold what no backup writes.
+    // All hashes match, so any unreadable table has invalid rows. Report its snapshot as damaged.
     for (const [id, reason] of unlisted) damage.push({ what: `snapshot ${id}`, reason, file: target.snapshotFile(id) });
   }
 
@@ -105,7 +108,7 @@ async function checkFile(
   if (!hash.is({ blob: name, size })) throw target.damage(what, WRONG_BYTES);
 }
 
-/** Throws whatever else it is given. */
+/** Extracts the details of a `backup/damaged` error, and rethrows any other error. */
 export function damageIn(error: unknown): Damage {
   if (!isDomainError(error, 'backup/damaged')) throw error;
   return { what: String(error.data.what), reason: String(error.data.reason) };

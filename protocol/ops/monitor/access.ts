@@ -1,8 +1,11 @@
-/** Who may read the metrics: pure. They name institutions and show what users do, so nobody may until an option says so. */
+/**
+ * Access control for metrics. They reveal institutions and user activity, so access is denied until an option enables
+ * it.
+ */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetricsOptions } from './options.js';
 
-/** `own` is the port of `metrics.listen`. */
+/** The port that a request arrived on: `own` is that of `metrics.listen`, and `usual` is the main HTTP port. */
 export type Port = 'own' | 'usual';
 
 export function whyNoMetrics(
@@ -12,7 +15,7 @@ export function whyNoMetrics(
 ): 'off' | 'other-port' | 'bad-token' | undefined {
   if (token !== null) {
     const sent = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1] ?? '';
-    // Hashes have one length, so the time tells nothing about the token's length either.
+    // Compare fixed-length hashes, so that timing does not reveal the token's length either.
     return timingSafeEqual(hashOf(sent), hashOf(token)) ? undefined : 'bad-token';
   }
   if (listen === null) return 'off';

@@ -1,4 +1,4 @@
-/** The age of the last backup, for Prometheus. */
+/** The Prometheus metric for the time of the last backup. */
 
 import { backupStatus } from '../backup/record.js';
 import type { Metrics } from './metrics.js';
@@ -7,7 +7,7 @@ import { inSeconds } from './samples.js';
 export function declareBackups(metrics: Metrics, folder: string): void {
   metrics.gauge(
     'galaxy_backup_last_success_timestamp_seconds',
-    'The moment that the last good backup shows. Absent before the first backup.',
+    'Snapshot time of the last successful backup. Absent before the first backup.',
     () => inSeconds(backupStatus(folder).lastBackupAt),
   );
 }

@@ -1,4 +1,4 @@
-/** Files and the disks under them: the same on a node and in the repository. */
+/** Metrics of stored files and disk space, shared by nodes and the repository. */
 import { statfsSync } from 'node:fs';
 import type { BlobStore } from '../../blobs/blob.js';
 import type { ScrubStatus } from '../../blobs/scrub.js';
@@ -8,9 +8,9 @@ import type { Metrics } from './metrics.js';
 import { inSeconds } from './samples.js';
 
 export interface DiskSources {
-  /** By the value of the label `folder`. */
+  /** Paths to measure, keyed by the value of the `folder` label. */
   folders: Record<string, string>;
-  /** It is not asked for before the part that is returned has started. */
+  /** Returns the blob store. Not called until the service that `declareDisk` returns has started. */
   blobs(): Pick<BlobStore, 'usage' | 'room' | 'onAdded'>;
   scrub: { status(): ScrubStatus };
   deletion: { status(): DeletionStatus };
@@ -24,23 +24,26 @@ export function declareDisk(metrics: Metrics, { folders, blobs, scrub, deletion 
     ['folder'],
     () => disks().map(({ name, blocks, bsize }) => [[name], blocks * bsize]),
   );
-  metrics.gauges('galaxy_disk_available_bytes', 'Free space on that file system.', ['folder'], () =>
-    disks().map(({ name, bavail, bsize }) => [[name], bavail * bsize]),
+  metrics.gauges(
+    'galaxy_disk_available_bytes',
+    'Free space on the file system of the data folder or the shared folder.',
+    ['folder'],
+    () => disks().map(({ name, bavail, bsize }) => [[name], bavail * bsize]),
   );
   metrics.gauge(
     'galaxy_disk_room_bytes',
-    'What may still be written: the free space less minFreeBytes and reservations.',
+    'Space available for new data: free space minus minFreeBytes and reservations.',
     () => blobs().room(),
   );
 
   const usage = metrics.once(() => blobs().usage());
   metrics.gauge(
     'galaxy_disk_room_for_copies_bytes',
-    'Room for copies from other nodes, within capacityBytes.',
+    'Space available for copies from other nodes, within capacityBytes.',
     () => usage().freeBytes,
   );
-  metrics.gauge('galaxy_files', 'Files that are kept here, including copies for others.', () => usage().blobs);
-  metrics.gauge('galaxy_files_bytes', 'Size of the files that are kept here.', () => usage().bytes);
+  metrics.gauge('galaxy_files', 'Stored files, including copies held for other nodes.', () => usage().blobs);
+  metrics.gauge('galaxy_files_bytes', 'Total size of the stored files.', () => usage().bytes);
   const added = metrics.counter(
     'galaxy_files_added_bytes_total',
     'Size of the files that were added: uploads, outputs and copies.',
@@ -53,12 +56,16 @@ export function declareDisk(metrics: Metrics, { folders, blobs, scrub, deletion 
   const scrubbed = metrics.once(() => scrub.status());
   metrics.gauge(
     'galaxy_scrub_damaged_files',
-    'Damaged files that were not fetched again yet.',
+    'Damaged files that have not been repaired yet.',
     () => scrubbed().damaged.objects,
   );
   metrics.gauge('galaxy_scrub_unreadable_files', 'Files that the disk cannot read.', () => scrubbed().unreadable);
-  metrics.total('galaxy_scrub_healed_files_total', 'Damaged files that were fetched again.', () => scrubbed().healed);
-  metrics.gauge('galaxy_scrub_last_round_age_seconds', 'Time since the last check of all files ended.', () =>
+  metrics.total(
+    'galaxy_scrub_healed_files_total',
+    'Damaged files that were repaired from another copy.',
+    () => scrubbed().healed,
+  );
+  metrics.gauge('galaxy_scrub_last_round_age_seconds', 'Time since the scrub last finished checking all files.', () =>
     inSeconds(scrubbed().checkedAgoMs),
   );
 

@@ -1,3 +1,4 @@
+/** Errors of the health and metrics endpoints. */
 import { defineErrors } from '../../runtime/errors.js';
 
 export const monitorErrors = defineErrors('monitor', {
@@ -9,7 +10,7 @@ export const monitorErrors = defineErrors('monitor', {
   'other-port': {
     kind: 'not-found',
     say: 'Metrics are served on a separate port.',
-    mend: 'Ask at the address of the option metrics.listen, or set metrics.token to read them here with a bearer token.',
+    mend: 'Use the address in the option metrics.listen, or set metrics.token to read metrics on this port with a bearer token.',
   },
   'bad-token': {
     kind: 'unauthenticated',
@@ -18,13 +19,13 @@ export const monitorErrors = defineErrors('monitor', {
   },
   'only-get': {
     kind: 'bad-request',
-    say: 'This address can only be read.',
+    say: 'This endpoint is read-only.',
     mend: 'Use GET or HEAD.',
   },
   'no-such-path': {
     kind: 'not-found',
     say: 'This port is for monitoring only.',
-    mend: 'Ask for /metrics, /healthz or /readyz.',
+    mend: 'Request /metrics, /healthz or /readyz.',
   },
   'cannot-listen': {
     kind: 'bad-request',

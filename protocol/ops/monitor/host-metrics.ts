@@ -1,4 +1,7 @@
-/** Connections, fast lanes, gossip and the DHT. A node that stands alone has no host, and none of these series. */
+/**
+ * Metrics of connections, fast transfer channels, gossip and the DHT. A standalone node has no libp2p host and omits
+ * them.
+ */
 import type { HostFigures } from '../../runtime/p2p/host.js';
 import type { Metrics, Sample } from './metrics.js';
 import { samplesOf } from './samples.js';
@@ -8,10 +11,10 @@ export function declareHost(metrics: Metrics, read: () => HostFigures | undefine
   const topics = () => Object.entries(host()?.topics ?? {});
   metrics.gauge('galaxy_p2p_peers', 'Peers with an open connection.', () => host()?.peers);
   metrics.gauge('galaxy_p2p_streams', 'Open streams to and from peers.', () => host()?.streams);
-  metrics.gauge('galaxy_fast_lanes', 'Open fast lanes for large files.', () => host()?.lanes?.open);
+  metrics.gauge('galaxy_fast_lanes', 'Open fast transfer channels for large files.', () => host()?.lanes?.open);
   metrics.totals(
     'galaxy_fast_lanes_total',
-    'Fast lanes by result: dialled, accepted, missed (asked for in vain, or broken) or refused (a caller without a key).',
+    'Fast transfer channels by result: dialled, accepted, missed (could not be opened, or broke) or refused (the caller had no key).',
     ['result'],
     () => {
       const lanes = host()?.lanes;
@@ -20,19 +23,19 @@ export function declareHost(metrics: Metrics, read: () => HostFigures | undefine
   );
   metrics.totals(
     'galaxy_fast_lane_bytes_total',
-    'Bytes on fast lanes. The direction is sent or received.',
+    'Bytes on fast transfer channels. The direction is sent or received.',
     ['direction'],
     () => samplesOf(host()?.lanes?.bytes),
   );
-  metrics.gauges('galaxy_gossip_subscribers', 'Connected peers that listen to a gossip topic.', ['topic'], () =>
+  metrics.gauges('galaxy_gossip_subscribers', 'Connected peers that subscribe to a gossip topic.', ['topic'], () =>
     topics().map(([topic, { subscribers }]) => [[topic], subscribers]),
   );
-  metrics.totals('galaxy_gossip_published_total', 'Gossip messages that were published here.', ['topic'], () =>
+  metrics.totals('galaxy_gossip_published_total', 'Gossip messages published by this process.', ['topic'], () =>
     topics().map(([topic, { published }]) => [[topic], published]),
   );
   metrics.totals(
     'galaxy_gossip_received_total',
-    'Gossip messages from others. The verdict is accept, ignore or reject.',
+    'Gossip messages received from peers. The verdict is accept, ignore or reject.',
     ['topic', 'verdict'],
     () =>
       topics().flatMap(([topic, { received }]) =>

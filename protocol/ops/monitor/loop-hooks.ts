@@ -1,26 +1,26 @@
-/** Tells the watch of the event loop about the requests of a door. Both programs use the same two hooks. */
+/** Fastify hooks that report HTTP requests to the event loop monitor. Both programs use them. */
 import type { ServerResponse } from 'node:http';
 import type { LoopWatch } from './loop-watch.js';
 
-/** What is used of fastify's request. */
-interface Routed {
+/** The fields of a fastify request that the hooks use. */
+interface RoutedRequest {
   method: string;
   body: unknown;
   routeOptions: { url: string | undefined };
 }
 
-/** Node's parser knows a fixed list of methods, and the pattern is the door's own: no client can choose a name. */
-export function requestName({ method, routeOptions }: Omit<Routed, 'body'>): string {
+/** Labels a request by its method and route pattern. Both come from fixed sets, so clients cannot create new labels. */
+export function requestName({ method, routeOptions }: Omit<RoutedRequest, 'body'>): string {
   return `${method} ${routeOptions.url ?? 'unrouted'}`;
 }
 
 export function loopHooks(watch: Pick<LoopWatch, 'handles' | 'answers'>) {
   return {
-    preHandler(request: Routed, reply: { raw: ServerResponse }, done: () => void): void {
+    preHandler(request: RoutedRequest, reply: { raw: ServerResponse }, done: () => void): void {
       watch.handles(requestName(request), reply.raw, request.body !== undefined);
       done();
     },
-    onSend(request: Routed, _reply: unknown, _payload: unknown, done: () => void): void {
+    onSend(request: RoutedRequest, _reply: unknown, _payload: unknown, done: () => void): void {
       watch.answers(requestName(request));
       done();
     },

@@ -1,15 +1,13 @@
 /**
- * Says what held the event loop (docs/MONITORING.md, decision 051).
+ * Reports which work blocked the event loop (docs/MONITORING.md, decision 051).
  *
- * Marks cut the time of the main thread into spans: a handler begins, an answer leaves, named work runs or ends, a callback is
- * over, the watch's own timer runs. A span that took more CPU time than the threshold held everybody else. It belongs to what
- * was marked in the same callback. Work that went on after a wait has no mark there. Its span goes to what ends right after it,
- * or else to the only request that is under way.
+ * Marks divide the main thread's time into spans. A mark is set when a handler starts, a response is sent, named work
+ * starts or finishes, a callback returns, or the monitor's timer fires. A span whose CPU time exceeds the threshold is
+ * attributed to the work marked in the same callback. Work that resumed after an `await` has no such mark, so its span
+ * goes to the work that finishes right after it, or else to the only request in flight.
  *
- *   asleep → watching   at any mark
- *   watching → asleep   at a tick, when no request is under way and the thread has rested since the tick before
- *
- * Rejected: async hooks, which make every promise dearer; a timer that always runs, which keeps an idle node awake.
+ * Any mark starts the timer. It stops when no request is in flight and the thread was idle since the previous tick.
+ * Async hooks would slow down every promise, and a permanent timer would keep an idle node awake.
  */
 import type { ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../../runtime/clock.js';
@@ -26,20 +24,20 @@ export interface LoopWatchDeps {
   metrics: Metrics | undefined;
 }
 
-/** A span may have this much of other work in it. */
+/** Interval of the monitor's timer, which limits how much unrelated work a span can include. */
 const TICK_MS = 10;
-/** Marks that follow each other more closely do not ask for the CPU time. */
+/** Minimum interval between CPU time readings. Marks that come sooner skip the reading. */
 const READ_EVERY_MS = 2;
-const RESTED_MS = TICK_MS / 10;
-const TELL_EVERY_MS = 60_000;
-/** Peers begin to miss heartbeats. */
+const IDLE_CPU_MS = TICK_MS / 10;
+const LOG_INTERVAL_MS = 60_000;
+/** Blocking time from which a warning is logged, because peers start to miss heartbeats. */
 const WARN_MS = 1000;
 const NAMES_MAX = 200;
-const NAMES_TOLD_MAX = 5;
+const NAMES_LOGGED_MAX = 5;
 const UNKNOWN = 'unknown';
 const IDS = /\b[A-Za-z0-9]{40,}|\b[0-9a-f]{16,}\b/g;
 
-interface Holds {
+interface BlockingStats {
   times: number;
   ms: number;
   toldAt: number;
@@ -52,27 +50,27 @@ export class LoopWatch {
   private readAt = 0;
   private cpuMs = 0;
   private cpuAtTickMs = 0;
-  /** What was marked in the present callback. */
+  /** Name of the work marked in the current callback. */
   private running: string | undefined;
-  /** How many requests of each name. Names are patterns of routes, so they are few. */
+  /** Number of in-flight requests by name. The names are route patterns, so the map stays small. */
   private readonly underWay = new Map<string, number>();
-  private readonly holds = new Map<string, Holds>();
+  private readonly holds = new Map<string, BlockingStats>();
 
   constructor(
     private readonly deps: LoopWatchDeps,
     private readonly options: Partial<LoopOptions>,
   ) {
-    const each = (value: (holds: Holds) => number) => () =>
+    const each = (value: (holds: BlockingStats) => number) => () =>
       Array.from(this.holds, ([name, holds]) => [[name], value(holds)] as const);
     deps.metrics?.totals(
       'galaxy_event_loop_holds_total',
-      'How often one piece of work computed for longer than eventLoop.heldMs while all others waited.',
+      'Number of times that one task blocked the event loop for longer than eventLoop.heldMs.',
       ['work'],
       each(({ times }) => times),
     );
     deps.metrics?.totals(
       'galaxy_event_loop_held_seconds_total',
-      'The CPU time of those holds.',
+      'CPU time of the tasks that blocked the event loop for longer than eventLoop.heldMs.',
       ['work'],
       each(({ ms }) => ms / 1000),
     );
@@ -89,12 +87,12 @@ export class LoopWatch {
     this.loop = undefined;
   }
 
-  /** The handler of a request begins. `name` holds nothing that its sender wrote. */
+  /** Marks the start of a request's handler. `name` must not contain client input. */
   handles(name: string, response: Pick<ServerResponse, 'once' | 'destroyed'>, hasBody: boolean): void {
-    // Its body was parsed just now.
-    if (!this.cut(this.running ?? (hasBody ? name : undefined))) return;
+    // Attribute the preceding span to this request if its body was just parsed.
+    if (!this.closeSpan(this.running ?? (hasBody ? name : undefined))) return;
     this.enter(name);
-    // No `close` would follow.
+    // A destroyed response never emits `close`, so it would count as in flight for ever.
     if (response.destroyed) return;
     this.underWay.set(name, (this.underWay.get(name) ?? 0) + 1);
     response.once('close', () => {
@@ -104,16 +102,16 @@ export class LoopWatch {
     });
   }
 
-  /** The answer to a request was made just now. */
+  /** Marks that a request's response has just been produced. */
   answers(name: string): void {
-    this.cut(name);
+    this.closeSpan(name);
   }
 
   private onMark({ name, edge }: WorkMark): void {
-    // What a callback sets going is part of that callback.
+    // Work started inside a marked callback is attributed to that callback.
     if (this.running !== undefined) return;
-    if (edge === 'ends') this.cut(name);
-    else if (this.cut(undefined)) this.enter(name);
+    if (edge === 'ends') this.closeSpan(name);
+    else if (this.closeSpan(undefined)) this.enter(name);
   }
 
   private enter(name: string): void {
@@ -122,12 +120,12 @@ export class LoopWatch {
   }
 
   private readonly leave = (): void => {
-    this.cut(this.running);
+    this.closeSpan(this.running);
     this.running = undefined;
   };
 
-  /** Ends a span, which is `owner`'s if that is known. False while the watch is off. */
-  private cut(owner: string | undefined): boolean {
+  /** Closes the current span, attributing it to `owner` if known. Returns false if monitoring is off. */
+  private closeSpan(owner: string | undefined): boolean {
     const { loop } = this;
     const heldMs = this.options['eventLoop.heldMs'] ?? 0;
     if (loop === undefined || heldMs === 0) return false;
@@ -135,19 +133,20 @@ export class LoopWatch {
     const isAsleep = this.cancelTick === undefined;
     if (!isAsleep && now - this.readAt < READ_EVERY_MS) return true;
     const cpuMs = loop.cpuMs();
-    // The time of a whole process may pass faster than the clock.
+    // Cap at the elapsed time, because the CPU time of all threads together can advance faster than the clock.
     const ms = Math.min(cpuMs - this.cpuMs, now - this.readAt);
     this.cpuMs = cpuMs;
     this.readAt = now;
     if (isAsleep) this.tickSoon();
-    else if (ms > heldMs) this.held(owner ?? this.onlyRequest(), ms, now);
+    else if (ms > heldMs) this.recordBlocking(owner ?? this.onlyRequest(), ms, now);
     return true;
   }
 
   private tickSoon(): void {
     this.cpuAtTickMs = this.cpuMs;
     this.cancelTick = this.deps.clock.after(TICK_MS, () => {
-      const isNeeded = this.cut(undefined) && (this.underWay.size > 0 || this.cpuMs - this.cpuAtTickMs > RESTED_MS);
+      const isNeeded =
+        this.closeSpan(undefined) && (this.underWay.size > 0 || this.cpuMs - this.cpuAtTickMs > IDLE_CPU_MS);
       if (isNeeded) this.tickSoon();
       else this.cancelTick = undefined;
     });
@@ -158,7 +157,7 @@ export class LoopWatch {
     return this.underWay.size === 1 ? first : UNKNOWN;
   }
 
-  private held(name: string, ms: number, now: number): void {
+  private recordBlocking(name: string, ms: number, now: number): void {
     const plain = name.replace(IDS, '…');
     const work = this.holds.has(plain) || this.holds.size < NAMES_MAX ? plain : UNKNOWN;
     const holds = this.holds.get(work) ?? { times: 0, ms: 0, toldAt: Number.NEGATIVE_INFINITY, untold: 0 };
@@ -166,10 +165,10 @@ export class LoopWatch {
     holds.times += 1;
     holds.ms += ms;
     holds.untold += 1;
-    if (now - holds.toldAt < TELL_EVERY_MS) return;
-    const underWay = [...this.underWay.keys()].filter((other) => other !== name).slice(0, NAMES_TOLD_MAX);
+    if (now - holds.toldAt < LOG_INTERVAL_MS) return;
+    const underWay = [...this.underWay.keys()].filter((other) => other !== name).slice(0, NAMES_LOGGED_MAX);
     const fields = { work, ms: Math.round(ms), times: holds.untold, ...(underWay.length > 0 && { underWay }) };
-    this.deps.log[ms < WARN_MS ? 'info' : 'warn'](fields, 'the event loop was held');
+    this.deps.log[ms < WARN_MS ? 'info' : 'warn'](fields, 'the event loop was blocked');
     holds.toldAt = now;
     holds.untold = 0;
   }

@@ -1,9 +1,9 @@
 /**
- * The metrics of one node or coordinator, in a registry of their own. This is the only importer of prom-client, and it is
- * loaded only when metrics are turned on.
+ * The metrics registry of one node or coordinator. This is the only importer of prom-client, and it is loaded only if
+ * metrics are enabled.
  *
- * Most metrics are read at the scrape from the part that knows the value (`gauge`, `total`), so that part pays nothing in
- * between. Only what no part remembers is counted as it happens (`counter`, `histogram`).
+ * Most metrics (`gauge`, `total`) are read from their service at scrape time, so they cost nothing in between. Values
+ * that no service tracks are recorded as they occur (`counter`, `histogram`).
  */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { describeError } from '../../runtime/errors.js';
@@ -16,7 +16,7 @@ export interface Declared {
   labels: readonly string[];
 }
 
-/** The values of the labels in their order, and a number. Without a number the series is left out. */
+/** One series of a metric: its label values in order, and its value. An undefined value omits the series. */
 export type Sample = readonly [labels: readonly string[], value: number | undefined];
 
 interface Reading {
@@ -26,8 +26,8 @@ interface Reading {
   read(): void;
 }
 
-/** What a `Metrics` shares with those that `when` makes of it. */
-interface Book {
+/** State shared between a `Metrics` and the views that `when` creates from it. */
+interface SharedState {
   registry: Registry;
   declared: Declared[];
   readings: Reading[];
@@ -44,11 +44,11 @@ export class Metrics {
   }
 
   private constructor(
-    private readonly book: Book,
+    private readonly book: SharedState,
     private readonly isReadable: () => boolean,
   ) {}
 
-  /** The same registry. What is declared through the result is read only while `isReadable` holds. */
+  /** Returns a view of the same registry whose metrics are read only while `isReadable` returns true. */
   when(isReadable: () => boolean): Metrics {
     return new Metrics(this.book, isReadable);
   }
@@ -57,7 +57,7 @@ export class Metrics {
     return this.book.declared;
   }
 
-  /** For a value that several metrics are made of: it is asked for once in each scrape. */
+  /** Memoises `read` for the duration of a scrape, for a value that several metrics use. */
   once<T>(read: () => T): () => T {
     let known: { scrape: number; value: T } | undefined;
     return () => {
@@ -66,7 +66,7 @@ export class Metrics {
     };
   }
 
-  /** An undefined value is left out: a 0 would claim something. */
+  /** Registers a gauge that is read at scrape time. An undefined value is omitted rather than reported as 0. */
   gauge(name: string, help: string, read: () => number | undefined): void {
     this.gauges(name, help, [], () => [[[], read()]]);
   }
@@ -76,7 +76,7 @@ export class Metrics {
     this.readInto(gauge, name, labels, read);
   }
 
-  /** A count since the start that a part keeps itself. */
+  /** Registers a counter whose running total is read from its service at scrape time. */
   total(name: string, help: string, read: () => number | undefined): void {
     this.totals(name, help, [], () => [[[], read()]]);
   }
@@ -86,7 +86,7 @@ export class Metrics {
     this.readInto(counter, name, labels, read);
   }
 
-  /** The caller bounds the values of the labels. */
+  /** Registers a counter for the caller to increment. The caller must limit the number of label values. */
   counter(name: string, help: string, labels: readonly string[] = []): Counter {
     return new Counter(this.declare({ name, type: 'counter', help, labels }));
   }
@@ -95,7 +95,7 @@ export class Metrics {
     return new Histogram({ ...this.declare({ name, type: 'histogram', help, labels }), buckets: [...buckets] });
   }
 
-  /** One scrape. A part that cannot be read leaves its metrics out, because the others are needed most just then. */
+  /** Collects all metrics. One that cannot be read is omitted, because the others matter most during a failure. */
   async scrape(): Promise<{ contentType: string; text: string }> {
     const { readings, failing, registry, log } = this.book;
     this.book.scrapes += 1;
@@ -106,7 +106,7 @@ export class Metrics {
         failing.delete(name);
       } catch (error) {
         clear();
-        if (!failing.has(name)) log.warn({ metric: name, reason: describeError(error) }, 'a metric cannot be read');
+        if (!failing.has(name)) log.warn({ metric: name, reason: describeError(error) }, 'failed to read a metric');
         failing.add(name);
       }
     }
@@ -130,7 +130,7 @@ export class Metrics {
       isReadable: this.isReadable,
       clear: () => {
         metric.reset();
-        // A reset leaves a 0 in a metric without labels.
+        // Remove the series explicitly, because `reset` leaves a 0 in a metric without labels.
         if (labels.length === 0) metric.remove();
       },
       read: () => {

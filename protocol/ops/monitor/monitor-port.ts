@@ -1,4 +1,7 @@
-/** The port of `metrics.listen`. It is a server of its own, so it answers while the usual one is not open yet or is flooded. */
+/**
+ * The HTTP server for `metrics.listen`. It is separate so that it responds while the main server is starting or
+ * overloaded.
+ */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -13,17 +16,17 @@ export interface MonitorAnswer {
 
 const CONNECTIONS_MAX = 64;
 const REQUEST_MS = 10_000;
-/** A client that stops reading must not keep its connection. */
-const SILENCE_MS = 60_000;
+/** Socket inactivity timeout, which disconnects clients that stop reading. */
+const SOCKET_TIMEOUT_MS = 60_000;
 
 export class MonitorPort {
   private readonly server: Server;
-  /** http://HOST:PORT; undefined while it does not listen. */
+  /** The server's URL as http://HOST:PORT, or undefined while it is not listening. */
   url: string | undefined;
 
-  /** `answer` never rejects. */
+  /** `respond` produces the response to each request, and must never reject. */
   constructor(
-    answer: (path: string, request: IncomingMessage) => Promise<MonitorAnswer>,
+    respond: (path: string, request: IncomingMessage) => Promise<MonitorAnswer>,
     private readonly listen: string,
     private readonly listenError = (cause: unknown, address: string): unknown =>
       monitorErrors('cannot-listen', { address, reason: whyNotListening(cause) }, { cause }),
@@ -31,14 +34,17 @@ export class MonitorPort {
     const limits = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
     this.server = createServer(limits, async (request, response) => {
       const path = (request.url ?? '').replace(/\/?(\?.*)?$/, '');
-      const { status, headers, body } = await answer(path, request);
+      const { status, headers, body } = await respond(path, request);
       response.writeHead(status, headers).end(body);
     });
     this.server.maxConnections = CONNECTIONS_MAX;
-    this.server.timeout = SILENCE_MS;
+    this.server.timeout = SOCKET_TIMEOUT_MS;
   }
 
-  /** Error: `monitor/cannot-listen`. */
+  /**
+   * Starts listening.
+   * @throws `monitor/cannot-listen`
+   */
   async start(): Promise<void> {
     const { host, port } = splitHostPort(this.listen);
     try {

@@ -1,11 +1,10 @@
 /**
- * What a node or a coordinator tells those who watch it: /healthz, /readyz and /metrics (docs/MONITORING.md). The doors hand
- * these paths to `answer`, and so does the port of `metrics.listen`.
+ * This folder provides health checks and Prometheus metrics for both programs (docs/MONITORING.md). This file serves
+ * /healthz, /readyz and /metrics, which the main HTTP server and the `metrics.listen` server pass to `answer`.
  *
- *   starting → running → stopping
- *
- * The monitor starts before all other parts and stops after them. `running` starts after them and stops before them.
- * While metrics are off, no library is loaded, no timer runs while nothing happens, and no request is counted.
+ * The phases are starting, running and stopping. The monitor starts before all other services and stops after them,
+ * while its `running` service starts last and stops first. With metrics disabled, no library is loaded, no timer runs
+ * while idle, and no request is counted.
  */
 import type { IncomingMessage } from 'node:http';
 import { isLoopbackHost } from '../../runtime/addresses.js';
@@ -33,23 +32,26 @@ export interface MonitorDeps {
   isStandby?: boolean;
   clock: Clock;
   log: Logger;
-  /** Without it the event loop is not watched. */
+  /** Opens the event loop instrumentation. If omitted, the event loop is not monitored. */
   eventLoop?: OpenEventLoop | undefined;
 }
 
-/** What a door needs. */
+/** The part of `Monitor` that an HTTP server uses. */
 export type MonitorDoor = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
 
 const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
 export class Monitor implements Part {
-  /** Undefined while metrics are off. What is declared here is read only while all parts run. */
+  /**
+   * The metrics registry, or undefined if metrics are disabled. Its metrics are read only while all services are
+   * running.
+   */
   readonly metrics: Metrics | undefined;
-  /** Undefined while metrics are off. */
+  /** Records an HTTP request in the metrics. Undefined if metrics are disabled. */
   readonly countRequest: CountRequest | undefined;
-  /** It watches while all parts run: a start and a stop hold nobody up. */
+  /** The event loop monitor. It is inactive during startup and shutdown, when blocking delays no users. */
   readonly loop: LoopWatch;
-  /** The root adds it after the parts that serve users. */
+  /** A service that marks the program as running. The composition root adds it after the services that serve users. */
   readonly running: Part = {
     start: async () => {
       this.phase = 'running';
@@ -61,7 +63,7 @@ export class Monitor implements Part {
     },
   };
   private phase: Phase = 'starting';
-  private nodeFacts: (() => NodeFacts) | undefined;
+  private getNodeState: (() => NodeFacts) | undefined;
   private readonly background: Background;
   private readonly store: StoreWatch;
   private readonly port: MonitorPort | undefined;
@@ -81,30 +83,33 @@ export class Monitor implements Part {
     const { program, clock, log } = deps;
     const listen = options['metrics.listen'];
     this.background = new Background({ log });
-    this.port = listen === null ? undefined : new MonitorPort((...asked) => this.answer(...asked, 'own'), listen);
+    this.port = listen === null ? undefined : new MonitorPort((...request) => this.answer(...request, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
     this.timeLoop = metrics && declareProcess(metrics, program, clock);
     this.loop = new LoopWatch({ clock, log, open: deps.eventLoop, metrics }, options);
     this.countRequest = metrics && declareHttp(metrics, clock);
     this.store = new StoreWatch({ clock, background: this.background, metrics });
-    // A part that has not loaded its state yet would report zeros that are not true.
+    // Read metrics only once running: a service that has not loaded its state would report false zeros.
     this.metrics = metrics?.when(() => this.phase === 'running');
   }
 
-  /** Where the separate port serves the metrics; undefined without one. */
+  /** URL of /metrics on the separate port, or undefined if there is no such port. */
   get metricsUrl(): string | undefined {
     return this.port?.url && `${this.port.url}/metrics`;
   }
 
-  /** Error: `monitor/cannot-listen`. */
+  /**
+   * Starts the separate metrics server, if configured, and the event loop timer.
+   * @throws `monitor/cannot-listen`
+   */
   async start(): Promise<void> {
     const { 'metrics.listen': listen, 'metrics.token': token } = this.options;
     await this.port?.start();
     this.stopTiming ??= this.timeLoop?.();
     if (listen === null) return;
     const url = this.metricsUrl;
-    if (token !== null || isLoopbackHost(splitHostPort(listen).host)) this.deps.log.info({ url }, 'metrics are served');
-    else this.deps.log.warn({ url }, 'metrics are served to everybody who reaches this port; metrics.token closes it');
+    if (token !== null || isLoopbackHost(splitHostPort(listen).host)) this.deps.log.info({ url }, 'serving metrics');
+    else this.deps.log.warn({ url }, 'serving metrics without authentication; set metrics.token to restrict access');
   }
 
   async stop(): Promise<void> {
@@ -117,23 +122,24 @@ export class Monitor implements Part {
     this.store.watch(store, folder);
   }
 
-  watchNode(facts: () => NodeFacts): void {
-    this.nodeFacts = facts;
+  watchNode(getState: () => NodeFacts): void {
+    this.getNodeState = getState;
   }
 
   readiness(): Readiness {
     if (this.phase === 'running') this.store.tryAgain();
-    return decideReadiness(this.phase, this.store.facts(), this.nodeFacts?.(), this.deps.isStandby);
+    return decideReadiness(this.phase, this.store.facts(), this.getNodeState?.(), this.deps.isStandby);
   }
 
-  /** Never rejects. */
+  /** Handles a request for /healthz, /readyz or /metrics. Never rejects. */
   async answer(
     path: string,
     request: Pick<IncomingMessage, 'method' | 'headers'>,
     port: Port = 'usual',
   ): Promise<MonitorAnswer> {
-    if (!MONITOR_PATHS.includes(path)) return refusal(404, 'no-such-path');
-    if (request.method !== 'GET' && request.method !== 'HEAD') return refusal(405, 'only-get', { allow: 'GET, HEAD' });
+    if (!MONITOR_PATHS.includes(path)) return errorResponse(404, 'no-such-path');
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return errorResponse(405, 'only-get', { allow: 'GET, HEAD' });
     try {
       if (path === '/metrics') return await this.answerMetrics(port, request.headers.authorization);
       const { program } = this.deps;
@@ -142,21 +148,21 @@ export class Monitor implements Part {
       return json(readiness.ready ? 200 : 503, { program, ...readiness });
     } catch (error) {
       this.deps.log.error({ path, err: error }, 'a request for health or metrics failed');
-      return text(500, 'This failed. The log says why.');
+      return text(500, "The health or metrics request failed. See the server's log.");
     }
   }
 
   private async answerMetrics(port: Port, authorization: string | undefined): Promise<MonitorAnswer> {
     const why = whyNoMetrics(this.options, port, authorization);
-    if (why === 'bad-token') return refusal(401, why, { 'www-authenticate': 'Bearer realm="metrics"' });
-    if (why !== undefined || this.metrics === undefined) return refusal(404, why ?? 'off');
+    if (why === 'bad-token') return errorResponse(401, why, { 'www-authenticate': 'Bearer realm="metrics"' });
+    if (why !== undefined || this.metrics === undefined) return errorResponse(404, why ?? 'off');
     const { contentType, text: body } = await this.metrics.scrape();
     return { status: 200, headers: { ...HEADERS, 'content-type': contentType }, body };
   }
 
   private declareReadiness(metrics: Metrics): void {
     const now = metrics.once(() => this.readiness());
-    metrics.gauge('galaxy_ready', '1 while /readyz answers 200.', () => Number(now().ready));
+    metrics.gauge('galaxy_ready', '1 while /readyz returns 200.', () => Number(now().ready));
     metrics.gauges('galaxy_not_ready', '1 for each reason that /readyz gives, and 0 for the others.', ['reason'], () =>
       Object.keys(REASONS).map((reason) => [[reason], Number(now().reasons.some(({ code }) => code === reason))]),
     );
@@ -172,7 +178,7 @@ function text(status: number, line: string, more: Record<string, string> = {}): 
   return { status, headers: { ...HEADERS, 'content-type': 'text/plain; charset=utf-8', ...more }, body: `${line}\n` };
 }
 
-function refusal(
+function errorResponse(
   status: number,
   why: Parameters<typeof monitorErrors>[0],
   more?: Record<string, string>,

@@ -1,8 +1,8 @@
-/** The options that turn metrics on and watch the event loop. Both programs have the same. */
+/** Options for metrics and event loop monitoring, shared by both programs. */
 import { z } from 'zod';
 import { liveOption, type OptionValues, option } from '../../runtime/config/config.js';
 
-/** A bare port is the usual mistake, and YAML reads it as a number. */
+/** Validation message, also used for non-strings: a bare port is a common mistake, and YAML parses it as a number. */
 const HOST_PORT = 'must be HOST:PORT, for example 127.0.0.1:9480';
 
 export const METRICS_OPTIONS = {
@@ -20,7 +20,7 @@ export const METRICS_OPTIONS = {
       .regex(/^[\x21-\x7e]{16,200}$/, 'must be 16 to 200 ASCII characters without a space')
       .nullable(),
     null,
-    'The bearer token that Prometheus must send for /metrics. With it the metrics are served on the usual port too. null: none.\nA program that started with neither this nor metrics.listen serves metrics only after a restart.',
+    'The bearer token that Prometheus must send for /metrics. If set, metrics are also served on the main port. null: none.\nIf neither this option nor metrics.listen was set at startup, enabling metrics requires a restart.',
     { secret: true },
   ),
 } as const;
@@ -35,7 +35,7 @@ export const LOOP_OPTIONS = {
       .max(60_000)
       .refine((ms) => ms === 0 || ms >= 20, 'must be 0, or 20 or more'),
     50,
-    'The log names each request or background work that computes for longer than this while all others wait. 0: nothing is\nwatched.',
+    'Log any request or background task that blocks the event loop for longer than this many milliseconds. 0: disabled.',
   ),
 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * The process itself, under the names that Prometheus' client libraries use. prom-client's own set is not used: it cannot be
- * stopped, resets its event loop figures at each scrape, and has names that promtool refuses.
+ * Process metrics under the standard Prometheus names. prom-client's default metrics are not used: they cannot be
+ * stopped, reset the event loop statistics at each scrape, and have names that promtool rejects.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
@@ -12,11 +12,11 @@ import type { Metrics } from './metrics.js';
 const LOOP_EVERY_MS = 100;
 const LOOP_BUCKETS = [0.002, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
 
-/** Returns what begins to time the event loop. */
+/** Registers the process metrics, and returns a function that starts measuring event loop delay. */
 export function declareProcess(metrics: Metrics, program: string, clock: Clock): () => Cancel {
   metrics.gauges(
     'galaxy_build_info',
-    'Always 1. The labels say which program runs in which version.',
+    'Always 1. The labels give the program, its version and the Node.js version.',
     ['program', 'version', 'nodejs'],
     () => [[[program, packageVersion(), process.versions.node], 1]],
   );
@@ -35,13 +35,13 @@ export function declareProcess(metrics: Metrics, program: string, clock: Clock):
   metrics.gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use.', () => heap().used_heap_size);
   metrics.gauge(
     'nodejs_heap_size_limit_bytes',
-    'The heap size at which the process ends.',
+    'Maximum JavaScript heap size. The process crashes when it is exceeded.',
     () => heap().heap_size_limit,
   );
 
   const delay = metrics.histogram(
     'galaxy_event_loop_delay_seconds',
-    'How late a timer runs that is due every 100 ms. Every request waits that long too.',
+    'Event loop delay, measured by a 100 ms timer. Requests are delayed by the same amount.',
     [],
     LOOP_BUCKETS,
   );

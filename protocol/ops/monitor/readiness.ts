@@ -1,22 +1,22 @@
 /**
- * Whether a program can take new work, and why not: pure. Anybody may ask, so a reason is a fixed sentence that names no
+ * Decides whether a program is ready for new work. The endpoint is public, so reasons are fixed sentences that name no
  * folder, peer or user.
  *
- * Only the program's own state counts. A coordinator or a peer that is away is no reason, because a node serves without
- * them, and one outage would otherwise make every node unready at once.
+ * Only the program's own state counts. A node keeps serving without the coordinator or its peers, and one outage must
+ * not make every node unready.
  */
 
 export const REASONS = {
-  starting: 'It is starting. Requests wait until it has opened.',
-  stopping: 'It is stopping.',
-  standby: 'It is the standby. The active coordinator serves the network.',
-  draining: 'It is leaving the network and hands its users and data over.',
-  drained: 'It has left the network.',
-  'going-away': 'It is going away for a while. Its users go on at other nodes.',
-  'disk-full': 'Its disk is full. Free some space, and it goes on by itself.',
-  'disk-unreadable': 'Its disk does not say how much room it has. Check that the disk is mounted.',
-  'store-not-writable': 'The last write to its store failed. Check the disk.',
-  'store-stalled': 'A write to its store has not ended for 30 s. Check the disk.',
+  starting: 'The server is starting. Requests wait until it is ready.',
+  stopping: 'The server is stopping.',
+  standby: 'This coordinator is the standby. The active coordinator serves the network.',
+  draining: 'The node is leaving the network and handing over its users and data.',
+  drained: 'The node has left the network.',
+  'going-away': 'The node is stopping temporarily. Its users continue on other nodes.',
+  'disk-full': 'The disk is full. The server resumes automatically once you free some space.',
+  'disk-unreadable': 'The free disk space cannot be determined. Check that the disk is mounted.',
+  'store-not-writable': 'The last write to the store failed. Check the disk.',
+  'store-stalled': 'A write to the store has been stalled for 30 s. Check the disk.',
 } as const;
 
 export type Reason = keyof typeof REASONS;
@@ -25,17 +25,17 @@ export type Phase = 'starting' | 'running' | 'stopping';
 export const STALLED_MS = 30_000;
 
 export interface StoreFacts {
-  /** How the last write ended. */
+  /** The result of the last write to the store. */
   lastWrite: 'saved' | 'no-space' | 'failed';
-  /** For how long the present write has been under way; 0 when there is none. */
+  /** How long the current write has been in progress, or 0 if there is none. */
   writingMs: number;
 }
 
-/** What only a node has. */
+/** Readiness inputs that apply only to a node, not to a coordinator. */
 export interface NodeFacts {
   drain: 'serving' | 'draining' | 'drained';
   isGoingAway: boolean;
-  /** What its users may still write; undefined when the disk does not say. */
+  /** Free space available for user data, or undefined if it cannot be determined. */
   roomBytes: number | undefined;
 }
 

@@ -1,7 +1,10 @@
-/** Small conversions for those who declare metrics. They stand apart from metrics.ts, so that importing them loads no library. */
+/**
+ * Helpers for building metric samples. They are separate from metrics.ts so that importing them does not load
+ * prom-client.
+ */
 import type { Sample } from './metrics.js';
 
-/** A sample for every name, also at 0, so that a series does not come and go. */
+/** Counts items by name. Every name gets a sample, even at 0, so that its series never disappears. */
 export function countBy<T>(names: readonly string[], items: Iterable<T>, nameOf: (item: T) => string): Sample[] {
   const counts = new Map(names.map((name) => [name, 0]));
   for (const item of items) {
@@ -12,7 +15,7 @@ export function countBy<T>(names: readonly string[], items: Iterable<T>, nameOf:
   return [...counts].map(([name, count]) => [[name], count]);
 }
 
-/** The keys become the values of one label. */
+/** Converts a record to samples, using its keys as the values of one label. */
 export function samplesOf(counts: Readonly<Record<string, number | undefined>> | undefined): Sample[] {
   return Object.entries(counts ?? {}).map(([name, count]) => [[name], count]);
 }

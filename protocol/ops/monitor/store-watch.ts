@@ -1,8 +1,6 @@
 /**
- * Follows the writes of the store, for readiness and for metrics.
- *
- * A program that is not ready may get no requests, and then nothing would ever show that its disk works again. So after a
- * failed write, whoever asks sets off a write that changes nothing.
+ * Monitors writes to the store, for readiness and metrics. An unready program may receive no requests, so nothing would
+ * reveal that its disk has recovered. After a failed write, readiness checks therefore trigger a no-op write.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +13,7 @@ import type { StoreFacts } from './readiness.js';
 
 export type WatchedStore = Pick<Store, 'commit' | 'onBatch'>;
 
-const TRY_EVERY_MS = 5000;
+const PROBE_INTERVAL_MS = 5000;
 const SIZE_EVERY_MS = 60_000;
 const BUCKETS = [0.0005, 0.002, 0.01, 0.025, 0.1, 0.25, 1, 5];
 
@@ -36,7 +34,7 @@ export class StoreWatch {
     metrics?.gauge('galaxy_store_size_bytes', 'Size of the store, measured once a minute.', () => this.sizeBytes);
     this.duration = metrics?.histogram(
       'galaxy_store_write_duration_seconds',
-      'Time of one write with its fsync. Commits that wait together share a write.',
+      'Duration of one store write, including its fsync. Concurrent commits share a write.',
       [],
       BUCKETS,
     );
@@ -63,7 +61,7 @@ export class StoreWatch {
       }
     });
     if (metrics === undefined) return;
-    // The files grow in number with the data, so no scrape looks at them.
+    // Measure the size in the background, not per scrape, because the number of files grows with the data.
     background.run('measuring the store', async (signal) => {
       for (;;) {
         this.sizeBytes = await sizeOf(folder, signal).catch(() => undefined);
@@ -72,16 +70,17 @@ export class StoreWatch {
     });
   }
 
+  /** Returns the result of the last write and the duration of the current one. */
   facts(): StoreFacts {
     const { begunAt, lastWrite } = this;
     return { lastWrite, writingMs: begunAt === undefined ? 0 : this.deps.clock.monotonic() - begunAt };
   }
 
-  /** Does nothing while the store is well. Its result shows in later `facts`. */
+  /** Probes the store with a no-op write if the last write failed. The result appears in later calls to `facts`. */
   tryAgain(): void {
     const { clock, background } = this.deps;
     if (this.lastWrite === 'saved' || this.begunAt !== undefined) return;
-    if (clock.monotonic() - this.endedAt < TRY_EVERY_MS) return;
+    if (clock.monotonic() - this.endedAt < PROBE_INTERVAL_MS) return;
     background.run('trying the store', async () => {
       await this.store?.commit([{ ns: 'monitor', key: 'try', delete: true }]).catch(() => {});
     });
@@ -92,7 +91,7 @@ async function sizeOf(folder: string, signal: AbortSignal): Promise<number> {
   let bytes = 0;
   for (const name of await readdir(folder)) {
     signal.throwIfAborted();
-    // The database deletes files as it compacts them.
+    // A file may be gone by now, because the database deletes files during compaction.
     bytes += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0;
   }
   return bytes;

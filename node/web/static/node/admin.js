@@ -1,5 +1,17 @@
-/* The administrator's part of the page /node: is all well, may I switch off, jobs, who uses what, caps and hours. */
-import { ask, byId, bytes, counted, dot, fill, make, say, show } from './parts.js';
+/**
+ * The administrator's section of the /node page: health, shutdown readiness, jobs, disk usage and replication settings.
+ */
+import {
+  byId,
+  createElement,
+  createStatusDot,
+  formatBytes,
+  formatCount,
+  renderIfChanged,
+  requestJson,
+  setText,
+  setVisible,
+} from './parts.js';
 
 const JOBS = [
   ['running', 'Running'],
@@ -10,51 +22,53 @@ const JOBS = [
   ['error', 'Failed since start'],
 ];
 
-/** `unit` is how many of the option's own unit make one of what is typed. */
+/** The editable options. The typed number is multiplied by `unit` to give the option's value. */
 const FIELDS = [
-  { option: 'jobs.slots', label: 'Job slots', hint: 'Jobs that run at once', unit: 1, isLocal: true },
-  { option: 'replication.maxBytesPerSecond', label: 'Copying, MB a second', hint: 'Empty: no cap', unit: 1e6 },
-  { option: 'replication.hours', label: 'Hours for further copies', hint: 'Like 22:00-06:00. Empty: always' },
-  { option: 'storage.capacityBytes', label: 'Room for others, GB', hint: 'Empty: all that is free', unit: 1e9 },
+  { option: 'jobs.slots', label: 'Job slots', hint: 'Jobs that run at the same time', unit: 1, isLocal: true },
+  { option: 'replication.maxBytesPerSecond', label: 'Replication limit, MB/s', hint: 'Empty: no limit', unit: 1e6 },
+  { option: 'replication.hours', label: 'Hours for additional copies', hint: 'For example 22:00-06:00. Empty: always' },
+  { option: 'storage.capacityBytes', label: 'Space for other nodes, GB', hint: 'Empty: all free space', unit: 1e9 },
 ];
 
-const OVERRULERS = { flag: 'A flag of the start command', environment: 'An environment variable' };
-/** The node itself gives up after a minute. */
+const OVERRIDE_SOURCES = { flag: 'A flag of the start command', environment: 'An environment variable' };
+/** Timeout for slow requests, longer than the node's own limit of one minute. */
 const SLOW_MS = 90_000;
 const TOOLS_SHOWN = 25;
 
-/** Option → its input, and the text that the node's value gave it last. */
+/** Each option's input element, with the text of the last value received from the node. */
 const inputs = new Map();
-let isSwitching = false;
+let isSaving = false;
 
 export async function drawAdmin({ isAdmin, network }) {
-  show('admin', isAdmin);
+  setVisible('admin', isAdmin);
   if (!isAdmin) return;
-  if (inputs.size === 0) begin();
-  const { health, stop, jobs, switches } = await ask('/api/node/admin');
+  if (inputs.size === 0) initialize();
+  const { health, stop, jobs, switches } = await requestJson('/api/node/admin');
   const worst = { problem: 'bad', notice: 'wait' }[health.concerns[0]?.level] ?? 'good';
-  fill('health-say', [worst, health.say], () => [dot(worst), health.say]);
-  fill('concerns', health.concerns, () =>
+  renderIfChanged('health-say', [worst, health.say], () => [createStatusDot(worst), health.say]);
+  renderIfChanged('concerns', health.concerns, () =>
     health.concerns.map(({ what, mend }) =>
-      make('li', [what, ' ', make('span', withCode(mend), { className: 'quiet' })]),
+      createElement('li', [what, ' ', createElement('span', withCode(mend), { className: 'quiet' })]),
     ),
   );
-  fill('stop-say', stop, () => [dot(stop.may ? 'good' : 'wait'), stop.say]);
-  fill('jobs', jobs, () =>
-    JOBS.map(([state, title]) => make('div', [make('dt', title), make('dd', jobs[state].toLocaleString('en'))])),
+  renderIfChanged('stop-say', stop, () => [createStatusDot(stop.may ? 'good' : 'wait'), stop.say]);
+  renderIfChanged('jobs', jobs, () =>
+    JOBS.map(([state, title]) =>
+      createElement('div', [createElement('dt', title), createElement('dd', jobs[state].toLocaleString('en'))]),
+    ),
   );
-  for (const id of ['copying', 'stop-ask']) show(id, Boolean(network));
+  for (const id of ['copying', 'stop-ask']) setVisible(id, Boolean(network));
   for (const { option, isLocal } of FIELDS) inputs.get(option).box.hidden = !network && !isLocal;
-  if (!isSwitching) drawSwitches(switches);
+  if (!isSaving) drawSwitches(switches);
 }
 
-function begin() {
+function initialize() {
   for (const [index, field] of FIELDS.entries()) {
     const id = `field-${index}`;
-    const input = make('input', '', { id, inputMode: field.unit ? 'decimal' : 'text', autocomplete: 'off' });
+    const input = createElement('input', '', { id, inputMode: field.unit ? 'decimal' : 'text', autocomplete: 'off' });
     input.setAttribute('aria-describedby', `${id}-hint`);
-    const label = make('label', field.label, { htmlFor: id });
-    const box = make('div', [label, input, make('small', field.hint, { id: `${id}-hint` })]);
+    const label = createElement('label', field.label, { htmlFor: id });
+    const box = createElement('div', [label, input, createElement('small', field.hint, { id: `${id}-hint` })]);
     inputs.set(field.option, { input, box, shown: '' });
     byId('fields').append(box);
   }
@@ -71,7 +85,9 @@ function begin() {
   drawMissingTools();
 }
 
-/** What is no number goes to the node as it was typed, and the node says what is wrong with it. */
+/**
+ * Converts a field's text to an option value. Non-numeric text is sent as typed, so that the node reports the error.
+ */
 function typedValue({ option, unit }) {
   const text = inputs.get(option).input.value.trim();
   if (text === '') return null;
@@ -79,7 +95,7 @@ function typedValue({ option, unit }) {
   return unit && Number.isFinite(number) ? Math.round(number * unit) : text;
 }
 
-/** What somebody has typed and not saved yet is left alone, unless it is `saved`. */
+/** Shows the node's option values, preserving unsaved edits except in the option that was just `saved`. */
 function drawSwitches(switches, saved) {
   const copying = byId('copying-on');
   copying.checked = !switches['replication.paused'];
@@ -94,80 +110,84 @@ function drawSwitches(switches, saved) {
 }
 
 async function save(changes) {
-  isSwitching = true;
-  say('switches-say', '');
+  isSaving = true;
+  setText('switches-say', '');
   try {
-    const sentences = [changes.length === 0 ? 'Nothing was changed.' : 'Saved, and in force.'];
+    const sentences = [changes.length === 0 ? 'Nothing was changed.' : 'Saved and applied.'];
     for (const [option, value] of changes) {
-      const { switches, overruledBy } = await ask('/api/node/admin/switches', { option, value });
+      const { switches, overruledBy } = await requestJson('/api/node/admin/switches', { option, value });
       drawSwitches(switches, option);
-      if (overruledBy) sentences.push(`${OVERRULERS[overruledBy]} sets ${option} back at the next reload or start.`);
+      if (overruledBy)
+        sentences.push(`${OVERRIDE_SOURCES[overruledBy]} will override ${option} at the next reload or start.`);
     }
-    say('switches-say', sentences.join(' '));
+    setText('switches-say', sentences.join(' '));
   } catch (error) {
-    say('switches-say', `Not saved. ${error.message}`);
+    setText('switches-say', `Not saved. ${error.message}`);
   } finally {
-    isSwitching = false;
+    isSaving = false;
   }
 }
 
 async function drawLeaving() {
-  const lines = await ask('/api/node/admin/can-stop', undefined, SLOW_MS).then(
+  const lines = await requestJson('/api/node/admin/can-stop', undefined, SLOW_MS).then(
     ({ text }) => text.slice(1),
-    (error) => [`The node could not say: ${error.message}`],
+    (error) => [`Could not get the shutdown estimate: ${error.message}`],
   );
-  fill('stop-more', lines, () => lines.map((line) => make('li', withCode(line))));
+  renderIfChanged('stop-more', lines, () => lines.map((line) => createElement('li', withCode(line))));
 }
 
-/** It makes the node read every account, so it is asked when the page opens and when somebody wants it. */
+/** Shows disk usage by user. The request is expensive, so it is sent only on page load and on demand. */
 async function drawUsers() {
-  say('users-say', 'Counting…');
+  setText('users-say', 'Counting…');
   try {
-    const { largest, total } = await ask('/api/node/admin/users', undefined, SLOW_MS);
-    const some = total > largest.length ? `; these ${largest.length} keep the most` : '';
-    say('users-say', `${counted(total, 'user')} at home here at ${new Date().toLocaleTimeString()}${some}.`);
-    fill('users-rows', largest, () => largest.map((user) => userRow(user, largest[0].bytes)));
+    const { largest, total } = await requestJson('/api/node/admin/users', undefined, SLOW_MS);
+    const some = total > largest.length ? `; these ${largest.length} use the most space` : '';
+    setText(
+      'users-say',
+      `This node is home to ${formatCount(total, 'user')} as of ${new Date().toLocaleTimeString()}${some}.`,
+    );
+    renderIfChanged('users-rows', largest, () => largest.map((user) => userRow(user, largest[0].bytes)));
   } catch (error) {
-    say('users-say', `They could not be counted: ${error.message}`);
+    setText('users-say', `Could not load the users: ${error.message}`);
   }
 }
 
 /** The node reads every stored workflow for this list, so the page does not poll it. */
 async function drawMissingTools() {
-  say('missing-say', 'Checking…');
+  setText('missing-say', 'Checking…');
   try {
-    const { tools, total } = await ask('/api/node/admin/missing-tools', undefined, SLOW_MS);
+    const { tools, total } = await requestJson('/api/node/admin/missing-tools', undefined, SLOW_MS);
     const more = total > TOOLS_SHOWN ? ' `galaxy-node workflow missing` lists more.' : '';
     const advice = `Install one with \`galaxy-node tool install --programs TOOL\`.${more}`;
-    const text = total === 0 ? 'No workflow lacks a tool.' : `Workflows lack ${counted(total, 'tool')}. ${advice}`;
-    fill('missing-say', text, () => withCode(text));
-    fill('missing-rows', tools, () => tools.slice(0, TOOLS_SHOWN).map(missingToolRow));
-    show('missing-table', total > 0);
+    const text = total === 0 ? 'No workflow lacks a tool.' : `Workflows lack ${formatCount(total, 'tool')}. ${advice}`;
+    renderIfChanged('missing-say', text, () => withCode(text));
+    renderIfChanged('missing-rows', tools, () => tools.slice(0, TOOLS_SHOWN).map(missingToolRow));
+    setVisible('missing-table', total > 0);
   } catch (error) {
-    say('missing-say', `The workflows could not be checked: ${error.message}`);
+    setText('missing-say', `The workflows could not be checked: ${error.message}`);
   }
 }
 
 function missingToolRow({ id, users, workflows }) {
-  const counts = [users, workflows].map((count) => make('td', String(count), { className: 'number' }));
-  return make('tr', [make('td', id, { className: 'name' }), ...counts]);
+  const counts = [users, workflows].map((count) => createElement('td', String(count), { className: 'number' }));
+  return createElement('tr', [createElement('td', id, { className: 'name' }), ...counts]);
 }
 
 function userRow(user, most) {
-  const used = make('span', '', { className: 'used' });
+  const used = createElement('span', '', { className: 'used' });
   used.style.width = `${most === 0 ? 0 : (100 * user.bytes) / most}%`;
-  const number = (text) => make('td', text, { className: 'number' });
-  return make('tr', [
-    make('td', user.state === 'active' ? user.email : `${user.email} (${user.state})`, { className: 'name' }),
-    number(bytes(user.bytes)),
-    make('td', make('div', used, { className: 'bar' }), { className: 'share' }),
-    number(user.quotaBytes === null ? 'none' : bytes(user.quotaBytes)),
+  const number = (text) => createElement('td', text, { className: 'number' });
+  return createElement('tr', [
+    createElement('td', user.state === 'active' ? user.email : `${user.email} (${user.state})`, { className: 'name' }),
+    number(formatBytes(user.bytes)),
+    createElement('td', createElement('div', used, { className: 'bar' }), { className: 'share' }),
+    number(user.quotaBytes === null ? 'none' : formatBytes(user.quotaBytes)),
     number(String(user.histories)),
     number(String(user.openJobs)),
   ]);
 }
 
-/** The node's sentences have commands in backquotes. */
+/** Renders the backquoted parts of a message as code elements. */
 function withCode(text) {
-  return text.split('`').map((part, index) => (index % 2 === 1 ? make('code', part) : part));
+  return text.split('`').map((part, index) => (index % 2 === 1 ? createElement('code', part) : part));
 }
