@@ -7,7 +7,7 @@ import { Counterparts, type Item, lineageOf } from '../data/provenance/lineage.j
 /** One run of a tool: a single job, or all jobs of a run over a collection. */
 export interface ToolStep {
   jobs: [JobRecord, ...JobRecord[]];
-  /** Output name → dataset or collection. */
+  /** Ids of the step's output datasets and collections, by output name. */
   outputs: Map<string, string>;
 }
 

@@ -85,7 +85,7 @@ function inputStep(item: Item): object {
   return { type: 'data_collection_input', tool_state: { collection_type: item.collectionType, ...columns } };
 }
 
-/** Removes what Galaxy records with a job beside the tool's parameters. */
+/** Removes the bookkeeping fields that Galaxy stores among a job's parameters. */
 function toolState(params: JsonObject): JsonObject {
   const added = [
     'chromInfo',

@@ -25,7 +25,7 @@ const DEPTH_MAX = 30;
 /** Step indices, by the name of the input or step in the file. */
 type StepIndices = ReadonlyMap<string, number>;
 
-/** The workflows that a step may run by name, and the budget that each such use is charged to. */
+/** The named workflows in a `$graph` that steps can use as subworkflows, and the size budget charged for each use. */
 interface Graph {
   named: ReadonlyMap<string, Fields>;
   budget: Budget;
@@ -150,7 +150,7 @@ function step(
   const connections = new Map<string, Source[]>();
   const defaults: Fields = {};
   const link = (input: string, source: unknown) => {
-    // The name of a nested parameter repeats the names of all sections around it.
+    // Charge the path to the budget, because a nested parameter's path repeats the names of all enclosing sections.
     graph.budget.check('nameLength', input.length);
     graph.budget.spend('characters', input.length);
     const target = input === '$step' ? ORDER_ONLY : input;

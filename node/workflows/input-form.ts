@@ -14,8 +14,8 @@ const TYPE_LABELS: Record<ParameterType, string> = {
 
 const RESTRICTIONS: [label: string, value: string][] = [
   ['Any text', 'none'],
-  ['What the connected parameter offers', 'onConnections'],
-  ['Only the values of a list', 'staticRestrictions'],
+  ['Only the options of the connected parameter', 'onConnections'],
+  ['Only values from a list', 'staticRestrictions'],
   ['Any text, with a list of suggestions', 'staticSuggestions'],
 ];
 
@@ -25,14 +25,14 @@ const COLLECTIONS: [label: string, value: string][] = [
   ['List of dataset pairs', 'list:paired'],
 ];
 
-/** `extensions`: the datatypes that can be asked for. */
+/** Builds the editor's form for a workflow input step. `extensions` are the datatypes offered as formats. */
 export function inputForm(type: StepType, state: JsonObject, extensions: readonly string[]): JsonObject {
   if (type === 'parameter_input') return { title: 'Input parameter', inputs: [definitionField(state)] };
   const shared = [
     yesOrNo('optional', 'Optional', state.optional === true),
     {
       ...text('format', 'Format(s)', Array.isArray(state.format) ? state.format.join(',') : ''),
-      help: 'Leave empty to find out from what is connected.',
+      help: 'Leave empty to infer the formats from the connected steps.',
       datalist: extensions.map((value) => ({ label: value, value })),
     },
     { ...text('tag', 'Tag filter', state.tag ?? ''), help: 'Datasets with this tag are offered first.' },
@@ -57,7 +57,7 @@ function fieldsOf(type: ParameterType, state: JsonObject): JsonObject[] {
   const [range] = validatorsIn(state, 'in_range');
   const fields: JsonObject[] = [];
   if (type === 'text') {
-    const help = 'Only where it is connected to a parameter that takes several values.';
+    const help = 'Applies only if this input is connected to a parameter that accepts multiple values.';
     fields.push({ ...yesOrNo('multiple', 'Allow multiple selection', state.multiple === true), help });
   }
   if (type === 'text' || type === 'directory_uri') fields.push(patterns(validatorsIn(state, 'regex')));
@@ -65,8 +65,8 @@ function fieldsOf(type: ParameterType, state: JsonObject): JsonObject[] {
   if (type === 'text') fields.push(restrictions(state));
   if (type === 'integer' || type === 'float') {
     fields.push(
-      { ...text('min', 'Smallest value', range?.min ?? ''), type, model_class: NUMBERS[type] },
-      { ...text('max', 'Largest value', range?.max ?? ''), type, model_class: NUMBERS[type] },
+      { ...text('min', 'Minimum value', range?.min ?? ''), type, model_class: NUMBERS[type] },
+      { ...text('max', 'Maximum value', range?.max ?? ''), type, model_class: NUMBERS[type] },
     );
   }
   return fields;
@@ -100,10 +100,10 @@ function restrictions(state: JsonObject): JsonObject {
       : state.restrictOnConnections
         ? 'onConnections'
         : 'none';
-  // The list stays when it becomes one of suggestions.
+  // Both cases show the same list, so it is retained when the user switches between restrictions and suggestions.
   const list = choicesText(state.restrictions ?? state.suggestions);
-  const help = 'Separated by commas; "value:label" where people read another word.';
-  return conditional('restrictions', choice('how', 'Which values?', how, RESTRICTIONS), [
+  const help = 'Separate values with commas. Write "value:label" to show a different label for a value.';
+  return conditional('restrictions', choice('how', 'Allowed values', how, RESTRICTIONS), [
     ['none', []],
     ['onConnections', []],
     ['staticRestrictions', [{ ...text('restrictions', 'Values', list), help }]],
@@ -114,13 +114,13 @@ function restrictions(state: JsonObject): JsonObject {
 function patterns(known: readonly JsonObject[]): JsonObject {
   const fields = ({ expression = '', message = '' }: JsonObject) => [
     text('regex_match', 'Regular expression', expression),
-    text('regex_doc', 'What to say when it does not fit', message ?? ''),
+    text('regex_doc', 'Message to show if the value does not match', message ?? ''),
   ];
   return {
     model_class: 'Repeat',
     type: 'repeat',
     name: 'validators',
-    title: 'Patterns that a value must fit',
+    title: 'Regular expressions that the value must match',
     help: '',
     min: 0,
     max: null,

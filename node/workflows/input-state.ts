@@ -1,6 +1,6 @@
 /**
- * The state of a workflow's inputs: what they accept. It is kept as Galaxy keeps it, short and typed; forms send the same
- * as fields within fields, because there one choice shows others.
+ * The state of workflow input steps, which defines what they accept. It is stored in Galaxy's flat, typed form. The
+ * editor's forms send it as nested conditionals, which this file converts.
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
@@ -8,7 +8,7 @@ import type { StepType } from './definition.js';
 export const PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 'directory_uri'] as const;
 export type ParameterType = (typeof PARAMETER_TYPES)[number];
 
-/** `state`: as a file has it, or as a form sends it. */
+/** Normalises an input step's state, given either as stored in a file or as sent by the editor's form. */
 export function inputState(type: StepType, state: JsonObject): JsonObject {
   if (type === 'parameter_input') return parameterState(state);
   if (type !== 'data_input' && type !== 'data_collection_input') return state;
@@ -59,7 +59,7 @@ function rangeIn({ min, max }: JsonObject): JsonObject[] {
   return from === null && to === null ? [] : [{ type: 'in_range', min: from, max: to, negate: false }];
 }
 
-/** A list, or what a flat form names `validators_0`, `validators_1`, … */
+/** Reads regex validators from a list, or from a flat form's `validators_0`, `validators_1`, … fields. */
 function patternsIn(given: JsonObject): JsonObject[] {
   const listed = Array.isArray(given.validators) ? given.validators : [];
   const named = Object.entries(given).flatMap(([name, value]) => (/^validators_\d+$/.test(name) ? [value] : []));
@@ -69,7 +69,7 @@ function patternsIn(given: JsonObject): JsonObject[] {
   });
 }
 
-/** `a,b:Letter B`: values, with the words for them where they differ. */
+/** Parses comma-separated values with optional labels, such as `a,b:Letter B`. */
 function choicesIn(text: JsonValue | undefined): JsonValue[] {
   return String(text ?? '')
     .split(',')
@@ -86,7 +86,7 @@ export interface Choice {
   label?: string;
 }
 
-/** The choices in a list of restrictions or suggestions. */
+/** Normalises an input's stored restrictions or suggestions to values with optional labels. */
 export function listedChoices(choices: JsonValue | undefined): Choice[] {
   return listOf(choices).map((one) => {
     const { value, label } = objectOf(one) ?? { value: one };
@@ -94,14 +94,14 @@ export function listedChoices(choices: JsonValue | undefined): Choice[] {
   });
 }
 
-/** As a form asks for them, in one line. */
+/** Formats choices as the comma-separated `value:label` text that the editor's form shows. */
 export function choicesText(choices: JsonValue | undefined): string {
   return listedChoices(choices)
     .map(({ value, label }) => (label === undefined ? value : `${value}:${label}`))
     .join(',');
 }
 
-/** `a|b` → b in a. */
+/** Converts flat form fields to nested objects: the key `a|b` becomes `{a: {b: …}}`. */
 export function nested(fields: JsonObject): JsonObject {
   const state: JsonObject = {};
   for (const [path, value] of Object.entries(fields)) {

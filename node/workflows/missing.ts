@@ -1,4 +1,4 @@
-/** What a workflow needs that is not installed here, and what takes the place of another version. Pure. */
+/** Finds the tools of a workflow that are not installed on this node, or are substituted by another version. No I/O. */
 import type { Toolbox } from '../toolbox/tool.js';
 import { lineageOf, toolAddress } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
@@ -6,7 +6,7 @@ import { type StepModelDeps, toolOfStep } from './step-model.js';
 
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
 
-/** What the user should know of versions that take the place of others, nested workflows included. */
+/** Returns a warning for each tool version that is substituted for the requested one, including in subworkflows. */
 export function replacedVersions({ steps }: WorkflowDefinition, deps: Deps): string[] {
   const changes = steps.flatMap((step) => {
     if (step.subworkflow) return replacedVersions(step.subworkflow, deps);
@@ -27,17 +27,17 @@ export function lackingVersion(
   return isOfShed && named.version ? `${lineageOf(named.id)}/${named.version}` : named.id;
 }
 
-/** A repository of a Tool Shed, as Galaxy tells administrators what to install. */
+/** A Tool Shed repository that must be installed, in the form in which Galaxy reports it to administrators. */
 export interface MissingRepository {
   shed: string;
   repository: string;
   owner: string;
   tools: string[];
-  /** Names of those that need them. */
+  /** Names of the workflows that need these tools. */
   workflows: string[];
 }
 
-/** Tools that no address leads to are left out. */
+/** Groups missing tools by Tool Shed repository. Tools without a Tool Shed id are omitted. */
 export function missingRepositories(
   given: readonly { name: string; missing: readonly string[] }[],
 ): MissingRepository[] {

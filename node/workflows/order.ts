@@ -1,40 +1,48 @@
 /**
- * Steps stand so that each comes after those that it takes something from. Files that Galaxy wrote are so already, and
- * keep their order; an editor's or a person's may not be.
+ * Sorts steps topologically, so that each follows the steps that it depends on. Files written by Galaxy are already
+ * sorted and keep their order; hand-written or edited ones may not be.
  */
 import type { JsonValue } from '../../protocol/account/entry.js';
 import { badStep } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
-/** `key`: the number by which connections name a step as it came. */
+/** A step with its original number (`key`), by which connections refer to it. */
 export interface Numbered {
   key: number;
   step: WorkflowStep;
-  /** How the steps of its subworkflow were renumbered. */
+  /** How the steps of this step's subworkflow were renumbered. */
   within?: Renumbering | undefined;
 }
 
-/** Gives the new index of a step from the number under which it came. */
+/** Maps a step's original number to its new index. */
 export type Renumbering = (key: number) => number;
 
-/** Errors: `workflows/bad-step`. */
+/**
+ * Sorts steps topologically, and renumbers their connections and the editor's comment frames.
+ * @throws `workflows/bad-step` for a cycle or a missing source step
+ */
 export function inOrder(
   given: readonly Numbered[],
   comments: readonly JsonValue[],
 ): { steps: WorkflowStep[]; comments: JsonValue[]; indexOf: Renumbering } {
   const known = new Map(given.map((one, place) => [one.key, { ...one, place }]));
-  const moved = new Map<number, number | 'under way'>();
+  const moved = new Map<number, number | 'visiting'>();
   const steps: WorkflowStep[] = [];
-  // As deep as the longest chain of steps, which `STEPS_MAX` bounds.
+  // The recursion is as deep as the longest chain of steps, which `STEPS_MAX` limits.
   const add = (key: number, place: number, step: WorkflowStep) => {
-    moved.set(key, 'under way');
+    moved.set(key, 'visiting');
     for (const { input, from } of step.connections) {
       const source = known.get(from.step);
       if (source === undefined) {
-        throw badStep(place, step, `takes "${input}" from step ${from.step + 1}, which is not there`);
+        throw badStep(place, step, `has its input "${input}" connected to step ${from.step + 1}, which does not exist`);
       }
       const now = moved.get(from.step);
-      if (now === 'under way') throw badStep(place, step, `takes "${input}" from a step that waits for it: a circle`);
+      if (now === 'visiting')
+        throw badStep(
+          place,
+          step,
+          `has its input "${input}" connected to a step that depends on it, which forms a cycle`,
+        );
       if (now === undefined) add(source.key, source.place, source.step);
     }
     moved.set(key, steps.length);
@@ -58,7 +66,9 @@ export function inOrder(
   };
 }
 
-/** An unlabelled input or output of a subworkflow has its step's number in its name, as in `3:out_file1`. */
+/**
+ * Renumbers an unlabelled input or output of a subworkflow, whose name contains its step number, as in `3:out_file1`.
+ */
 function portName(owner: Numbered | undefined, name: string): string {
   const number = /^\d+(?=:|$)/.exec(name)?.[0];
   if (number === undefined || owner?.within === undefined) return name;
@@ -70,7 +80,7 @@ function portName(owner: Numbered | undefined, name: string): string {
   return isLabel ? name : `${index}${name.slice(number.length)}`;
 }
 
-/** A frame on the canvas names the steps in it. */
+/** Renumbers the child steps of a frame comment on the editor's canvas. */
 function withChildren(comment: JsonValue, to: (key: number) => number): JsonValue {
   if (typeof comment !== 'object' || comment === null || Array.isArray(comment)) return comment;
   const { child_steps: children } = comment;

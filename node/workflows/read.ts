@@ -1,4 +1,6 @@
-/** A workflow in whatever form it was given: Galaxy's own file or format 2, as a text, as JSON, or wrapped as clients wrap it. */
+/**
+ * Parses a workflow in any accepted form: .ga or Format 2, as text, as JSON, or in a client's `yaml_content` wrapper.
+ */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { checkJsonText, checkJsonValue } from '../../protocol/runtime/input/json.js';
 import { Budget } from '../../protocol/runtime/input/limits.js';
@@ -10,10 +12,11 @@ import { fromFormat2, isFormat2 } from './format2.js';
 import { withoutShown } from './from-editor.js';
 import { DEPTH_MAX, type FindWorkflow, readGa, writeGa } from './ga.js';
 
-const WHAT = 'The workflow';
+const SUBJECT = 'The workflow';
 
 /**
- * @param budget is charged for the expanded workflow. Workflows that are read together share one.
+ * Parses and validates a workflow in .ga format or Format 2.
+ * @param budget Size budget charged for the expanded workflow; shared by workflows that are read together
  * @throws `workflows/not-a-workflow`, `workflows/bad-step`, `json/too-deep`, `input/over-limit`
  */
 export function readWorkflow(given: unknown, find?: FindWorkflow, budget = workflowBudget()): WorkflowDefinition {
@@ -27,18 +30,21 @@ export function readWorkflow(given: unknown, find?: FindWorkflow, budget = workf
       return found;
     });
   if (isFormat2(value)) return readGa(fromFormat2(value, budget), findCounted);
-  refuseUndeclaredFormat2(value);
+  rejectUndeclaredFormat2(value);
   const file = withoutShown(value);
   checkJsonValue(file, budget);
   return readGa(withSharedSubworkflows(file, budget), findCounted);
 }
 
 export function workflowBudget(): Budget {
-  return new Budget('workflow', WHAT);
+  return new Budget('workflow', SUBJECT);
 }
 
-/** If Format 2 were read as a .ga file, it would lose its inputs, connections and values. */
-function refuseUndeclaredFormat2(file: unknown): void {
+/**
+ * Rejects a Format 2 file without the right `class`. Read as a .ga file, it would lose its inputs, connections and
+ * values.
+ */
+function rejectUndeclaredFormat2(file: unknown): void {
   if (!isObject(file) || file.a_galaxy_workflow) return;
   const hasSources = (inputs: unknown) =>
     isObject(inputs) && Object.values(inputs).some((one) => !isObject(one) || 'source' in one);
@@ -47,10 +53,12 @@ function refuseUndeclaredFormat2(file: unknown): void {
   const steps: unknown[] = typeof file.steps === 'object' ? Object.values(file.steps ?? {}) : [];
   if (file.class === undefined && !steps.some(isFormat2Step)) return;
   const given = file.class === undefined ? 'missing' : JSON.stringify(file.class).slice(0, 100);
-  throw workflowErrors('not-a-workflow', { reason: `its class is ${given}, and must be exactly "GalaxyWorkflow"` });
+  throw workflowErrors('not-a-workflow', { reason: `its class is ${given}, but must be exactly "GalaxyWorkflow"` });
 }
 
-/** A .ga file may hold a subworkflow once, under `subworkflows`, and name it in steps as `content_id: "#name"`. */
+/**
+ * Inlines the subworkflows that a .ga file stores once under `subworkflows` and references as `content_id: "#name"`.
+ */
 function withSharedSubworkflows(file: unknown, budget: Budget): unknown {
   if (!isObject(file)) return file;
   const { subworkflows, ...main } = file;
@@ -72,7 +80,7 @@ function withSharedSubworkflows(file: unknown, budget: Budget): unknown {
 function readText(text: string): unknown {
   if (text.trim() === '') throw workflowErrors('not-a-workflow', { reason: 'it is empty' });
   try {
-    if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, WHAT);
+    if (!/^\s*[{[]/.test(text)) return parseUserYaml(text, SUBJECT);
     checkJsonText(text, workflowBudget());
     return JSON.parse(text);
   } catch (cause) {

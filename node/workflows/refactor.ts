@@ -1,4 +1,4 @@
-/** Single changes to a workflow by what they mean, as Galaxy's editor asks for upgrades and scripts for everything else. */
+/** Galaxy's workflow refactoring actions. The editor uses them for upgrades, and scripts for other changes. */
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { badStep, nameOfStep } from './check.js';
@@ -59,21 +59,24 @@ export const refactorAction = z.discriminatedUnion('action_type', [
 export type RefactorAction = z.output<typeof refactorAction>;
 
 export interface RefactorDeps {
-  /** Without these, the values and connections of tool steps are not adjusted. */
+  /** Access to the toolbox. If absent, the values and connections of tool steps are not adjusted. */
   tools?: StepModelDeps;
-  /** Charges the request for what an action reads or produces. */
+  /** Charges a value that an action reads or produces to the request's size budget. */
   count?(value: unknown): void;
-  /** Called after each action, with what it changed beyond what was asked. */
+  /** Called after each action, with messages about its side effects. */
   report?(action: RefactorAction, messages: JsonObject[]): void;
-  /** The version of a tool that is used here for a step. */
+  /** Returns the newest version of a tool that this node offers. */
   newestVersion(tool: string): string | undefined;
-  /** The newest version of a workflow, by the id that a step has of it. */
+  /** Returns a workflow's latest version, given the id stored in a subworkflow step. */
   newestWorkflow(id: string): { id: string; definition: WorkflowDefinition } | undefined;
-  /** The very version that an id names. */
+  /** Returns the exact workflow version with the given id. */
   namedWorkflow?: RefactorDeps['newestWorkflow'];
 }
 
-/** As Galaxy's own file, to be read and checked as any other. Errors: `workflows/bad-step`, `workflows/not-found`. */
+/**
+ * Applies refactoring actions to a .ga file. The result must be parsed and validated like any other file.
+ * @throws `workflows/bad-step`, `workflows/not-found`
+ */
 export function refactored(
   file: JsonObject,
   before: WorkflowDefinition,
@@ -106,9 +109,9 @@ export function refactored(
     } else if (one.type === 'tool') {
       const version = to ?? deps.newestVersion(String(one.tool_id));
       if (version === undefined) return;
-      // The version is a part of a whole address.
+      // A full Tool Shed id ends with the tool's version, so update that too.
       const id = String(one.tool_id).replace(/(\/repos\/[^/]+\/[^/]+\/[^/]+\/)[^/]+$/, `$1${version}`);
-      // The recorded revision holds the old version.
+      // The recorded Tool Shed revision belongs to the old version.
       if (version !== one.tool_version) delete one.tool_shed_repository;
       Object.assign(one, { tool_id: id, content_id: id, tool_version: version });
       changes.toolUpgraded(one);
@@ -208,7 +211,7 @@ export function refactored(
           throw badStep(
             index,
             before.steps[index] as WorkflowStep | undefined,
-            `has no such connection of "${action.input.input_name}"`,
+            `does not have the specified connection at its input "${action.input.input_name}"`,
           );
         }
         const all = action.action_type === 'connect' ? [...others, from] : others;

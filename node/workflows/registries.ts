@@ -1,6 +1,6 @@
 /**
- * Registries of workflows that speak GA4GH's TRS, as Dockstore and WorkflowHub do: tutorials link to a workflow by its
- * address there.
+ * Workflow registries that implement the GA4GH Tool Registry Service (TRS), such as Dockstore and WorkflowHub.
+ * Tutorials link to workflows by their TRS URL.
  */
 import { unescape as percentDecoded } from 'node:querystring';
 import { z } from 'zod';
@@ -11,7 +11,7 @@ export const registries = z
     z.object({
       id: z.string().regex(/^[\w.-]{1,100}$/),
       label: z.string().max(255),
-      /** Below it is `ga4gh/trs/v2`. */
+      /** Base URL of the API, to which `ga4gh/trs/v2` is appended. */
       api: z.url({ protocol: /^https?$/ }),
       link: z.url({ protocol: /^https?$/ }),
     }),
@@ -24,17 +24,20 @@ export const REGISTRIES: Registry[] = [
   { id: 'workflowhub.eu', label: 'WorkflowHub', api: 'https://workflowhub.eu', link: 'https://workflowhub.eu' },
 ];
 
-/** `dockstore` is what it was called once. Errors: `workflows/not-found`. */
+/**
+ * Finds a registry by its id, or by a legacy short id such as `dockstore`.
+ * @throws `workflows/not-found`
+ */
 export function registryOf(known: readonly Registry[], id: string): Registry {
   const found = known.find((one) => one.id === id || one.id.split('.')[0] === id);
-  if (found === undefined) throw workflowErrors('not-found', { what: 'registry of workflows', id });
+  if (found === undefined) throw workflowErrors('not-found', { what: 'workflow registry', id });
   return found;
 }
 
 const TOOLS_PATH = '/ga4gh/trs/v2/tools';
 const VERSIONS_PATH = '/versions/';
 
-/** Names one version of a workflow in any registry. The ids are not encoded. */
+/** Identifies one version of a workflow in a TRS registry. The ids are not URL-encoded. */
 export interface TrsAddress {
   api: string;
   tool: string;
@@ -56,8 +59,8 @@ export function versionUrl({ api, tool, version }: TrsAddress): string {
 }
 
 /**
- * Splits the address of a version, or of something below it. A URL parser cannot do this: Dockstore's ids look like
- * `#workflow/github.com/…`, and links have them encoded fully, in part or not at all.
+ * Parses the TRS URL of a workflow version, or of a resource below it. A URL parser cannot do this: Dockstore's ids
+ * look like `#workflow/github.com/…`, and links encode them fully, partly or not at all.
  */
 export function parseTrsUrl(text: string): TrsAddress | undefined {
   const url = text.trim();
@@ -74,7 +77,7 @@ export function parseTrsUrl(text: string): TrsAddress | undefined {
   };
 }
 
-/** Returns the URL of the workflow file, given any spelling of its version's address. */
+/** Returns the URL of the workflow file, given the version's TRS URL in any encoding. */
 export function descriptorUrl(version: string): string {
   const address = parseTrsUrl(version);
   return `${address ? versionUrl(address) : version.replace(/\/+$/, '')}/GALAXY/descriptor`;
@@ -82,7 +85,9 @@ export function descriptorUrl(version: string): string {
 
 const SEARCH_FILTER = /(?:^|\s)(name|n|organization|o):(?:'([^']*)'|"([^"]*)"|(\S+))/g;
 
-/** Translates the client's search text: `name:` and `organization:` are filters, and the rest is sought in descriptions. */
+/**
+ * Builds a TRS search URL. `name:` and `organization:` terms become filters, and other text is matched in descriptions.
+ */
 export function searchUrl({ api }: Registry, text: string): string {
   const query = new URLSearchParams({ toolClass: 'Workflow', descriptorType: 'GALAXY' });
   for (const [, key = '', single, double, bare = ''] of text.matchAll(SEARCH_FILTER)) {

@@ -1,4 +1,4 @@
-/** What the client's form for starting a workflow shows of each step: choices of a history, and what is asked for. */
+/** Builds the fields of the client's Run Workflow form: choices from a history, and values to be set at run time. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { inertText } from '../formats/markup/inert-text.js';
@@ -13,7 +13,9 @@ import { isDataDefault } from './step-defaults.js';
 import { type StepModelDeps, toolOfStep } from './step-model.js';
 import { toolStepForm } from './tool-form.js';
 
-/** The form of an input step has one field, called `input`. `choices` replace the input's own restrictions. */
+/**
+ * Builds the run form of an input step, which has one field named `input`. `choices` override the input's restrictions.
+ */
 export function runInput(
   { steps }: Pick<WorkflowDefinition, 'steps'>,
   index: number,
@@ -23,12 +25,14 @@ export function runInput(
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
   const inputs = new ParameterModels(deps).group([parameterOf(step, formats, choices)], givenOf({}));
-  // The client checks these while the user types.
+  // The client applies the validators while the user types.
   if (Array.isArray(step.state.validators)) for (const input of inputs) input.validators = step.state.validators;
-  return step.type === 'data_collection_input' ? inputs.map((input) => ({ ...input, ...wantedOf(step) })) : inputs;
+  return step.type === 'data_collection_input'
+    ? inputs.map((input) => ({ ...input, ...getCollectionStructure(step) }))
+    : inputs;
 }
 
-/** Gives the form fields of a tool step by path. Those of a conditional belong to its chosen case. */
+/** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
 export type FieldsOf = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
 
 export function stepFields(deps: StepModelDeps): FieldsOf {
@@ -45,8 +49,8 @@ export function stepFields(deps: StepModelDeps): FieldsOf {
 }
 
 /**
- * For `restrictOnConnections`: the choices that all selects fed by an input have in common, also within subworkflows.
- * Returns undefined if it feeds no select whose choices are known before the run.
+ * For `restrictOnConnections`: returns the options common to all selects that an input feeds, including in
+ * subworkflows. Undefined if the input feeds no select whose options are known before the run.
  */
 export function connectedChoices(
   { steps }: WorkflowDefinition,
@@ -71,14 +75,14 @@ export function connectedChoices(
     .map(({ value }) => ({ value, label: [...new Set(labels.map((known) => known.get(value)))].join(', ') }));
 }
 
-/** The values that the tools of a subworkflow ask for at run time, named as a request sets them: `2|lines`. */
+/** Returns the form fields for the runtime values of a subworkflow's tools, named as in a request: `2|lines`. */
 export function runtimeFields({ subworkflow }: WorkflowStep, fieldsOf: FieldsOf, prefix = ''): JsonObject[] {
   return (subworkflow?.steps ?? []).flatMap((step, index) => [
     ...[...fieldsOf(step)].flatMap(([path, field]) => {
-      const isAsked =
+      const isRuntimeValue =
         isObject(field.value) && field.value.__class__ === 'RuntimeValue' && field.extensions === undefined;
       const label = `${step.label ?? `Step ${index + 1}`}: ${field.label || path}`;
-      return isAsked
+      return isRuntimeValue
         ? [{ ...field, name: `${prefix}${index}|${path}`, label, value: field.default_value ?? null }]
         : [];
     }),
@@ -86,12 +90,15 @@ export function runtimeFields({ subworkflow }: WorkflowStep, fieldsOf: FieldsOf,
   ]);
 }
 
-/** What the form that makes a fitting collection asks for: the columns of a sample sheet, the parts of a record. */
-function wantedOf({ state: { column_definitions: columns, fields } }: WorkflowStep): JsonObject {
+/** Returns what the client needs to build a matching collection: a sample sheet's columns, or a record's fields. */
+function getCollectionStructure({ state: { column_definitions: columns, fields } }: WorkflowStep): JsonObject {
   return { column_definitions: columns ?? null, fields: fields ?? null };
 }
 
-/** `formats`: what the steps take that it goes to, where the input itself does not say. */
+/**
+ * Converts an input step to a tool parameter. `formats` come from the connected steps, and apply if the input declares
+ * none.
+ */
 function parameterOf(
   { type, label, state, annotation }: WorkflowStep,
   formats: readonly string[],
@@ -108,12 +115,16 @@ function parameterOf(
     sanitize: (text: string) => text,
   };
   if (type === 'data_input' || type === 'data_collection_input') {
-    const taken = Array.isArray(state.format) ? state.format.map(String) : formats.length > 0 ? [...formats] : ['data'];
-    if (type === 'data_input') return { ...common, type: 'data', formats: taken };
+    const accepted = Array.isArray(state.format)
+      ? state.format.map(String)
+      : formats.length > 0
+        ? [...formats]
+        : ['data'];
+    if (type === 'data_input') return { ...common, type: 'data', formats: accepted };
     return {
       ...common,
       type: 'data_collection',
-      formats: taken,
+      formats: accepted,
       collectionTypes: [String(state.collection_type ?? 'list')],
     };
   }
@@ -125,14 +136,14 @@ function valueField(
   choices: readonly Choice[] | undefined,
 ): Pick<LoadedParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
   const value = state.default ?? null;
-  const said = value === null ? {} : { value };
+  const initial = value === null ? {} : { value };
   switch (state.parameter_type) {
     case 'integer':
     case 'float': {
       const { min, max } = rangeOf(state);
       return {
         type: state.parameter_type,
-        ...said,
+        ...initial,
         ...(typeof min === 'number' ? { min } : {}),
         ...(typeof max === 'number' ? { max } : {}),
       };
@@ -140,11 +151,12 @@ function valueField(
     case 'boolean':
       return { type: 'boolean', value: isTrue(value) };
     case 'color':
-      return { type: 'color', ...said };
+      return { type: 'color', ...initial };
     default: {
       const options = optionsOf(choices ?? listedChoices(state.restrictions), value);
-      if (choices || options.length > 0) return { type: 'select', options, multiple: state.multiple === true, ...said };
-      return { type: 'text', options: optionsOf(listedChoices(state.suggestions), value), ...said };
+      if (choices || options.length > 0)
+        return { type: 'select', options, multiple: state.multiple === true, ...initial };
+      return { type: 'text', options: optionsOf(listedChoices(state.suggestions), value), ...initial };
     }
   }
 }

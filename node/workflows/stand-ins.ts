@@ -1,6 +1,6 @@
 /**
- * Up to 0.2.0, a bundled tool answered for a Tool Shed id with the same short id. The steps stored at that time keep
- * the bundled tool if all their values and connections fit it; no other step gets a stand-in (decision 064). Pure.
+ * Up to 0.2.0, a bundled tool was substituted for a Tool Shed tool with the same short id. Steps stored at that time
+ * keep the substitute if it accepts all their values and connections; no other step gets one (decision 064). No I/O.
  */
 
 import type { Tool, Toolbox } from '../toolbox/tool.js';
@@ -8,9 +8,12 @@ import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
 import { allSteps, type StepTool, type WorkflowDefinition } from './definition.js';
 import { parameterFinder, unplacedConnections, unplacedValues } from './step-parameters.js';
 
-/** The bundled wrappers of outside programs. They share ids with Tool Shed tools, but have parameters of their own. */
+/**
+ * Matches the bundled wrappers of external programs. They share ids with Tool Shed tools, but have different
+ * parameters.
+ */
 const OWN_WRAPPER = /^(?:(?:bcftools|bedtools|bwa|datamash|samtools|seqtk)_\w+|bowtie2|fastp|fastqc|minimap2)$/;
-/** The other tools of 0.2.0 that Tool Sheds offer too. */
+/** Ids of the text tools bundled with 0.2.0 that also exist in Tool Sheds. */
 const TEXT_TOOLS = new Set([
   'addValue',
   'cat1',
@@ -39,7 +42,10 @@ export function isOwnWrapper({ id, bundled }: Tool): boolean {
   return bundled === true && OWN_WRAPPER.test(id);
 }
 
-/** Marks the steps at `positions` of `allSteps`. A version that 0.2.0 stored has no positions: all its steps qualify. */
+/**
+ * Marks the steps that may use a bundled substitute tool, by their positions in `allSteps`. A version stored by 0.2.0
+ * has no positions, so all its steps qualify.
+ */
 export function markStandIns(definition: WorkflowDefinition, positions: readonly number[] | undefined): void {
   const listed = positions && new Set(positions);
   for (const [position, { tool, state, connections, when }] of allSteps(definition).entries()) {
@@ -49,7 +55,10 @@ export function markStandIns(definition: WorkflowDefinition, positions: readonly
   }
 }
 
-/** The positions to store with a new version, so that a copy or an edit of another step keeps the stand-ins. */
+/**
+ * Returns the positions of the steps that may use a substitute tool. They are stored with a new version, so that
+ * copying or editing the workflow preserves the substitutions.
+ */
 export function standInPositions(definition: WorkflowDefinition, previous = definition): number[] {
   const marked = new Map(allSteps(previous).flatMap(({ uuid, tool }) => (tool?.standInFor ? [[uuid, tool.id]] : [])));
   return allSteps(definition).flatMap(({ uuid, tool }, position) =>
@@ -57,7 +66,10 @@ export function standInPositions(definition: WorkflowDefinition, previous = defi
   );
 }
 
-/** The bundled tool for a marked step. An installed tool takes precedence, unless it would drop a value. */
+/**
+ * Returns the bundled tool to substitute in a marked step. An installed tool takes precedence, unless it would drop a
+ * value.
+ */
 export function standIn(
   named: StepTool,
   installed: Tool | undefined,

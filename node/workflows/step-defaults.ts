@@ -9,7 +9,7 @@ export function isDataDefault(value: JsonValue | undefined): value is JsonObject
   return isObject(value) && (value.class === 'File' || value.class === 'Collection');
 }
 
-/** Each default with the path of its parameter. */
+/** Returns a step's default values, each with the path of its parameter. */
 export function stepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, JsonValue][] {
   return Object.entries(isObject(rest.in) ? rest.in : {}).flatMap(([path, given]): [string, JsonValue][] =>
     isObject(given) && given.default !== undefined ? [[path, given.default]] : [],
@@ -17,7 +17,7 @@ export function stepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, Jso
 }
 
 /**
- * Moves the defaults into the states, so that forms, checks and jobs all see the same values. Only a tool's default
+ * Moves a step's defaults into its state, so that forms, validation and jobs see the same values. Only a tool's default
  * data stays under `in`, because a tool's state cannot hold it.
  */
 export function withDefaults(step: WorkflowStep): WorkflowStep {
@@ -44,16 +44,16 @@ export function withDefaults(step: WorkflowStep): WorkflowStep {
 
 /** Sets a parameter in a nested state. If the state lacks its group, the value is stored under its whole path. */
 export function setValue(state: JsonObject, path: string, value: JsonValue): void {
-  const { group, name } = placeOf(state, path);
+  const { group, name } = resolvePath(state, path);
   if (name !== '__proto__') group[name] = value;
 }
 
 export function getValue(state: JsonObject, path: string): JsonValue | undefined {
-  const { group, name } = placeOf(state, path);
+  const { group, name } = resolvePath(state, path);
   return own(group, name);
 }
 
-function placeOf(state: JsonObject, path: string): { group: JsonObject; name: string } {
+function resolvePath(state: JsonObject, path: string): { group: JsonObject; name: string } {
   const names = path.split('|');
   const last = names.pop() as string;
   const group = names.reduce<JsonValue | undefined>((outer, name) => {

@@ -1,6 +1,7 @@
 /**
- * A step as Galaxy's editor shows it: what it is called here, its form, and what can be connected. What the toolbox knows
- * stands above what the file said, and where the toolbox has nothing the step is kept as it came, with an error.
+ * Builds the model of a step for Galaxy's editor: its name, its form, and its connectable inputs and outputs. The
+ * toolbox takes precedence over the workflow file. If the tool is missing, the step is preserved unchanged, with an
+ * error.
  */
 
 import type { JsonObject } from '../../protocol/account/entry.js';
@@ -18,15 +19,15 @@ import { type StepInput, toolStepForm } from './tool-form.js';
 export interface StepModelDeps {
   toolbox: Toolbox;
   datatypes: Pick<Datatypes, 'all'>;
-  /** Stands in no history: a workflow is edited without data. */
+  /** Tool context without a history, because workflows are edited without data. */
   context: ToolContext;
-  /** A tool that the user wrote, by its UUID. */
+  /** Looks up a user-defined tool by its UUID. */
   ownTool(uuid: string): Tool | undefined;
 }
 
 export type StepOutput = {
   name: string;
-  /** A parameter has none: its type stands in their place. */
+  /** Datatypes of the output. Absent for a parameter output, which has a `type` instead. */
   extensions?: string[];
   optional: boolean;
   type?: string;
@@ -47,7 +48,7 @@ export interface StepModel {
   outputs: StepOutput[];
   /** Why the step cannot run. */
   errors: string | undefined;
-  /** What the user should know of a version that took the place of another. */
+  /** Warnings about tool versions that are substituted for the requested ones. */
   changes: string[];
 }
 
@@ -63,7 +64,7 @@ const NAMES: Record<Exclude<StepType, 'tool' | 'subworkflow'>, string> = {
   pause: 'Pause for dataset review',
 };
 
-/** What a step is called that has no label. */
+/** Returns the display name for a step that has no label. */
 export function titleOf(
   { type, tool, subworkflow }: Pick<WorkflowStep, 'type' | 'tool' | 'subworkflow'>,
   deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,
@@ -72,7 +73,7 @@ export function titleOf(
   return type === 'tool' ? (toolOfStep({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
 }
 
-/** What a step needs to say of itself. */
+/** The fields of a workflow step that are needed to build its editor model. */
 export type Described = Pick<WorkflowStep, 'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'>;
 
 export function stepModel(step: Described, deps: StepModelDeps): StepModel {
@@ -116,7 +117,9 @@ function inputOutput({ type, label, state }: Described): StepOutput {
   return { ...plain, collection: true, collection_type: String(state.collection_type ?? 'list') };
 }
 
-/** The tool that a step means, and what is another about it; none: it is not installed. */
+/**
+ * Resolves a step's tool, which is undefined if not installed. `change` is a warning if another version is substituted.
+ */
 export function toolOfStep(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
   { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: StepModelDeps['ownTool'] },
@@ -129,7 +132,7 @@ export function toolOfStep(
   const installed = exact ?? toolbox.tool(named.id);
   const tool = standIn(named, installed, toolbox) ?? installed;
   if (tool === undefined || !wanted || tool === exact || tool.version === wanted) return { tool };
-  const change = `${shortToolId(named.id)}: version ${tool.version} is used, because version ${wanted} is not installed here.`;
+  const change = `${shortToolId(named.id)}: version ${tool.version} is used, because version ${wanted} is not installed on this node.`;
   return { tool, change };
 }
 
@@ -143,21 +146,24 @@ function toolModel(step: Described, deps: StepModelDeps): StepModel {
   const connected = new Set(step.connections.map(({ input }) => input));
   const { form, state, inputs } = toolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
   const outputs = toolOutputs(tool, state, deps);
-  // Saving from the editor drops the values that this version lacks, so the user must hear of them first.
+  // Saving from the editor drops the values that this tool version lacks, so warn the user first.
   const lost = change ? unplacedValues(step.state, parameterFinder(tool.inputs, step.state)) : [];
-  const warning = lost.length > 0 ? ` It has no parameter for the stored values ${lost.slice(0, 100).join(', ')}.` : '';
+  const warning =
+    lost.length > 0
+      ? ` The installed version has no parameter for these stored values: ${lost.slice(0, 100).join(', ')}.`
+      : '';
   const changes = change ? [change + warning] : [];
   return { name: tool.name, tool, state, form, inputs, outputs, errors: undefined, changes };
 }
 
-/** Those that the parameters leave, as far as it can be said without data. */
+/** Returns the outputs that a tool produces with these parameters, as far as that is known without data. */
 function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: StepModelDeps): StepOutput[] {
   const extensions = new Map<string, string>();
   try {
     const { outputs, collections } = toolbox.outputPlan(tool, { state, inputs: {} }, context);
     for (const { name, extension } of [...outputs, ...collections]) extensions.set(name, extension);
   } catch {
-    // A label that asks about a dataset is no reason to hide the outputs.
+    // Planning fails if an output's label refers to a dataset. Fall back to all declared outputs.
     for (const { name, format } of tool.outputs) extensions.set(name, format);
   }
   return tool.outputs
@@ -178,7 +184,7 @@ function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: StepMo
     });
 }
 
-/** A workflow in a workflow takes what its inputs are, and gives what is marked in it. */
+/** Builds the model of a subworkflow step from the nested workflow's input steps and workflow outputs. */
 function nestedModel(
   { name, steps }: WorkflowDefinition,
   deps: StepModelDeps,
@@ -218,7 +224,7 @@ function nestedModel(
   };
 }
 
-/** Tools that a workflow needs and this node does not have, nested ones included. */
+/** Returns the tools that a workflow or its subworkflows need and that are not installed on this node. */
 export function missingTools(
   { steps }: WorkflowDefinition,
   deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,

@@ -8,7 +8,7 @@ import { chosenCase, type Given, givenOf, inside, lookUp } from '../toolbox/para
 import type { ToolParameter } from '../toolbox/tool.js';
 import { ORDER_ONLY, type WorkflowStep } from './definition.js';
 
-/** Galaxy stores these keys beside the parameters, for its own bookkeeping. */
+/** Matches the bookkeeping keys that Galaxy stores among a step's parameters. */
 const BOOKKEEPING =
   /(?:^|\|)(?:__(?:page|index|current_case|identifier|rerun_remap_job_id|workflow_invocation_uuid|when_value|POST_JOB_ACTIONS|STEP_META_STATE|workflow_resource_params)__|__input_ext|__job_resource(?:\|.*)?)$|^(?:chromInfo|dbkey)$/;
 
@@ -25,8 +25,8 @@ export function isEmptyValue(value: JsonValue): boolean {
 export type ParameterFinder = (path: string) => ToolParameter[];
 
 /**
- * The finder follows the case that `state` chooses in each conditional. It searches all cases where the choice is not
- * known yet, or without a state, so it can return several parameters.
+ * Creates a lookup of tool parameters by path. It follows the case that `state` selects in each conditional. If the
+ * selection is unknown it searches all cases, so it can return several parameters.
  */
 export function parameterFinder(inputs: readonly ToolParameter[], state?: JsonObject): ParameterFinder {
   const given = state && givenOf(state);
@@ -55,12 +55,12 @@ function childrenOf(group: ToolParameter, given: Given | undefined): ToolParamet
   return [test, ...(cases[chosenCase(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
 }
 
-/** Old files store a group as JSON text. */
+/** Decodes a parameter group that an old file stored as JSON text. */
 function decoded(value: JsonValue | undefined): JsonValue | undefined {
   return typeof value === 'string' ? (parseJson(value) ?? value) : value;
 }
 
-/** The paths of the non-empty values that no parameter takes. */
+/** Returns the paths of the non-empty values that match no tool parameter. */
 export function unplacedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
   return Object.entries(values).flatMap(([name, value]) => {
     const path = prefix + name;
@@ -77,11 +77,14 @@ export function unplacedValues(values: JsonObject, finder: ParameterFinder, pref
 export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY || path === 'when' || mentions(when, path)) return true;
   if (when === undefined || path.includes('|')) return false;
-  // Only a condition that writes out the names of its inputs rules the others out: JavaScript can compute a name.
+  // An input can only be ruled out if the condition names its inputs literally, because JavaScript can compute a name.
   return !mentions(when, 'inputs') || /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when);
 }
 
-/** The name in a condition of the plain form `$(inputs.name)`. An old version of Galaxy's editor wrote braces. */
+/**
+ * Returns the input name from a condition of the simple form `$(inputs.name)`. An old version of Galaxy's editor wrote
+ * braces.
+ */
 export function conditionInput(when: string): string | undefined {
   return /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(when)?.[1];
 }
@@ -92,7 +95,7 @@ export function mentions(expression: string | undefined, name: string): boolean 
   return pieces.some((after, at) => at > 0 && !/\w/.test(`${pieces[at - 1]?.slice(-1)}${after.slice(0, 1)}`));
 }
 
-/** The inputs of the connections that neither a parameter nor the step's condition takes. */
+/** Returns the connected inputs that match no tool parameter and are not used by the step's condition. */
 export function unplacedConnections(
   step: Pick<WorkflowStep, 'connections' | 'when'>,
   finder: ParameterFinder,

@@ -1,6 +1,6 @@
 /**
- * A tool's form in a workflow: nothing of a history is chosen, and a value may come from another step, or be asked for when
- * the workflow is started. Such values stand as `{__class__: 'ConnectedValue'}` and `{__class__: 'RuntimeValue'}`.
+ * Builds a tool's form for a workflow step. No history items are selected, and a value may come from another step
+ * (`{__class__: 'ConnectedValue'}`) or be set when the workflow is run (`{__class__: 'RuntimeValue'}`).
  */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
@@ -9,7 +9,10 @@ import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
 
 export type Placeholder = 'ConnectedValue' | 'RuntimeValue';
 
-/** What can be connected, in the words of Galaxy's editor. A type and no interface, because only types are taken for JSON. */
+/**
+ * A connectable step input, in the format of Galaxy's editor. A type alias, because interfaces are not assignable to
+ * JSON types.
+ */
 export type StepInput = {
   name: string;
   label: string;
@@ -22,17 +25,20 @@ export type StepInput = {
 };
 
 export interface ToolStepForm {
-  /** Galaxy's, for the client. */
+  /** The tool form model, in the format that Galaxy's client expects. */
   form: JsonObject;
-  /** Nested, with a value for each parameter. */
+  /** The nested tool state, with a value for every parameter. */
   state: JsonObject;
   inputs: StepInput[];
-  /** The fields of the chosen cases, and what is wrong with their values, by path. */
+  /** Form fields of the selected cases, by path. `errors` holds their validation errors, also by path. */
   fields: Map<string, JsonObject>;
   errors: JsonObject;
 }
 
-/** `given`: nested, or flat as a form sends it. `connected`: paths of parameters that another step feeds. */
+/**
+ * Builds a tool step's form and state. `given` may be nested or flat; `connected` has the paths of the connected
+ * parameters.
+ */
 export function toolStepForm(
   toolbox: Pick<Toolbox, 'form'>,
   tool: Tool,
@@ -53,7 +59,7 @@ export function toolStepForm(
     if (!model.hidden && (isData || found === 'ConnectedValue')) inputs.push(input);
     return model.value ?? null;
   });
-  // What is not chosen yet is no mistake here.
+  // Hide errors from the form, because unset values are allowed while a workflow is being edited.
   return { form: { ...form, errors: {} }, state, inputs, fields, errors: isObject(form.errors) ? form.errors : {} };
 }
 
@@ -67,13 +73,13 @@ function inputOf(model: JsonObject, name: string): StepInput {
   };
   if (type === 'data') return { ...common, input_type: 'dataset', extensions: extensions as string[] };
   if (type === 'data_collection') {
-    const taken = { extensions: extensions as string[], collection_types: collections as string[] };
-    return { ...common, input_type: 'dataset_collection', ...taken };
+    const accepted = { extensions: extensions as string[], collection_types: collections as string[] };
+    return { ...common, input_type: 'dataset_collection', ...accepted };
   }
   return { ...common, input_type: 'parameter', type: String(type) };
 }
 
-/** Null in their place, because an instance of a repeat may hold nothing else. */
+/** Replaces connected and runtime placeholders with null. Removing them could make a repeat instance disappear. */
 function withoutPlaceholders(state: JsonObject, found: Map<string, Placeholder>, prefix: string): JsonObject {
   const clean = (value: JsonValue, path: string): JsonValue => {
     const kind = placeholderIn(value);

@@ -1,6 +1,6 @@
 /**
- * Versions of a workflow in its owner's log: Galaxy's `.ga`, compressed, in parts, because an entry is short. A version is
- * never changed, so what was read of one is kept as long as its record is.
+ * Stores workflow versions in the owner's account log as compressed `.ga`, split into parts because entries are limited
+ * in size. Versions are immutable, so a parsed definition is cached for as long as its record is in memory.
  */
 
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -13,33 +13,37 @@ import { renameFormerNames } from './former-steps.js';
 import { readGa, writeGa } from './ga.js';
 import { markStandIns, standInPositions } from './stand-ins.js';
 
-/** As JSON. A step has some 2 kB. */
+/** Maximum size of a workflow as JSON. A typical step takes about 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;
 const PART_CHARS = 32_768;
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-const read = new WeakMap<object, WorkflowDefinition>();
+const definitionCache = new WeakMap<object, WorkflowDefinition>();
 
-/** Errors: `workflows/not-found`. */
+/**
+ * Decompresses and parses a stored workflow version, caching the result.
+ * @throws `workflows/not-found`
+ */
 export function definitionOf(view: AccountView, version: string): WorkflowDefinition {
   const record = view.get('workflowVersion', version);
   const parts = record?.definition;
   if (record === undefined || !isWhole(record) || parts === undefined) {
-    throw workflowErrors('not-found', { what: 'version of a workflow', id: version });
+    throw workflowErrors('not-found', { what: 'workflow version', id: version });
   }
-  const known = read.get(parts);
+  const known = definitionCache.get(parts);
   if (known) return known;
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
   const definition = readGa(JSON.parse(bytes.toString('utf8')));
   markStandIns(definition, record.standIns);
   renameFormerNames(definition);
-  read.set(parts, definition);
+  definitionCache.set(parts, definition);
   return definition;
 }
 
 /**
- * Its own UUID, then those of the workflows within it, in lower case. Only a version whose entry does not say them is
- * unpacked. Errors: `workflows/not-found`.
+ * Returns a version's UUID followed by those of its subworkflows, in lower case. Decompresses it only if its record
+ * lacks them.
+ * @throws `workflows/not-found`
  */
 export function uuidsOf(view: AccountView, { id, uuids }: WorkflowVersionRecord): readonly string[] {
   return uuids ?? uuidsIn(definitionOf(view, id));
@@ -49,7 +53,9 @@ function uuidsIn({ uuid, steps }: WorkflowDefinition): string[] {
   return [uuid.toLowerCase(), ...steps.flatMap(({ subworkflow }) => (subworkflow ? uuidsIn(subworkflow) : []))];
 }
 
-/** Oldest first: a version's number is its place here. One whose parts have not all arrived is not there yet. */
+/**
+ * Returns a workflow's versions, oldest first, so the index is the version number. Omits versions with missing parts.
+ */
 export function versionsOf(view: AccountView, workflow: string): WorkflowVersionRecord[] {
   return [...view.list('workflowVersion')].filter((one) => one.workflow === workflow && isWhole(one));
 }
@@ -65,14 +71,17 @@ export function versionsByWorkflow(view: AccountView): Map<string, WorkflowVersi
   return found;
 }
 
-/** The id of each workflow's newest version, by the workflow's. */
+/** Returns the id of each workflow's latest version, by workflow id. */
 export function newestVersions(view: AccountView): ReadonlyMap<string, string> {
   const newest = new Map<string, string>();
   for (const one of view.list('workflowVersion')) if (isWhole(one)) newest.set(one.workflow, one.id);
   return newest;
 }
 
-/** Errors: `workflows/too-large`. */
+/**
+ * Builds the log entries that store a new workflow version.
+ * @throws `workflows/too-large`
+ */
 export function draftsOfVersion(
   { id, workflow, createdAt }: { id: string; workflow: string; createdAt: number },
   definition: WorkflowDefinition,
@@ -82,9 +91,9 @@ export function draftsOfVersion(
   if (json.length > WORKFLOW_BYTES_MAX) {
     throw workflowErrors('too-large', { bytes: json.length, max: WORKFLOW_BYTES_MAX });
   }
-  const packed = gzipSync(json).toString('base64');
-  const parts = Array.from({ length: Math.ceil(packed.length / PART_CHARS) }, (_, part) =>
-    packed.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
+  const compressed = gzipSync(json).toString('base64');
+  const parts = Array.from({ length: Math.ceil(compressed.length / PART_CHARS) }, (_, part) =>
+    compressed.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
   );
   const uuids = uuidsIn(definition);
   const isNamed = uuids.length <= WORKFLOW_UUIDS_MAX && uuids.every((uuid) => UUID.test(uuid));

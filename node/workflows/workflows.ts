@@ -1,6 +1,7 @@
 /**
- * The workflows of users: what they are called and who reads them, and every version of what they do. All of it is in the log
- * of their owner, so it goes with her.
+ * This folder implements workflows: their file formats, versions, editor support and extraction from histories. This
+ * file is the service for a user's stored workflows, with their names, sharing settings and versions. All of these are
+ * in the owner's account log, so they move with the account.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { EntryPayload } from '../../protocol/account/entries.js';
@@ -23,7 +24,7 @@ export interface WorkflowsDeps extends ShownThingsDeps {
 
 export interface Workflow {
   record: WorkflowRecord;
-  /** Oldest first; at least one. A version's number is its place here. */
+  /** The workflow's versions, oldest first; never empty. The index is the version number. */
   versions: readonly WorkflowVersionRecord[];
 }
 
@@ -36,7 +37,7 @@ const WORKFLOWS_MAX = 10_000;
 const VERSIONS_MAX = 5_000;
 
 export class Workflows {
-  /** Who else reads them. */
+  /** Sharing and access checks for workflows. */
   readonly shown: ShownThings<'workflow'>;
 
   constructor(private readonly deps: WorkflowsDeps) {
@@ -49,12 +50,12 @@ export class Workflows {
     });
   }
 
-  /** For one that has none yet. */
+  /** Generates a UUID for a workflow that has none. */
   newUuid(): string {
     return uuidFrom(`workflow:${this.deps.ids.next()}`);
   }
 
-  /** `ids`: only those. */
+  /** Lists the account's workflows, or only those in `ids`. */
   list(view: AccountView, ids?: ReadonlySet<string>): Workflow[] {
     const versions = versionsByWorkflow(view);
     return [...view.list('workflow')].flatMap((record) => {
@@ -63,7 +64,10 @@ export class Workflows {
     });
   }
 
-  /** Errors: `workflows/not-found`. */
+  /**
+   * Returns a workflow with its versions.
+   * @throws `workflows/not-found`
+   */
   get(view: AccountView, id: string): Workflow {
     const record = view.get('workflow', id);
     const versions = record ? versionsOf(view, id) : [];
@@ -72,8 +76,7 @@ export class Workflows {
   }
 
   /**
-   * The workflow that a version belongs to, or that has this UUID in one, its own or that of a workflow within; the id itself
-   * when it is a workflow's.
+   * Resolves a workflow id, a version id, or the UUID of a version or of one of its subworkflows to the workflow's id.
    */
   idOf(view: AccountView | undefined, named: string): string {
     if (view === undefined) return named;
@@ -87,17 +90,20 @@ export class Workflows {
     return found.record.id;
   }
 
-  /** A workflow that is only a step of this one, by its UUID. */
+  /** Finds a subworkflow of the workflow `id` by its UUID. */
   inner(view: AccountView, id: string, uuid: string): WorkflowDefinition | undefined {
     if (!UUID.test(uuid)) return undefined;
     const sought = uuid.toLowerCase();
     const named = this.get(view, id).versions.filter((one) => uuidsOf(view, one).includes(sought));
     const newest = named.at(-1);
     if (newest === undefined || named.some((one) => uuidsOf(view, one)[0] === sought)) return undefined;
-    return within(definitionOf(view, newest.id), sought);
+    return findSubworkflow(definitionOf(view, newest.id), sought);
   }
 
-  /** As it is called and described now; the newest version when none is said. Errors: `workflows/not-found`. */
+  /**
+   * Returns a version's definition (by default the latest) with the workflow's current annotation and tags.
+   * @throws `workflows/not-found`
+   */
   definition(view: AccountView, id: string, version?: number): { version: number; definition: WorkflowDefinition } {
     const { record, versions } = this.get(view, id);
     const number = version ?? versions.length - 1;
@@ -116,7 +122,10 @@ export class Workflows {
     };
   }
 
-  /** Errors: `workflows/too-many`, `workflows/too-large`, `workflows/bad-slug`. */
+  /**
+   * Saves a new workflow with its first version.
+   * @throws `workflows/too-many`, `workflows/too-large`, `workflows/bad-slug`
+   */
   async create(account: string, definition: WorkflowDefinition, given: NewWorkflow = {}): Promise<Workflow> {
     const version = this.newVersion(this.deps.ids.next());
     const { view } = await this.deps.log.append(account, (now) => this.creation(now, version, definition, given));
@@ -124,8 +133,8 @@ export class Workflows {
   }
 
   /**
-   * A version that does exactly this: one that is there already, or that of a new workflow, which the drafts make. Errors: as
-   * `create`.
+   * Finds a stored version identical to the definition, or returns the drafts that create it as a new workflow.
+   * @throws The same errors as `create`
    */
   kept(now: AccountView, definition: WorkflowDefinition): { workflow: string; version: string; drafts: Draft[] } {
     const uuid = definition.uuid.toLowerCase();
@@ -165,7 +174,10 @@ export class Workflows {
     return [{ type: 'workflow.created', payload }, ...draftsOfVersion(version, definition)];
   }
 
-  /** Another version with a definition, and as in Galaxy with another name. Errors: `workflows/not-found`, `workflows/no-name`, `workflows/too-large`. */
+  /**
+   * Updates a workflow. A new definition or, as in Galaxy, a new name adds a version.
+   * @throws `workflows/not-found`, `workflows/no-name`, `workflows/too-large`
+   */
   async update(
     account: string,
     id: string,
@@ -181,9 +193,9 @@ export class Workflows {
       const last = versions.at(-1);
       const previous = revised && last && last.standIns?.length !== 0 ? definitionOf(now, last.id) : undefined;
       const { published, importable, slug, ...rest } = change;
-      const said = Object.entries(rest).filter(([, value]) => value !== undefined);
+      const changed = Object.entries(rest).filter(([, value]) => value !== undefined);
       const fields: JsonObject = {
-        ...(Object.fromEntries(said) as JsonObject),
+        ...(Object.fromEntries(changed) as JsonObject),
         ...this.shown.fields(now, record, change.name ?? record.name, { published, importable, slug }),
       };
       return [
@@ -194,7 +206,10 @@ export class Workflows {
     return this.get(view, id);
   }
 
-  /** What the reader may see, with its owner. Errors: `workflows/not-found`, `workflows/not-accessible`. */
+  /**
+   * Returns a workflow that the reader may see, with its owner.
+   * @throws `workflows/not-found`, `workflows/not-accessible`
+   */
   async readable(
     reader: Parameters<ShownThings<'workflow'>['readable']>[0],
     named: string,
@@ -203,16 +218,17 @@ export class Workflows {
   }
 }
 
-/** `uuid`: in lower case. */
-function within({ steps }: WorkflowDefinition, uuid: string): WorkflowDefinition | undefined {
+/** Finds a subworkflow at any depth by its UUID, which must be in lower case. */
+function findSubworkflow({ steps }: WorkflowDefinition, uuid: string): WorkflowDefinition | undefined {
   for (const { subworkflow } of steps) {
-    const found = subworkflow && (subworkflow.uuid.toLowerCase() === uuid ? subworkflow : within(subworkflow, uuid));
+    const found =
+      subworkflow && (subworkflow.uuid.toLowerCase() === uuid ? subworkflow : findSubworkflow(subworkflow, uuid));
     if (found) return found;
   }
   return undefined;
 }
 
-/** Undefined: it is called so already. */
+/** Returns the latest definition with a new name, or undefined if the name is unchanged. */
 function renamed(
   view: AccountView,
   { record, versions }: Workflow,
@@ -230,6 +246,6 @@ const TAGS_MAX = 200;
 const TAG_CHARS_MAX = 255;
 
 function tagsFrom(tags: readonly string[]): string[] {
-  const held = tags.map((tag) => tagText(tag).slice(0, TAG_CHARS_MAX)).filter((tag) => tag !== '');
-  return [...new Set(held)].slice(0, TAGS_MAX);
+  const normalized = tags.map((tag) => tagText(tag).slice(0, TAG_CHARS_MAX)).filter((tag) => tag !== '');
+  return [...new Set(normalized)].slice(0, TAGS_MAX);
 }

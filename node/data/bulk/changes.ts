@@ -295,7 +295,7 @@ export class Changes implements ChangeWriter, Part {
   }
 }
 
-const FINISHING = 'finishing a large change';
+const FINISHING = 'finishing a bulk change';
 /** Error codes for which a retry would not help. */
 const PERMANENT_ERRORS = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
 

@@ -38,7 +38,8 @@ export class LocalJobActivity implements JobActivity {
 
   touchedAt(job: string): number {
     const at = this.touched.get(job) ?? 0;
-    // A time above the ceiling comes from a clock that was corrected since.
+    // Ignore a timestamp above the log's time ceiling: it came from a clock that was wrong and has since been
+    // corrected.
     return at > 0 && at > (this.deps.times?.ceiling ?? at) ? 0 : at;
   }
 

@@ -1,6 +1,7 @@
 /** Error definitions for datasets, collections and uploads. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-// Registers `datasets/not-seen`, which programs for earlier releases create with the factory below.
+// This import registers the `datasets/not-seen` error, which programs written for earlier releases create with
+// `datasetErrors`.
 import '../../formats/datatypes/inspection-error.js';
 
 export const datasetErrors = defineErrors('datasets', {

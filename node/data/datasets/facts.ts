@@ -145,7 +145,7 @@ export function datasetFacts(view: AccountView, record: DatasetRecord, activity:
   const content = contentOf(view, record);
   const producer = makerOf(view, record);
   const job = producer && view.get('job', producer.job);
-  // A finished copy may be shared without its original, so it does not quote the job's messages.
+  // A finished copy may be shared without its original, so do not expose the original job's messages on it.
   const reporting = record.copiedFrom !== undefined && record.content ? undefined : job;
   const linked = content?.linked;
   const isLocal = linked === undefined || activity.node === undefined || linked.node === activity.node;

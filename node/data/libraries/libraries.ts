@@ -314,11 +314,12 @@ export class Libraries {
     message: string,
   ): Promise<DatasetRecord[]> {
     for (const { view } of sources) this.rejectLocalOnly(view, owner);
-    // The library's owner gets the job, but not the inputs that only the contributor may read.
+    // Copy the job to the library, but not references to inputs that only the contributor may read.
     const given = sources.map(
       (one): CopySource => ({ ...one, mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true }),
     );
-    // A copy can share its original's job only in the curator's log, because readers see no other account's jobs.
+    // A copy can refer to its original's job only in the library owner's log, because readers see no other account's
+    // jobs.
     const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
     const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
     return appendCopies(this.deps, target, folder.id, given, message ? { message } : {});

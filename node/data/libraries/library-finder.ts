@@ -9,14 +9,14 @@ import { joinLibrary, type LibraryView } from './library-view.js';
  * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
  */
 export interface LibraryHost {
-  /** The id of the institution's log that this node writes. */
+  /** Returns the id of the log of this node's institution. */
   ownInstitution(): string;
   institutionOf(account: string): string | undefined;
   isLocalOnly?(account: string): boolean;
-  /** Whether the copy of an institution's log is too old to decide on access. */
+  /** Whether this node's copy of an institution's log is too old for access decisions. */
   isUnconfirmed?(institution: string | undefined): boolean;
   isHome(account: string): boolean;
-  /** Whether every member understands edits that are kept outside the curator's log. */
+  /** Whether all member nodes support library edits stored outside the library owner's log. */
   isUpgraded(): boolean;
   /** Returns the logs that the repository knows to hold parts of these libraries. Empty if it is unreachable. */
   linkedLogs(libraries: readonly string[], maxAgeMs?: number): Promise<string[]>;
@@ -69,7 +69,7 @@ export class LibraryFinder {
         maxAgeMs,
       ),
     );
-    // A log that has just been fetched can name the curator, whose log is then fetched in a further round.
+    // Repeat until no new logs appear: a fetched log can link to the library owner's log, which must be fetched too.
     for (let fetched = 0; ; fetched = logs.size) {
       for (const { id, account } of libraries)
         for (const part of await this.partsOf(id, account)) logs.add(part.account);
@@ -109,7 +109,7 @@ export function librariesAround(view: AccountView, id: string): string[] {
   const folder = view.get('libraryFolder', item?.history ?? id);
   if (folder !== undefined) return [folder.library];
   if (item === undefined || view.get('history', item.history)) return [];
-  // The item's folder is in another log.
+  // The item's folder is in another log, so the item may be in any library that this log is linked to.
   return librariesIn(view);
 }
 

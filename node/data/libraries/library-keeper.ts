@@ -28,7 +28,7 @@ export interface LibraryKeeperDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'listedFor' | 'onApplied'>;
   libraryHost: LibraryHost;
   isStandalone(): boolean;
-  /** True while the node drains. */
+  /** Whether mirroring is paused because the node is draining. */
   isPaused(): boolean;
   clock: Clock;
   logger: Logger;

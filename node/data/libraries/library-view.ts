@@ -25,7 +25,7 @@ export class LibraryView implements AccountView {
     this.account = curator.account;
   }
 
-  /** The logs in order of precedence, which is the same at every node. */
+  /** The account logs that hold the library, in an order of precedence that is the same on every node. */
   get parts(): AccountView[] {
     return [this.curator, ...this.others];
   }
@@ -35,7 +35,7 @@ export class LibraryView implements AccountView {
     return this.parts.some((part) => part.get('libraryLink', libraryLinkId(this.library, part.account))?.contributes);
   }
 
-  /** Adds a log, or replaces an older view of it. */
+  /** Adds an account log to the library view, or replaces an older view of that log. */
   include(part: AccountView): this {
     const rank = ({ account }: AccountView) => (account === this.institution ? '' : account);
     if (part.account === this.account) this.curator = part;
@@ -62,7 +62,7 @@ export class LibraryView implements AccountView {
     for (const part of this.parts) {
       const record = part.get('libraryEdit', id);
       if (record === undefined) continue;
-      // A purge cannot be undone, so no contributor's log can order one.
+      // A purge cannot be undone, so ignore purges recorded in a contributor's log.
       const mayPurge = part === this.curator || part.account === this.institution;
       for (const field of EDITABLE_FIELDS) {
         const edit = field === 'purged' && !mayPurge ? undefined : record[field];

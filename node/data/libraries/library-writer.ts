@@ -117,7 +117,7 @@ export class LibraryWriter {
     const revisions = Array.from(view.editsOf(id).values(), ({ revision }) => revision + 1);
     const isCurators = holder.account === view.account;
     if (isCurators && account === view.account && revisions.length === 0) return draft;
-    // An older member reads the curator's log alone, and would ignore a new restriction.
+    // A member on an older version reads only the library owner's log, and would ignore a new restriction.
     if (isCurators && !this.deps.libraryHost?.isUpgraded()) throw libraryErrors('older-members');
     const payload: JsonObject = { ...draft.payload, revision: Math.max(this.deps.clock?.now() ?? 0, ...revisions) };
     if (draft.type === 'dataset.purged') {

@@ -19,7 +19,7 @@ const ENTRIES_PER_APPEND = 200;
 export type TransferFilter = (kind: RecordKind, id: string) => boolean;
 
 interface TransferOptions {
-  /** The log that receives the entries, if it is not that of the new curator `to`. */
+  /** Id of the log that receives the entries. Defaults to that of the new library owner, `to`. */
   into?: string;
   library?: string;
   includes?: TransferFilter;

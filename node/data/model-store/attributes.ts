@@ -11,7 +11,7 @@ export const FILES = {
   version: 'export_attrs.txt',
   history: 'history_attrs.txt',
   datasets: 'datasets_attrs.txt',
-  /** The datasets that are listed without their files. */
+  /** The file that lists the datasets exported without their content. */
   provenance: 'datasets_attrs.txt.provenance',
   collections: 'collections_attrs.txt',
   jobs: 'jobs_attrs.txt',
@@ -34,7 +34,7 @@ const text = z
   .max(1024 * 1024)
   .nullish();
 const time = z.string().max(100).nullish();
-/** Older archives have an object of names and values. */
+/** Schema of tags: a list of strings or, in older archives, an object of names and values. */
 const tags = z.union([z.array(z.string()), z.record(z.string(), z.string().nullable())]).nullish();
 
 const key = z.union([z.string(), z.number()]);
@@ -72,7 +72,7 @@ export const datasetAttributes = z.looseObject({
   deleted: z.boolean().nullish(),
   metadata: z.record(z.string(), z.unknown()).nullish(),
   file_name: text,
-  /** Metadata name → path of an index in the archive. Galaxy neither writes nor reads this. */
+  /** Archive paths of the dataset's index files, by metadata name. Galaxy neither writes nor reads this field. */
   metadata_files: z.record(z.string().regex(/^\w{1,100}$/), z.string()).nullish(),
   file_metadata: z
     .looseObject({

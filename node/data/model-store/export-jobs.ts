@@ -79,7 +79,7 @@ export class ExportedJobs {
   /** Returns the ids of the other items in the archive from which this item was copied. */
   originalsOf(item: Item): string[] {
     const ancestors = new Set([item.id]);
-    // Unlike a lineage, this continues through the copies that collection operations made.
+    // Unlike `lineageOf`, this loop also follows the copies made by collection operations.
     for (const id of ancestors) {
       const original = itemOf(this.view, id)?.copiedFrom;
       for (const one of original && itemOf(this.view, original) ? [original] : lineageOf(this.view, id))

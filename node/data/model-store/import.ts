@@ -103,7 +103,7 @@ function* lazyItemDrafts(store: ReadStore, target: Into): Generator<Draft | unde
     if (job.state === 'error') failed.add(drafts[0]?.payload.id);
     yield* drafts;
   }
-  // A copy has the job of its closest original.
+  // Assign a copy the producing job of its closest original.
   const findProducer = (keys: unknown[], known: ReadonlyMap<string, string>) =>
     keys.map((key) => producers.get(known.get(String(key)) ?? '')).find((producer) => producer !== undefined);
   const folders = extraFolders(files);

@@ -65,7 +65,7 @@ export interface ReadStoreOptions {
 const FILES_MAX = 200_000;
 const WORKFLOW_FILE = /(?:^|\/)workflows\/([^/]+\.(?:ga|gxwf\.yml))$/;
 const DATASET_FILE = /(?:^|\/)(datasets\/.*)/s;
-/** This much text takes as long to parse and check as one step of `Slices`. */
+/** Number of JSON characters whose parsing and validation count as one step of `Slices`. */
 const CHARS_PER_STEP = 1024;
 
 const LISTS = {

@@ -42,7 +42,7 @@ export class JobLinks {
     this.isSameAccount = source.account === target.account;
   }
 
-  /** Adds the job to the entry that creates a copy of `original`. */
+  /** Adds the link to the producing job to the entry that creates a copy of `original`. */
   dataset(original: Item, { type, payload }: Draft): Draft {
     return { type, payload: { ...payload, ...this.link(original, String(payload.id)) } };
   }

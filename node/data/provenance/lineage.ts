@@ -52,7 +52,7 @@ export function lineageOf(view: Records, id: string): string[] {
     // A collection operation copies datasets, but its outputs are not substitutes for its inputs.
     if (item?.copiedFrom !== undefined && !('made' in item) && ids.size <= COPY_DEPTH_MAX) ids.add(item.copiedFrom);
   }
-  // After an import, only the job's output still relates two copies.
+  // Imported copies have no `copiedFrom`, so use their job's output as the common ancestor.
   if (last?.job !== undefined && last.output !== undefined && !('made' in last)) {
     const job = view.get('job', last.job);
     const output = (kindOf(last) === 'dataset' ? job?.outputs : job?.outputCollections)?.[last.output];

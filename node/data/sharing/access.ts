@@ -28,13 +28,15 @@ export interface Reader {
   /** The reader's own account. Undefined for an anonymous caller and for the master key. */
   view: AccountView | undefined;
   admin: boolean;
-  /** The request came through a server outside this institution, which can read the response. */
+  /** Whether the request was proxied by a server outside this institution, which can read the response. */
   isProxied?: boolean;
   /** Whether the request came through a proxy that this owner's placement rules forbid. */
   hasForbiddenProxy?: (owner: string) => boolean;
   /** The `linkKey` of each sharing link that the reader's session has presented. */
   links?: ReadonlySet<string> | undefined;
-  /** Set if this object serves a single request. Costly intermediate results are then computed only once. */
+  /**
+   * Request id, set if this object is used for only one request. It enables caching of expensive intermediate results.
+   */
   request?: string;
 }
 
@@ -167,7 +169,7 @@ export function mayReadItem(reader: Reader, view: AccountView, kind: ItemKind, i
         collection: (collection) => mayReadItem(reader, view, 'collection', collection, policy),
       });
     case 'invocation':
-      // An invocation reveals its workflow, which is shared separately.
+      // Other users may never read an invocation, because it reveals its workflow, which is shared separately.
       return false;
   }
 }
@@ -183,7 +185,7 @@ function areOutputsReadable(
 ): boolean {
   const kind = Object.keys(job.outputs).length > 0 ? 'dataset' : 'collection';
   const outputs = Object.entries(kind === 'dataset' ? job.outputs : (job.outputCollections ?? {}));
-  // The record of a copied or imported job may have discovered datasets only.
+  // A copied or imported job may have no declared outputs, only discovered datasets.
   if (outputs.length === 0) return !isUpload(job) && view.madeBy(job.id).some(isOpen.dataset);
   const isWhollyOpen = (id: string) => {
     if (!isOpen[kind](id)) return false;

@@ -55,7 +55,7 @@ export class CopyRestrictions {
         failures.push(datasetErrors('library-copy-open', {}, { cause }));
       });
     }
-    // Copies outside the curators' logs are restricted by edits, which need no other node.
+    // Copies outside a library owner's log are restricted with `library.edited` entries, which need no other node.
     for (const view of libraries.filter(({ hasContributions }) => hasContributions)) {
       await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
       const draftsFor = (change: RestrictionChange) =>

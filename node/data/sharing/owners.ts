@@ -91,7 +91,7 @@ export class Owners {
     for (const library of librariesAround(view, id)) {
       const whole = await new LibraryFinder(this.deps).open(library, account);
       if (!whole?.contains(id)) continue;
-      // The permissions are in the curator's log, so that copy must be current too.
+      // The permissions are in the library owner's log, so this node's copy of that log must be up to date too.
       await this.viewOf(whole.account);
       if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution)) throw sharingErrors('rights-unconfirmed');
       return isServed(whole, id) ? whole : undefined;

@@ -31,7 +31,8 @@ export function isGrant(view: AccountView, { access, grants, history: id }: Data
   const history = view.get('history', id);
   if (access.length > 0 && isSameRoles(access, history?.newAccess ?? [])) return true;
   if (grants !== 'unknown') return false;
-  // 0.2.0 did not record why roles changed. A change counts as the owner's unless sharing the history could have caused it.
+  // Version 0.2.0 did not record why roles changed. Treat a change as an explicit grant unless sharing the history
+  // could have caused it.
   if (access.length > 0) return !access.some((role) => view.get('role', role));
   return history?.importable === undefined && history?.published === undefined && !history?.wasShared;
 }

@@ -89,7 +89,8 @@ function delimiterOf(text: string): (typeof DELIMITERS)[number] {
   const counts = DELIMITERS.map((delimiter) => {
     const rows = [...readRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];
     const split = rows.slice(0, 2 * HEADING_ROWS_MAX).map((row) => row.length > 1);
-    // A heading may contain commas, and so may every row of a table with decimal commas.
+    // Do not count a heading's commas, or a table with decimal commas in every row could be detected as
+    // comma-separated.
     const prose = delimiter === ',' ? rows.findIndex((row) => !row[1]?.startsWith(' ')) : 0;
     return split.slice(Math.max(0, prose)).filter(Boolean).length;
   });

@@ -19,9 +19,9 @@ export interface Header {
   titles: string[];
 }
 
-/** The columns that are read, by index. */
+/** Indices of the sheet columns that are read. */
 export interface Layout {
-  /** The column that every row must fill. */
+  /** Index of the column that must have a value in every row. */
   key: number;
   used: readonly number[];
   numeric?: readonly number[];

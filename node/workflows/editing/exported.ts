@@ -7,13 +7,16 @@ import { type StepModelDeps, toolOfStep } from '../step-model.js';
 
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
 
-/** Lists that came with the file are kept, so that an imported workflow is exported unchanged. */
+/**
+ * Adds each step's `inputs` and `outputs` lists for export. Imported lists are preserved, so the workflow is exported
+ * unchanged.
+ */
 export function forExport(definition: WorkflowDefinition, deps: Deps): WorkflowDefinition {
   const steps = definition.steps.map((step): WorkflowStep => {
     if (step.subworkflow) return { ...step, subworkflow: forExport(step.subworkflow, deps) };
     const { tool } = toolOfStep(step, deps);
     const given = (list: JsonValue | undefined) => (Array.isArray(list) && list.length > 0 ? list : undefined);
-    const inputs = given(step.rest.inputs) ?? askedAtRunTime(step, tool?.name ?? step.tool?.id ?? '');
+    const inputs = given(step.rest.inputs) ?? getRuntimeInputs(step, tool?.name ?? step.tool?.id ?? '');
     const outputs =
       given(step.rest.outputs) ?? (tool?.outputs ?? []).map(({ name, format }) => ({ name, type: format }));
     return { ...step, rest: { ...step.rest, inputs, outputs } };
@@ -21,11 +24,11 @@ export function forExport(definition: WorkflowDefinition, deps: Deps): WorkflowD
   return { ...definition, steps };
 }
 
-function askedAtRunTime({ type, label, annotation, state }: WorkflowStep, tool: string): JsonObject[] {
+function getRuntimeInputs({ type, label, annotation, state }: WorkflowStep, tool: string): JsonObject[] {
   if (isInput(type)) return label ? [{ name: label, description: annotation }] : [];
-  const isAsked = (value: JsonValue): boolean =>
-    isObject(value) && (value.__class__ === 'RuntimeValue' || Object.values(value).some(isAsked));
+  const hasRuntimeValue = (value: JsonValue): boolean =>
+    isObject(value) && (value.__class__ === 'RuntimeValue' || Object.values(value).some(hasRuntimeValue));
   return Object.entries(state)
-    .filter(([, value]) => isAsked(value))
+    .filter(([, value]) => hasRuntimeValue(value))
     .map(([name]) => ({ name, description: `runtime parameter for tool ${tool}` }));
 }

@@ -1,4 +1,7 @@
-/** The editor cannot see into a subworkflow, so the types of its outputs are worked out along its connections. Pure. */
+/**
+ * Infers the types of a subworkflow's outputs by following its connections, because the editor cannot see inside it. No
+ * I/O.
+ */
 import type { WorkflowStep } from '../definition.js';
 
 interface Input {
@@ -24,22 +27,22 @@ export function resolvedOutputs<T extends Output>(
   const resolved: T[][] = [];
   for (const [index, { connections, actions }] of steps.entries()) {
     const { inputs = [], outputs = [] } = models[index] ?? {};
-    const taken = new Map<string | null | undefined, string[]>();
+    const consumed = new Map<string | null | undefined, string[]>();
     let mapped: string[] = [];
     for (const { input, from } of connections) {
       const ranks = resolved[from.step]?.find(({ name }) => name === from.output)?.collection_type?.split(':') ?? [];
       const outer =
         ranks.length -
-        ranksTaken(
+        countConsumedLevels(
           inputs.find(({ name }) => name === input),
           ranks,
         );
-      taken.set(input, ranks.slice(outer));
+      consumed.set(input, ranks.slice(outer));
       if (outer > mapped.length) mapped = ranks.slice(0, outer);
     }
     resolved.push(
       outputs.map((output) => {
-        const own = output.collection_type?.split(':') ?? taken.get(output.collection_type_source) ?? [];
+        const own = output.collection_type?.split(':') ?? consumed.get(output.collection_type_source) ?? [];
         const ranks = output.collection && own.length === 0 ? [] : [...mapped, ...own];
         const change = actions.find((one) => one.type === 'ChangeDatatypeAction' && one.output === output.name);
         return {
@@ -56,7 +59,7 @@ export function resolvedOutputs<T extends Output>(
 }
 
 /** How many of a collection's innermost levels one job consumes. */
-function ranksTaken(input: Input | undefined, ranks: readonly string[]): number {
+function countConsumedLevels(input: Input | undefined, ranks: readonly string[]): number {
   if (input?.input_type !== 'dataset_collection') return input?.multiple && ranks.length > 0 ? 1 : 0;
   const accepted = input.collection_type ? [input.collection_type] : (input.collection_types ?? []);
   const fitting = accepted.filter((type) => `:${ranks.join(':')}`.endsWith(`:${type}`));

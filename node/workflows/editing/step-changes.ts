@@ -1,4 +1,8 @@
-/** The refactoring actions that need a step's tool. They change the steps of a .ga file in place, and report each loss. */
+/**
+ * This folder supports editing and exporting workflows where that needs the steps' tools. This file implements the
+ * refactoring actions of that kind. They change the steps of a .ga file in place, and report each value or connection
+ * that is dropped.
+ */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -20,7 +24,7 @@ const INPUT_TYPES = new Map([
 ]);
 
 export class StepChanges {
-  /** In the form of Galaxy's `RefactorActionExecutionMessage`. */
+  /** Messages of the current action, in the format of Galaxy's `RefactorActionExecutionMessage`. */
   private readonly messages: JsonObject[] = [];
   private used: Map<unknown, JsonValue[]> | undefined;
 
@@ -30,7 +34,7 @@ export class StepChanges {
     private readonly count?: (value: unknown) => void,
   ) {}
 
-  /** Ends an action, and returns its messages. */
+  /** Finishes the current action and returns its messages. */
   finish(): JsonObject[] {
     this.used = undefined;
     this.count?.(this.messages);
@@ -73,7 +77,7 @@ export class StepChanges {
   toolUpgraded(step: JsonObject): void {
     const { tool, change } = this.toolOf(step);
     if (change) this.report(step, 'tool_version_change', change);
-    // Only the requested version can say what is obsolete.
+    // Obsolete values and connections can only be identified if the requested tool version is installed.
     if (tool === undefined || change) return;
     this.fillDefaults(step);
     const finder = parameterFinder(tool.inputs, readState(step.tool_state));
@@ -91,7 +95,10 @@ export class StepChanges {
     );
   }
 
-  /** The settings of a workflow input that can feed a parameter. Errors: `workflows/bad-step`. */
+  /**
+   * Returns the settings for a workflow input that can feed the given tool parameter.
+   * @throws `workflows/bad-step`
+   */
   inputFor(step: JsonObject, path: string): JsonObject & { type: string } {
     const { tool } = this.toolOf(step);
     const [parameter] = parameterFinder(tool?.inputs ?? [], readState(step.tool_state))(path);
@@ -144,7 +151,7 @@ export class StepChanges {
   private dropLost(step: JsonObject, hasInput: (path: string) => boolean, outputs: Pick<Set<string>, 'has'>): void {
     const when = typeof step.when === 'string' ? step.when : undefined;
     const isGone = (name: JsonValue | undefined) => Boolean(name) && name !== ORDER_ONLY && !outputs.has(String(name));
-    // Most steps lose no output, and then no other step needs a look.
+    // Check the other steps only if a connected output was removed, which is rare.
     this.used ??= usedOutputs(this.steps);
     for (const target of this.used.get(step.id)?.some(isGone) ? this.steps : [step]) {
       for (const [path, sources] of connectionsOf(target)) {

@@ -1,6 +1,6 @@
 /**
- * What a step does with the outputs of its jobs: named, tagged, hidden, given another type. All of it is known before the
- * job runs, so it goes into the submission and is there from the start. Pure.
+ * Applies a step's post-job actions (rename, tag, hide, change datatype) to its outputs. They are known before the job
+ * runs, so they are part of the submission and take effect immediately. No I/O.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -12,7 +12,7 @@ import { nameTags } from '../../jobs/submit/name-tags.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { PostJobAction, WorkflowStep } from '../definition.js';
 
-/** The actions that a step may have. Galaxy accepts the last two, and does nothing for them. */
+/** The supported post-job action types. Galaxy accepts the last two but ignores them. */
 export const ACTION_TYPES: ReadonlySet<string> = new Set([
   'RenameDatasetAction',
   'HideDatasetAction',
@@ -42,9 +42,12 @@ export function actionsOf(step: Pick<WorkflowStep, 'actions'>, requested: JsonOb
 }
 
 export interface NamesFor {
-  /** For `${name}`. */
+  /** Values for `${name}` placeholders. */
   replacements: Readonly<Record<string, string>>;
-  /** For `#{input}`: the name of what is at the path of a parameter; of one job among many that of its part. */
+  /**
+   * Resolves `#{input}`: returns the name of the data at a parameter path, or of the job's own element in a mapped
+   * step.
+   */
   inputName(path: string, job?: Submission): string | undefined;
 }
 
@@ -67,28 +70,33 @@ export function withActions(planned: Planned, actions: readonly PostJobAction[],
   if (actions.length === 0) return planned;
   const isRemoving = actions.some(({ type }) => type === 'RemoveTagDatasetAction');
   const { submissions, implicit } = isRemoving ? withOwnTags(planned) : planned;
-  const actedIn =
+  const applyForJob =
     (job?: Submission) =>
     <T extends Output>(output: T): T => {
       const own: NamesFor = { ...names, inputName: (path) => names.inputName(path, job) };
-      return actions.reduce((made, action) => act(made, action, own), output);
+      return actions.reduce((result, action) => applyAction(result, action, own), output);
     };
   return {
     submissions: submissions.map((one) => ({
       ...one,
       ...laterChanges(one, actions, { ...names, inputName: (path) => names.inputName(path, one) }),
       ...(actions.some(({ type }) => type === 'ValidateOutputsAction') ? { validates: true as const } : {}),
-      outputs: one.outputs.map(actedIn(one)),
-      ...(one.collections ? { collections: one.collections.map(actedIn(one)) } : {}),
+      outputs: one.outputs.map(applyForJob(one)),
+      ...(one.collections ? { collections: one.collections.map(applyForJob(one)) } : {}),
     })),
     implicit: implicit.map(({ output, ...one }) => {
-      const { name, extension: _, metadata: __, ...made } = actedIn()<Output & typeof one>({ ...one, name: output });
-      return { ...one, ...made, output: name };
+      const {
+        name,
+        extension: _,
+        metadata: __,
+        ...result
+      } = applyForJob()<Output & typeof one>({ ...one, name: output });
+      return { ...one, ...result, output: name };
     }),
   };
 }
 
-/** The part of the actions that the job must apply when it ends, to elements that it finds and datasets that it copies. */
+/** Returns the changes that a job must apply when it finishes, to discovered elements and copied datasets. */
 function laterChanges(
   job: Submission,
   actions: readonly PostJobAction[],
@@ -98,7 +106,7 @@ function laterChanges(
   for (const { name } of [...job.outputs.filter(({ element }) => !element), ...(job.collections ?? [])]) {
     const own = actions.filter(({ output }) => output === '' || output === name);
     const blank: Output = { name, label: '', hidden: false };
-    const { label, extension, tags = [] } = own.reduce((made, action) => act(made, action, names), blank);
+    const { label, extension, tags = [] } = own.reduce((result, action) => applyAction(result, action, names), blank);
     const removedTags = own.flatMap((one) =>
       one.type === 'RemoveTagDatasetAction' ? tagsIn(one.arguments, names) : [],
     );
@@ -109,7 +117,9 @@ function laterChanges(
   return changes.size > 0 ? { outputChanges: Object.fromEntries(changes) } : {};
 }
 
-/** What a job's inputs pass on to everything that it makes stands at each output, so that one can be without it. */
+/**
+ * Moves the tags inherited from a job's inputs onto each output, so that they can be removed from individual outputs.
+ */
 function withOwnTags({ submissions, implicit }: Planned): Planned {
   const all = nameTags(submissions.map(({ tags }) => tags));
   return {
@@ -132,7 +142,7 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
   };
 }
 
-function act<T extends Output>(output: T, action: PostJobAction, names: NamesFor): T {
+function applyAction<T extends Output>(output: T, action: PostJobAction, names: NamesFor): T {
   const isInherited = action.type === 'ChangeDatatypeAction' && action.output === output.element?.collection;
   if (action.output !== '' && action.output !== output.name && !isInherited) return output;
   const given = action.arguments;
@@ -161,7 +171,7 @@ function act<T extends Output>(output: T, action: PostJobAction, names: NamesFor
 }
 
 function tagsIn(given: JsonObject, { replacements }: NamesFor): string[] {
-  const all = replaced(String(given.tags ?? ''), replacements).split(',');
+  const all = substitute(String(given.tags ?? ''), replacements).split(',');
   return all.map(tagText).filter((tag) => tag !== '');
 }
 
@@ -173,25 +183,25 @@ function columnsIn(given: JsonObject): JsonObject {
   return Object.fromEntries(columns) as JsonObject;
 }
 
-/** `${sample} mapped`, `#{input1 | basename | upper}`. */
+/** Expands a rename template such as `${sample} mapped` or `#{input1 | basename | upper}`. */
 function nameFrom(template: string, { replacements, inputName }: NamesFor): string {
   const name = template.replace(/#\{([^{}]*)\}/g, (_, inner: string) => {
     const [path = '', ...operations] = inner.split('|').map((part) => part.trim());
-    // The line stands for an operation, so a point stands in paths.
+    // In a template, `|` introduces an operation, so nested parameter paths are written with dots.
     const found = inputName(path) ?? inputName(path.replaceAll('.', '|')) ?? '';
-    return operations.reduce(changed, found);
+    return operations.reduce(applyOperation, found);
   });
-  return replaced(name, replacements).slice(0, 1024);
+  return substitute(name, replacements).slice(0, 1024);
 }
 
-function changed(name: string, operation: string): string {
+function applyOperation(name: string, operation: string): string {
   if (operation === 'basename') return name.replace(/\.[^./]*$/, '');
   if (operation === 'upper') return name.toUpperCase();
   return operation === 'lower' ? name.toLowerCase() : name;
 }
 
-/** A name that nobody has given a value stays as it is. */
-function replaced(text: string, replacements: Readonly<Record<string, string>>): string {
+/** Substitutes `${name}` placeholders, leaving unknown ones unchanged. */
+function substitute(text: string, replacements: Readonly<Record<string, string>>): string {
   return text.replace(/\$\{([^{}]+)\}/g, (whole, name: string) =>
     Object.hasOwn(replacements, name) ? (replacements[name] as string) : whole,
   );

@@ -1,4 +1,4 @@
-/** What belongs into an archive of an invocation: its workflow, and what it read and made. Pure. */
+/** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { fileName } from '../../data/datasets/archive-paths.js';
 import type { ExportOptions, RunLines, StoreMember } from '../../data/model-store/export.js';
@@ -11,7 +11,7 @@ import { implicitLines, runLine } from './run-lines.js';
 export interface ArchivedThing {
   kind: 'dataset' | 'collection';
   id: string;
-  /** An input, or an output that the workflow's author has marked: it belongs there though its history hides it. */
+  /** Whether the item is a workflow input or a marked workflow output, which is exported even if hidden. */
   isMarked: boolean;
 }
 
@@ -25,7 +25,7 @@ export function thingsIn(invocation: Invocation): ArchivedThing[] {
   for (const one of withInner(invocation)) {
     const isOuter = one.record.parent === undefined;
     for (const [index, step] of one.definition.steps.entries()) {
-      if (step.type === 'tool') for (const made of outputsOf(one, index)?.values() ?? []) add(made, false);
+      if (step.type === 'tool') for (const produced of outputsOf(one, index)?.values() ?? []) add(produced, false);
       const named = isInput(step.type) ? ['output'] : step.outputs.map(({ output }) => output);
       for (const output of named) {
         const given = outputOf(one, index, output);
@@ -44,7 +44,10 @@ export function isWanted(
   return (includeDeleted || !item.deleted) && (includeHidden || item.visible || isMarked);
 }
 
-/** As any Galaxy imports it; the second file is the one that Galaxy looks for when the whole invocation is imported. */
+/**
+ * Returns the workflow as archive members: a .ga file, and the Format 2 file that Galaxy needs to import the
+ * invocation.
+ */
 export function workflowMembers({ definition }: Invocation): [ga: StoreMember, format2: StoreMember] {
   const member = (ending: string, written: string): StoreMember => {
     const text = Buffer.from(written);

@@ -1,6 +1,6 @@
 /**
- * The run of a workflow in the terms of the Workflow Run RO-Crate profiles (https://w3id.org/ro/wfrun/provenance/0.5): what
- * was planned (the workflow, its parameters, steps and tools), and what happened (the run, and each job). Pure.
+ * Describes a workflow run using the Workflow Run RO-Crate profiles (https://w3id.org/ro/wfrun/provenance/0.5): the
+ * plan (workflow, parameters, steps and tools) and its execution (the run and each job). No I/O.
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -18,7 +18,7 @@ import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { inputRules } from './input-rules.js';
 import { type Invocation, innerOf, jobsIn, jobsWithin, outputOf } from './progress.js';
 
-/** Further jobs are told by the archive's list of jobs alone. */
+/** Maximum number of jobs described in the crate. Any others appear only in the archive's job list. */
 const JOBS_MAX = 10_000;
 
 const PROFILES = [
@@ -36,7 +36,7 @@ const VALUE_TYPES: Readonly<Record<string, string>> = {
 };
 
 export interface RunInCrate {
-  /** The file of the workflow. */
+  /** The archive member that holds the workflow file. */
   workflow: StoreMember;
   toolbox: Pick<Toolbox, 'tool'>;
 }
@@ -67,7 +67,7 @@ export function describeRun(crate: Crate, invocation: Invocation, run: RunInCrat
 
 class RunWriter {
   readonly controls: Reference[] = [];
-  /** Many jobs can read one collection, which is described only once. */
+  /** Ids of the collections already described. Many jobs can read one collection, which is described only once. */
   private readonly described = new Set<string>();
   private jobsLeft = JOBS_MAX;
 
@@ -83,7 +83,7 @@ class RunWriter {
     const language = crate.add('https://w3id.org/workflowhub/workflow-ro-crate#galaxy', 'ComputerLanguage', {
       ...{ name: 'Galaxy', identifier: 'https://galaxyproject.org/', url: 'https://galaxyproject.org/' },
     });
-    const said = crate.add(id, type, {
+    const reference = crate.add(id, type, {
       name: definition.name,
       description: definition.annotation || undefined,
       keywords: definition.tags.length > 0 ? definition.tags.join(', ') : undefined,
@@ -114,7 +114,7 @@ class RunWriter {
       });
       crate.link(id, 'step', planned);
     }
-    return said;
+    return reference;
   }
 
   run(invocation: Invocation, workflow: string): Reference {
@@ -138,12 +138,13 @@ class RunWriter {
     for (const [index, step] of definition.steps.entries()) {
       if (isInput(step.type)) {
         const given = outputOf(invocation, index, 'output');
-        if (given.is === 'known') this.thing(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
+        if (given.is === 'known')
+          this.linkValue(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
       }
       for (const { output, label } of step.outputs) {
-        const made = outputOf(invocation, index, output);
-        if (made.is !== 'known') continue;
-        this.thing(id, 'result', made.value, outputId(workflow, index, output), label ?? output);
+        const produced = outputOf(invocation, index, output);
+        if (produced.is !== 'known') continue;
+        this.linkValue(id, 'result', produced.value, outputId(workflow, index, output), label ?? output);
       }
       const inner = step.type === 'subworkflow' ? innerOf(invocation, index) : undefined;
       const runs = inner ? [this.run(inner, innerWorkflowId(workflow, index))] : this.jobs(invocation, index, step);
@@ -183,7 +184,8 @@ class RunWriter {
     const id = action['@id'];
     for (const input of Object.values(job.inputs).flat()) crate.link(id, 'object', this[input.kind](input.id));
     for (const dataset of Object.values(job.outputs)) crate.link(id, 'result', this.dataset(dataset));
-    for (const made of Object.values(job.outputCollections ?? {})) crate.link(id, 'result', this.collection(made));
+    for (const produced of Object.values(job.outputCollections ?? {}))
+      crate.link(id, 'result', this.collection(produced));
     return action;
   }
 
@@ -227,7 +229,7 @@ class RunWriter {
       additionalType: VALUE_TYPES[type] ?? 'Text',
       description: step.annotation || undefined,
       valueRequired: optional || otherwise !== undefined ? 'False' : 'True',
-      defaultValue: otherwise === undefined ? undefined : written(otherwise),
+      defaultValue: otherwise === undefined ? undefined : toText(otherwise),
     });
   }
 
@@ -236,22 +238,22 @@ class RunWriter {
     return this.crate.add(id, 'FormalParameter', { name, conformsTo, ...fields });
   }
 
-  /** What a parameter stood for in this run. */
-  private thing(action: string, word: string, given: InvocationInput, parameter: string, name: string): void {
+  /** Links a run's actual input or output to the action and to its formal parameter. */
+  private linkValue(action: string, property: string, given: InvocationInput, parameter: string, name: string): void {
     const { crate } = this;
     if (given.kind === 'value' && given.value === null) return;
-    const said = this.said(given, `${action}-${parameter.split('#').at(-1)}`, name);
-    crate.link(said['@id'], 'exampleOfWork', { '@id': parameter });
-    crate.link(action, word, said);
-    if (given.kind === 'collection') crate.say('mentions', said);
+    const reference = this.entity(given, `${action}-${parameter.split('#').at(-1)}`, name);
+    crate.link(reference['@id'], 'exampleOfWork', { '@id': parameter });
+    crate.link(action, property, reference);
+    if (given.kind === 'collection') crate.say('mentions', reference);
   }
 
-  private said(given: InvocationInput, id: string, name: string): Reference {
-    if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: written(given.value) });
+  private entity(given: InvocationInput, id: string, name: string): Reference {
+    if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: toText(given.value) });
     return given.kind === 'dataset' ? this.dataset(given.id) : this.collection(given.id);
   }
 
-  /** One whose bytes are not in the archive is named all the same. */
+  /** Returns a reference to a dataset's file, or to a placeholder entity if its content is not in the archive. */
   private dataset(id: string): Reference {
     const name = this.view.get('dataset', id)?.name ?? id;
     return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
@@ -260,11 +262,12 @@ class RunWriter {
   private collection(id: string): Reference {
     const { crate, view } = this;
     const record = view.get('collection', id);
-    const said = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
-    if (this.described.has(id)) return said;
+    const reference = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
+    if (this.described.has(id)) return reference;
     this.described.add(id);
-    for (const one of record ? datasetsIn(view, record) : []) crate.link(said['@id'], 'hasPart', this.dataset(one.id));
-    return said;
+    for (const one of record ? datasetsIn(view, record) : [])
+      crate.link(reference['@id'], 'hasPart', this.dataset(one.id));
+    return reference;
   }
 }
 
@@ -274,7 +277,7 @@ const outputId = (workflow: string, index: number, output: string) =>
 const stepId = (workflow: string, index: number) => `${fragment(workflow)}step-${index}`;
 const innerWorkflowId = (workflow: string, index: number) => `${fragment(workflow)}workflow-${index}`;
 
-/** Parts of a workflow that is part of another have names that begin with its own. */
+/** Returns the id prefix for a workflow's parts. For a subworkflow, it extends the existing URI fragment. */
 function fragment(workflow: string): string {
   return workflow.includes('#') ? `${workflow}-` : `${workflow}#`;
 }
@@ -283,7 +286,7 @@ function nameOf({ label, type }: WorkflowStep, index: number): string {
   return label ?? `${type} ${index + 1}`;
 }
 
-function written(value: JsonValue): string {
+function toText(value: JsonValue): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 

@@ -6,22 +6,25 @@ import { isDataDefault, stepDefaults } from '../step-defaults.js';
 import { isEmptyValue } from '../step-parameters.js';
 import type { RequestedRun } from './request.js';
 
-/** The run as if the request had named the default data itself. */
+/** Adds the workflow's default files and collections to a run request, wherever the request supplies no data. */
 export function withDefaultData({ steps }: WorkflowDefinition, run: RequestedRun): RequestedRun {
   const [inputs, parameters] = [{ ...run.inputs }, { ...run.parameters }];
   const omitted = new Set<number>();
   for (const [index, step] of steps.entries()) {
-    if (isDataInput(step) && namesNothing(inputs[index])) {
+    if (isDataInput(step) && hasNoData(inputs[index])) {
       if (isDataDefault(step.state.default)) inputs[index] = step.state.default;
       else omitted.add(index);
     }
-    const needed = defaultsOf(step, omitted).filter(([path]) => namesNothing(parameters[index]?.[path]));
+    const needed = defaultsOf(step, omitted).filter(([path]) => hasNoData(parameters[index]?.[path]));
     if (needed.length > 0) parameters[index] = { ...parameters[index], ...Object.fromEntries(needed) };
   }
   return { ...run, inputs, parameters };
 }
 
-/** Paths within a subworkflow begin with the index of its step. `omitted` has the input steps that bring no data. */
+/**
+ * Returns the default data that a step needs, by path. Subworkflow paths start with the inner step's index. `omitted`
+ * holds the input steps without data.
+ */
 function defaultsOf(step: WorkflowStep, omitted: ReadonlySet<number>): [string, JsonObject][] {
   const fed = step.connections.filter(({ from }) => !omitted.has(from.step));
   if (step.subworkflow === undefined) {
@@ -43,7 +46,7 @@ function isDataInput({ type }: WorkflowStep): boolean {
   return type === 'data_input' || type === 'data_collection_input';
 }
 
-function namesNothing(value: JsonValue = null): boolean {
+function hasNoData(value: JsonValue = null): boolean {
   const read = readReferences(value);
   return isEmptyValue(value) || ('references' in read && read.references.length === 0);
 }

@@ -1,4 +1,4 @@
-/** A tool that is run over an empty collection makes an empty one of each of its outputs, and has no jobs. Pure. */
+/** Mapping a tool over an empty collection creates no jobs, and an empty collection for each output. No I/O. */
 import type { Draft } from '../../../protocol/account/entry.js';
 import { emptyList, levelDrafts, levelFrom } from '../../data/collections/collection-drafts.js';
 import type { ImplicitCollection } from '../../jobs/job.js';
@@ -7,18 +7,18 @@ import { implicitId } from './progress.js';
 
 export function emptyOutputs(
   implicit: readonly ImplicitCollection[],
-  place: { invocation: string; step: number; history: string; hid: number; now: number; runLevels?: number },
-  idBase = place.invocation,
+  target: { invocation: string; step: number; history: string; hid: number; now: number; runLevels?: number },
+  idBase = target.invocation,
 ): Draft[] {
-  const { invocation, step, history, hid, now, runLevels } = place;
+  const { invocation, step, history, hid, now, runLevels } = target;
   const drafts = implicit.flatMap(({ output, label, collectionType, hidden, tags, emptyLists = [] }, index) => {
     const id = implicitId({ id: idBase }, step, output);
     const base = { history, hid: hid + index, createdAt: now, collectionType };
-    const marks = { ...(hidden ? { visible: false } : {}), ...(tags?.length ? { tags } : {}) };
-    const payload = { ...base, ...marks, id, name: label, elements: [], implicit: true };
+    const flags = { ...(hidden ? { visible: false } : {}), ...(tags?.length ? { tags } : {}) };
+    const payload = { ...base, ...flags, id, name: label, elements: [], implicit: true };
     return [{ type: 'collection.created', payload }, ...levelDrafts(id, levelFrom(emptyLists.map(emptyList)), base)];
   });
   const progress = { jobs: 0, implicit: implicit.map(({ output }) => output), ...(runLevels ? { runLevels } : {}) };
-  // Last: who has only a part of the log does not take the step for done.
+  // The progress entry comes last, so that a node with only part of the log does not consider the step complete.
   return [...drafts, progressDraft(invocation, step, idBase, progress)];
 }

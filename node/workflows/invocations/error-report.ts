@@ -1,8 +1,8 @@
-/** The e-mail with which a user reports an invocation that went wrong. Pure. */
+/** Builds the e-mail with which a user reports a failed invocation. No I/O. */
 import { type ReportFact, type ReportText, reportText } from '../../jobs/error-report.js';
 import { type Invocation, jobsWithin } from './progress.js';
 
-/** Further ones are counted. */
+/** Maximum number of failed jobs described in the report. Any others are only counted. */
 const JOBS_SHOWN = 10;
 
 export function invocationReport(
@@ -22,7 +22,7 @@ export function invocationReport(
     ['Workflow', `${definition.name} (${record.workflow})`],
     ['Invocation', record.id],
     ['History', `${view.get('history', record.history)?.name} (${record.history})`],
-    ['State', record.ended?.state ?? 'under way'],
+    ['State', record.ended?.state ?? 'in progress'],
     ['Failed jobs', failed.length],
   ];
   const texts: ReportText[] = [
@@ -30,11 +30,14 @@ export function invocationReport(
     ['Reasons', reasons.join('\n')],
     ...failed.slice(0, JOBS_SHOWN).map(({ id, tool, toolVersion, outcome }): ReportText => {
       const lines = [outcome?.message, outcome?.commandLine, outcome?.stderr].filter((text) => text);
-      return [`Job ${id}: ${tool}, version ${toolVersion}`, lines.join('\n') || `It ended as "${outcome?.state}".`];
+      return [
+        `Job ${id}: ${tool}, version ${toolVersion}`,
+        lines.join('\n') || `The job finished in the state "${outcome?.state}".`,
+      ];
     }),
   ];
   return {
-    subject: `Galaxy: a report about the workflow ${definition.name.slice(0, 200)} from ${owner?.username}`,
+    subject: `Galaxy: error report for the workflow ${definition.name.slice(0, 200)} from ${owner?.username}`,
     text: reportText(facts, texts),
   };
 }

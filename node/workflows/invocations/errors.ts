@@ -1,13 +1,13 @@
-/** What can go wrong with invocations, in words for the person who runs a workflow. */
+/** Error definitions for workflow invocations. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const invocationErrors = defineErrors('invocations', {
-  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
+  'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} on this node.', mend: 'Check the id.' },
   'cannot-run': {
     isList: true,
     kind: 'bad-request',
     say: 'The workflow cannot be run: {reason}.',
-    mend: 'Correct the request, or the workflow, and run it again.',
+    mend: 'Correct this in the run form or the workflow editor, then run the workflow again.',
   },
   'tools-missing': {
     isList: true,
@@ -17,17 +17,17 @@ export const invocationErrors = defineErrors('invocations', {
   },
   'no-pdf': {
     kind: 'bad-request',
-    say: 'This node makes no PDF of a report.',
-    mend: 'Open the report of the invocation, and print it from the browser.',
+    say: 'This node cannot generate PDF reports.',
+    mend: 'Open the invocation report and print it to PDF from your browser.',
   },
   'no-reports': {
     kind: 'forbidden',
-    say: 'The report was not sent: this node sends no e-mail about errors.',
-    mend: 'Tell its administrator in another way, with the id of the invocation.',
+    say: 'The report was not sent, because this node is not configured to e-mail error reports.',
+    mend: 'Contact the administrator directly, and include the invocation id.',
   },
   'not-paused': {
     kind: 'bad-request',
-    say: 'Step {step} of this invocation waits for nobody.',
-    mend: 'Only a pause can be answered, and only while the invocation is under way.',
+    say: 'Step {step} of this invocation is not waiting for a review.',
+    mend: 'Only pause steps can be reviewed, and only while the invocation is running.',
   },
 });

@@ -1,7 +1,8 @@
 /**
- * Keeps apart the jobs that two homes plan for one step. Job ids follow from positions, so if the homes saw different lists or
- * values, one id would name two jobs, and one sample's result would appear under another's name. A later home therefore forks
- * such a step: its ids follow from its plan. See decision 073. Pure.
+ * Separates the jobs that two home nodes plan for the same step. Job ids are derived from positions, so if the nodes
+ * saw different lists or values, one id would refer to two jobs, and one sample's result would appear under another's
+ * name. A later home node therefore forks such a step: it derives the ids from a hash of its plan. See decision 073. No
+ * I/O.
  */
 import { hash } from 'node:crypto';
 import { draftOf } from '../../../protocol/account/entries.js';
@@ -20,13 +21,16 @@ import { StepFailure } from './when.js';
 export interface PlannedStep {
   step: number;
   connected: Connected;
-  /** The names of the output datasets of its first job. */
+  /** Names of the output datasets of the step's first job. */
   outputs: readonly string[];
-  /** Everything that tells this plan from another one for the same step. */
+  /** All data that distinguishes this plan from another plan for the same step. */
   plan: unknown;
 }
 
-/** The id from which the step's jobs derive theirs: the invocation's, unless the step is forked. */
+/**
+ * Chooses the id from which a step's job ids are derived: the invocation's id, or a hash of the plan if the step is
+ * forked.
+ */
 export function chooseBase(
   invocation: Invocation,
   { step, connected, outputs, plan }: PlannedStep,
@@ -38,10 +42,10 @@ export function chooseBase(
   const isBegun = record.steps[step] !== undefined || outputs.some((one) => view.get('dataset', derivedId(first, one)));
   if (record.forks?.[step]) return fork();
   const forked = relatedRecords(invocation).filter(({ forks }) => forks);
-  // A step that is half submitted is completed, unless the data that it was planned with may have changed.
+  // Complete a partly submitted step with the same ids, unless the data that it was planned with may have changed.
   if (isBegun && contestedJobs(invocation).length === 0 && !forked.some((one) => hasReplacedStep(view, one)))
     return record.id;
-  // The inputs of a step after a fork have other ids than at the first home.
+  // After a fork, later steps have different input ids than on the first home node, so they are forked too.
   if (forked.length > 0) return fork();
   if (!isBegun && !hasMoved) return record.id;
   const hasCondition = definition.steps[step]?.when !== undefined;
@@ -51,7 +55,7 @@ export function chooseBase(
   return mayDiffer ? fork() : record.id;
 }
 
-/** The records of the invocation, of those within it, and of those around it. */
+/** Returns the records of the invocation, its subworkflow invocations and its parent invocations. */
 function relatedRecords(invocation: Invocation): InvocationRecord[] {
   const records = withInner(invocation).map(({ record }) => record);
   for (let { parent } = invocation.record; parent !== undefined; ) {
@@ -62,14 +66,17 @@ function relatedRecords(invocation: Invocation): InvocationRecord[] {
   return records;
 }
 
-/** Whether a forked step was also planned without a fork. After an orderly move, no step was. */
+/** Whether a forked step was also planned under its original ids. This never happens after an orderly handover. */
 function hasReplacedStep(view: AccountView, { id, steps, forks = {} }: InvocationRecord): boolean {
   return Object.keys(forks)
     .map(Number)
     .some((step) => steps[step] ?? view.get('job', jobId(id, step, 0)) ?? view.get('invocation', innerId(id, step)));
 }
 
-/** Whether a job's result decides what the planner sees of the input: its value, its datatype or its elements. */
+/**
+ * Whether the input's value, datatype or elements depend on a job's result, and so could differ between two runs of
+ * that job.
+ */
 function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boolean): boolean {
   if (input.kind === 'value') return false;
   const item = view.get(input.kind, input.id);
@@ -82,7 +89,7 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
   });
 }
 
-/** The forked steps that were half submitted when another home, which knew nothing of them, ended the scheduling. */
+/** Returns the forked steps that were partly submitted when another home node, unaware of them, finished scheduling. */
 export function unfinishedForks({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
   if (record.ended?.state !== 'scheduled') return [];
   return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>
@@ -95,7 +102,10 @@ function contestedJobs(invocation: Invocation): string[] {
   return contested?.size ? jobsWithin(invocation).filter((job) => contested.has(job)) : [];
 }
 
-/** Lists are paired by position. After two homes made different ones, that could pair one sample with another. */
+/**
+ * Fails a step whose input lists have different elements after two home nodes ran an earlier step. Lists are paired by
+ * position, so samples could be mismatched.
+ */
 export function refuseMixedLists(invocation: Invocation, step: number, connected: Connected): void {
   const { view } = invocation;
   if (!contestedJobs(invocation).some((job) => view.get('job', job)?.outputCollections)) return;

@@ -1,6 +1,7 @@
 /**
- * Invocations of a model store → entries of the log. What a step made is found by ids that follow from the invocation, so its
- * jobs and collections get those. Nothing of it is run again: each has ended. Pure but for the ids.
+ * Converts the invocations in a model store to log entries. A step's results are found by ids derived from the
+ * invocation, so imported jobs and collections get those ids. Every invocation is imported as finished, so nothing is
+ * run again. No side effects except allocating ids.
  */
 import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
@@ -12,7 +13,7 @@ import type { WorkflowDefinition } from '../definition.js';
 import { readWorkflow, workflowBudget } from '../read.js';
 import { implicitId, innerId, jobId } from './progress.js';
 
-/** A version of a workflow that is there, or is with these drafts. */
+/** A stored workflow version, with the drafts that create it if it does not exist yet. */
 export interface KeptWorkflow {
   workflow: string;
   version: string;
@@ -21,79 +22,85 @@ export interface KeptWorkflow {
 
 interface Run {
   id: string;
-  said: RunAttributes;
-  kept: Pick<KeptWorkflow, 'workflow' | 'version'>;
+  attributes: RunAttributes;
+  stored: Pick<KeptWorkflow, 'workflow' | 'version'>;
   steps: EntryPayload<'invocation.advanced'>['steps'];
   parent?: { invocation: string; step: number };
 }
 
-/** Errors: `histories/bad-archive`, those of `readWorkflow`. */
+/**
+ * Builds the log entries that import a model store's invocations, with their workflows, jobs and data.
+ * @throws `histories/bad-archive`, and the errors of `readWorkflow`
+ */
 export function runDrafts(
   store: ReadStore,
-  into: Omit<Into, 'decided'>,
+  target: Omit<Into, 'decided'>,
   keep: (definition: WorkflowDefinition) => KeptWorkflow,
 ): { drafts: Draft[]; invocations: string[] } {
-  if (store.invocations.length === 0) throw badArchive('it has no invocation');
+  if (store.invocations.length === 0) throw badArchive('it contains no workflow invocation');
   const decided = { jobs: new Map<string, string>(), collections: new Map<string, string>() };
   const jobs = new Set(store.jobs.map((one) => String(one.encoded_id)));
   const collections = new Set(store.collections.map((one) => String(one.encoded_id)));
   const implicit = new Map(store.implicit.map((one) => [String(one.encoded_id), one.jobs ?? []]));
   const runs: Run[] = [];
   const plan = (run: Omit<Run, 'steps'>, definition: WorkflowDefinition) => {
-    const { id, said, kept } = run;
+    const { id, attributes, stored } = run;
     const steps: Run['steps'] = {};
     runs.push({ ...run, steps });
-    for (const one of said.steps ?? []) {
+    for (const one of attributes.steps ?? []) {
       const index = one.order_index;
       const step = definition.steps[index];
       if (step?.subworkflow && one.subworkflow_invocation) {
-        const inner = { id: innerId(id, index), said: one.subworkflow_invocation, kept };
+        const inner = { id: innerId(id, index), attributes: one.subworkflow_invocation, stored };
         plan({ ...inner, parent: { invocation: id, step: index } }, step.subworkflow);
       }
       if (step?.type !== 'tool') continue;
       const over = one.implicit_collection_jobs;
-      const made = over ? (implicit.get(String(over.encoded_id)) ?? []) : [one.job?.encoded_id];
-      const known = made.map(String).filter((job) => jobs.has(job) && !decided.jobs.has(job));
+      const jobKeys = over ? (implicit.get(String(over.encoded_id)) ?? []) : [one.job?.encoded_id];
+      const known = jobKeys.map(String).filter((job) => jobs.has(job) && !decided.jobs.has(job));
       for (const [number, job] of known.entries()) decided.jobs.set(job, jobId(id, index, number));
       if (!over) continue;
-      const around = (one.output_collections ?? []).flatMap(({ output_name: name, dataset_collection: list }) => {
-        const key = String(list?.encoded_id);
-        if (!collections.has(key) || decided.collections.has(key)) return [];
-        decided.collections.set(key, implicitId({ id }, index, name));
-        return [name];
-      });
-      steps[index] = { jobs: known.length, implicit: around };
+      const implicitOutputs = (one.output_collections ?? []).flatMap(
+        ({ output_name: name, dataset_collection: list }) => {
+          const key = String(list?.encoded_id);
+          if (!collections.has(key) || decided.collections.has(key)) return [];
+          decided.collections.set(key, implicitId({ id }, index, name));
+          return [name];
+        },
+      );
+      steps[index] = { jobs: known.length, implicit: implicitOutputs };
     }
   };
   const before: Draft[] = [];
   const budget = workflowBudget();
-  const workflows = new Map<string, { definition: WorkflowDefinition; kept: KeptWorkflow }>();
-  // Several runs of one workflow share it, also where it is only made by these drafts.
+  const workflows = new Map<string, { definition: WorkflowDefinition; stored: KeptWorkflow }>();
+  // Cache workflows by name, so that several invocations share one even if this import creates it.
   const workflowOf = (name: string) => {
     const known = workflows.get(name);
     if (known) return known;
     const text = store.workflows.get(`${name}.ga`) ?? store.workflows.get(`${name}.gxwf.yml`);
-    if (text === undefined) throw badArchive(`it has no workflow "${name.slice(0, 100)}"`);
+    if (text === undefined) throw badArchive(`it does not contain the workflow "${name.slice(0, 100)}"`);
     const definition = readWorkflow(text, undefined, budget);
-    const found = { definition, kept: keep(definition) };
+    const found = { definition, stored: keep(definition) };
     workflows.set(name, found);
-    before.push(...found.kept.drafts);
+    before.push(...found.stored.drafts);
     return found;
   };
-  const invocations = store.invocations.map((said) => {
-    const { definition, kept } = workflowOf(said.workflow);
-    const id = into.nextId();
-    plan({ id, said, kept }, definition);
+  const invocations = store.invocations.map((attributes) => {
+    const { definition, stored } = workflowOf(attributes.workflow);
+    const id = target.nextId();
+    plan({ id, attributes, stored }, definition);
     return id;
   });
-  const items = itemDrafts(store, { ...into, decided });
-  const drafts = runs.flatMap((run) => draftsOf(run, into, items.ids));
-  // Last: who has only a part of the log finds no invocation without what it made.
+  const items = itemDrafts(store, { ...target, decided });
+  const drafts = runs.flatMap((run) => draftsOf(run, target, items.ids));
+  // Invocation entries come last, so that a node with only part of the log never sees an invocation without its
+  // results.
   return { drafts: [...before, ...items.drafts, ...drafts], invocations };
 }
 
 function draftsOf(
-  { id, said, kept, steps, parent }: Run,
+  { id, attributes, stored, steps, parent }: Run,
   { history, now }: Pick<Into, 'history' | 'now'>,
   ids: ReturnType<typeof itemDrafts>['ids'],
 ): Draft[] {
@@ -102,21 +109,21 @@ function draftsOf(
     const found = ids[`${kind}s`].get(String(key));
     inputs[index] = found === undefined ? { kind: 'value', value: null } : { kind, id: found };
   };
-  for (const one of said.input_step_parameters ?? []) {
+  for (const one of attributes.input_step_parameters ?? []) {
     inputs[one.order_index] = { kind: 'value', value: one.parameter_value ?? null };
   }
-  for (const one of said.input_datasets ?? []) give(one.order_index, 'dataset', one.dataset?.encoded_id);
-  for (const one of said.input_dataset_collections ?? []) {
+  for (const one of attributes.input_datasets ?? []) give(one.order_index, 'dataset', one.dataset?.encoded_id);
+  for (const one of attributes.input_dataset_collections ?? []) {
     give(one.order_index, 'collection', one.dataset_collection?.encoded_id);
   }
-  const replacements = (said.input_parameters ?? []).flatMap(({ name, value, type }) =>
+  const replacements = (attributes.input_parameters ?? []).flatMap(({ name, value, type }) =>
     type === 'replacements' && name && typeof value === 'string' ? [[name.slice(0, 255), value.slice(0, 4096)]] : [],
   );
-  const reviews = (said.steps ?? []).flatMap(({ order_index: index, action }) =>
+  const reviews = (attributes.steps ?? []).flatMap(({ order_index: index, action }) =>
     typeof action === 'boolean' ? [[String(index), action]] : [],
   );
-  const createdAt = timeOf(said.create_time, now);
-  const { workflow, version } = kept;
+  const createdAt = timeOf(attributes.create_time, now);
+  const { workflow, version } = stored;
   return [
     draftOf('invocation.created', {
       ...{ id, createdAt, workflow, version, history, inputs },
@@ -126,12 +133,12 @@ function draftsOf(
     ...(Object.keys(steps).length > 0 ? [draftOf('invocation.advanced', { id, steps })] : []),
     ...(reviews.length > 0 ? [draftOf('invocation.reviewed', { id, reviews: Object.fromEntries(reviews) })] : []),
     draftOf('invocation.ended', {
-      ...{ id, state: endOf(said.state), endedAt: Math.max(createdAt, timeOf(said.update_time, now)) },
+      ...{ id, state: endOf(attributes.state), endedAt: Math.max(createdAt, timeOf(attributes.update_time, now)) },
     }),
   ];
 }
 
-/** As in Galaxy, one that was under way is cancelled. */
+/** Returns an imported invocation's final state. As in Galaxy, an unfinished one becomes cancelled. */
 function endOf(state: string | null | undefined): EntryPayload<'invocation.ended'>['state'] {
   if (state === 'scheduled' || state === 'completed') return 'scheduled';
   return state === 'failed' ? 'failed' : 'cancelled';

@@ -1,16 +1,19 @@
-/** What a workflow asks for at the start, by the state of an input's step (workflows/input-state.ts). Pure. */
+/** Derives the constraints on a workflow input from the state of its step (workflows/input-state.ts). No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { WorkflowStep } from '../definition.js';
 import { isTrue, listedChoices } from '../input-state.js';
 
 export interface InputRules {
   optional: boolean;
-  /** Undefined: there is none. */
+  /** The input's default value, if it has one. */
   default: JsonValue | undefined;
-  /** What a parameter takes: `text`, `integer`, `float`, `boolean`, `color`, `directory_uri`; else the type of the step. */
+  /**
+   * A parameter's type (`text`, `integer`, `float`, `boolean`, `color`, `directory_uri`), or the step type for a data
+   * input.
+   */
   type: string;
   multiple: boolean;
-  /** The only values that it takes. */
+  /** The allowed values; undefined if any value is allowed. */
   restrictions: string[] | undefined;
   validators?: JsonValue[];
 }

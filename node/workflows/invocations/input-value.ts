@@ -1,4 +1,4 @@
-/** Values that people give for the parameters of a workflow, as the type of each wants them. Pure. */
+/** Validates the values given for a workflow's input parameters, and converts them to their declared types. No I/O. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
@@ -7,69 +7,74 @@ import { parseValidator } from '../../toolbox/parameters/validator.js';
 import { invocationErrors } from './errors.js';
 import type { InputRules } from './input-rules.js';
 
-/** Anybody can write a workflow, so validators that evaluate code or read the node's tables are not run. */
+/**
+ * Supported validator types. Workflows are untrusted, so validators that evaluate code or read the node's tables are
+ * excluded.
+ */
 const VALIDATORS = ['regex', 'in_range', 'length', 'empty_field', 'no_options'];
 
 type Scalar = string | number | boolean | null;
 
-/** Errors: `invocations/cannot-run`, naming the input. */
+/**
+ * Validates the value of a workflow input parameter and converts it to the declared type.
+ * @throws `invocations/cannot-run`, naming the input
+ */
 export function checkedValue(value: JsonValue, rules: InputRules, name: string): JsonValue {
   return valueChecker(rules, name)(value);
 }
 
-/** As `checkedValue`, for many values. `effort` bounds the patterns of a whole request. */
+/** Creates a reusable validator for a workflow input parameter. `effort` limits the regex work of a whole request. */
 export function valueChecker(
   rules: InputRules,
   name: string,
   effort = requestEffort(),
 ): (value: JsonValue) => JsonValue {
-  const wrong = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
+  const invalid = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
   checkPatterns(rules.validators ?? [], `The input ${name}`);
   const validators = (rules.validators ?? []).map((given) => {
     const set = Object.entries(isObject(given) ? given : {}).filter(([, one]) => typeof one !== 'object' && one !== '');
     const attributes = Object.fromEntries(set.map(([key, one]) => [key, String(one)]));
     if (!VALIDATORS.includes(attributes.type ?? ''))
-      throw wrong(`has a validator that is none of ${VALIDATORS.join(', ')}`);
+      throw invalid(`has an unsupported validator; the supported types are ${VALIDATORS.join(', ')}`);
     return parseValidator({ name: 'validator', attributes, children: [], file: `the input ${name}`, line: 1 });
   });
   const check = (value: JsonValue): JsonValue => {
-    if (isObject(value)) throw wrong('is a parameter: give its value directly, and no object');
+    if (isObject(value)) throw invalid('is a parameter, so it needs a plain value instead of an object');
     if (Array.isArray(value)) {
-      if (!rules.multiple) throw wrong('takes one value');
+      if (!rules.multiple) throw invalid('accepts only one value');
       return value.map(check);
     }
     // A form sends an empty field as an empty string.
     if (value === '' && rules.optional) return rules.type === 'text' ? '' : null;
-    const typed = typedValue(value, rules, wrong);
+    const typed = typedValue(value, rules, invalid);
     for (const validator of validators) {
       const problem = validator.on === 'value' ? validator.check(typed, undefined, effort) : undefined;
       if (problem !== undefined)
-        throw wrong(`is "${String(value).slice(0, 100)}": ${problem.slice(0, 500).replace(/\.$/, '')}`);
+        throw invalid(`is "${String(value).slice(0, 100)}": ${problem.slice(0, 500).replace(/\.$/, '')}`);
     }
     return typed;
   };
   return check;
 }
 
-function typedValue(value: Scalar, rules: InputRules, wrong: (reason: string) => Error): Scalar {
+function typedValue(value: Scalar, rules: InputRules, invalid: (reason: string) => Error): Scalar {
   const { restrictions } = rules;
   if (restrictions && !restrictions.includes(String(value))) {
-    throw wrong(`is "${String(value).slice(0, 100)}"; possible are ${restrictions.join(', ').slice(0, 500)}`);
+    throw invalid(`is "${String(value).slice(0, 100)}", but must be one of: ${restrictions.join(', ').slice(0, 500)}`);
   }
   const text = String(value).trim();
   switch (rules.type) {
     case 'integer':
-      if (!/^[-+]?\d+$/.test(text)) throw wrong(`must be a whole number, and is "${text.slice(0, 100)}"`);
-      if (!Number.isSafeInteger(Number(text))) throw wrong(`must be within ±${Number.MAX_SAFE_INTEGER}`);
+      if (!/^[-+]?\d+$/.test(text)) throw invalid(`must be a whole number, not "${text.slice(0, 100)}"`);
+      if (!Number.isSafeInteger(Number(text))) throw invalid(`must be within ±${Number.MAX_SAFE_INTEGER}`);
       return Number(text);
     case 'float':
-      if (text === '' || !Number.isFinite(Number(text)))
-        throw wrong(`must be a number, and is "${text.slice(0, 100)}"`);
+      if (text === '' || !Number.isFinite(Number(text))) throw invalid(`must be a number, not "${text.slice(0, 100)}"`);
       return Number(text);
     case 'boolean':
       if (/^true$/i.test(text)) return true;
       if (/^false$/i.test(text)) return false;
-      throw wrong(`must be true or false, and is "${text.slice(0, 100)}"`);
+      throw invalid(`must be true or false, not "${text.slice(0, 100)}"`);
     case 'text':
       return String(value);
     default:

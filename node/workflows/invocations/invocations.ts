@@ -1,4 +1,7 @@
-/** Runs of workflows as their owner sees them: begun, looked at, answered after a pause, cancelled. */
+/**
+ * This folder runs workflows: it validates run requests, schedules their steps and reports their progress. This file is
+ * the service that creates, reads, imports, reviews and cancels invocations.
+ */
 
 import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -20,7 +23,7 @@ export interface InvocationsDeps {
   clock: Pick<Clock, 'now'>;
 }
 
-/** What is run, with everything checked. */
+/** A fully validated request to run a workflow. */
 export interface NewInvocation {
   workflow: string;
   version: string;
@@ -31,18 +34,21 @@ export interface NewInvocation {
   useCached: boolean;
   needs?: NonNullable<InvocationRecord['needs']>;
   fetched?: NonNullable<InvocationRecord['fetched']>;
-  /** Values that a tool no longer takes give way to its defaults. */
+  /** Whether stored values that a tool no longer accepts are replaced by its defaults. */
   isCorrected?: boolean;
-  /** Some step wants what only the steps needed to be deleted at the end. */
+  /** Whether a step requests that intermediate datasets be deleted when the invocation finishes. */
   isTidy?: boolean;
-  /** Its owner wants to be told of its end. */
+  /** Whether to notify the owner when the invocation finishes. */
   isTold?: boolean;
 }
 
 export class Invocations {
   constructor(private readonly deps: InvocationsDeps) {}
 
-  /** Accepted (fsynced) when it resolves; the first steps start after that. `before`: what goes into the log with them. */
+  /**
+   * Creates invocations, and resolves once they are fsynced; scheduling starts afterwards. `before` is written in the
+   * same append.
+   */
   async create(
     account: string,
     given: readonly NewInvocation[],
@@ -71,14 +77,15 @@ export class Invocations {
       }),
     );
     const drafts = created.map((one) => draftOf('invocation.created', one));
-    // The scheduler sees the entries.
+    // The scheduler watches the account log, so it needs no separate notification.
     const { view } = await log.append(account, () => [...before, ...drafts]);
     return created.map(({ id }) => view.get('invocation', id) as InvocationRecord);
   }
 
   /**
-   * What a model store says of invocations, with all that they read and made, into a history that is there. `keep`: where
-   * their workflows are. Errors: `histories/bad-archive`, those of `readWorkflow`.
+   * Imports a model store's invocations, with their inputs and outputs, into an existing history. `keep` finds or
+   * creates their workflows.
+   * @throws `histories/bad-archive`, and the errors of `readWorkflow`
    */
   async importStore(
     account: string,
@@ -86,23 +93,26 @@ export class Invocations {
     store: ReadStore,
     {
       keep,
-      ...said
+      ...options
     }: Pick<Into, 'node' | 'discarded'> & {
       keep(view: AccountView, definition: WorkflowDefinition): KeptWorkflow;
     },
   ): Promise<InvocationRecord[]> {
     const { ids, clock, log } = this.deps;
-    let made: string[] = [];
+    let imported: string[] = [];
     const { view } = await log.append(account, (before) => {
-      const place = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
-      const planned = runDrafts(store, { ...said, ...place }, (definition) => keep(before, definition));
-      made = planned.invocations;
+      const target = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
+      const planned = runDrafts(store, { ...options, ...target }, (definition) => keep(before, definition));
+      imported = planned.invocations;
       return planned.drafts.map((draft) => withDefaultAccess(draft, before.get('history', history)?.newAccess));
     });
-    return made.flatMap((id) => view.get('invocation', id) ?? []);
+    return imported.flatMap((id) => view.get('invocation', id) ?? []);
   }
 
-  /** Errors: `invocations/not-found`. */
+  /**
+   * Returns an invocation with its workflow definition.
+   * @throws `invocations/not-found`
+   */
   get(view: AccountView, id: string): Invocation {
     const record = view.get('invocation', id);
     const found = record && invocationOf(view, record, this.deps.definition);
@@ -110,26 +120,29 @@ export class Invocations {
     return found;
   }
 
-  /** Newest first, without those of subworkflows unless they are wanted. */
+  /** Lists the account's invocations, newest first. Subworkflow invocations are only included with `nested`. */
   list(view: AccountView, options: { nested?: boolean } = {}): InvocationRecord[] {
     const all = [...view.list('invocation')].reverse();
     return options.nested ? all : all.filter(({ parent }) => parent === undefined);
   }
 
-  /** Errors: `invocations/not-found`, `invocations/not-paused`. */
-  async review(account: string, id: string, step: number, isGoingOn: boolean): Promise<void> {
+  /**
+   * Records the user's decision at a pause step: whether to continue the invocation.
+   * @throws `invocations/not-found`, `invocations/not-paused`
+   */
+  async review(account: string, id: string, step: number, shouldContinue: boolean): Promise<void> {
     await this.deps.log.append(account, (view) => {
       const { record, definition } = this.get(view, id);
       if (definition.steps[step]?.type !== 'pause' || record.ended)
         throw invocationErrors('not-paused', { step: step + 1 });
-      return [{ type: 'invocation.reviewed', payload: { id, reviews: { [step]: isGoingOn } } }];
+      return [{ type: 'invocation.reviewed', payload: { id, reviews: { [step]: shouldContinue } } }];
     });
   }
 
   /**
-   * No further step is started, and the scheduler, which sees the entries, has its jobs ended with all their processes.
-   * As in Galaxy one whose jobs have all ended can be cancelled too: who asks has seen it under way. Errors:
-   * `invocations/not-found`.
+   * Cancels an invocation: no further steps start, and the scheduler stops its jobs. As in Galaxy, this succeeds even
+   * if all jobs have just finished.
+   * @throws `invocations/not-found`
    */
   async cancel(account: string, id: string): Promise<void> {
     const { log, clock } = this.deps;

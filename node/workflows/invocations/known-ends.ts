@@ -2,7 +2,7 @@
 import { nullContent, VALUE_TYPE } from '../../data/datasets/value-content.js';
 import type { Submission } from '../../jobs/job.js';
 
-/** `blob`: the bytes of `NULL_TEXT`. */
+/** Marks a job submission as skipped, with null outputs. `blob` is the id of the blob that contains `NULL_TEXT`. */
 export function leftOut(submission: Submission, blob: string): Submission {
   const content = nullContent(blob);
   return {

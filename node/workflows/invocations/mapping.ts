@@ -22,15 +22,18 @@ export interface Slice {
 
 export interface Mapping {
   slices: Slice[];
-  /** Undefined if the step is not mapped, and has one slice. */
+  /** Shape of the mapped outputs. Undefined if the step is not mapped, in which case it has a single slice. */
   mapOver?: MapOver;
   /** The collection whose outer levels give the outputs their shape. */
   source?: { collection: string; levels: number };
-  /** The number of those levels that separate the runs of the enclosing subworkflow. */
+  /** Number of the mapped collection levels that separate the runs of the enclosing subworkflow. */
   runLevels: number;
 }
 
-/** The number of outer levels to map over. The first `runLevels` of the type separate the runs of the subworkflow. */
+/**
+ * Returns the number of outer collection levels to map over. The first `runLevels` levels separate the runs of a
+ * subworkflow.
+ */
 export type MappedLevels = (path: string, collectionType: string, runLevels: number) => number;
 
 interface Axis extends Places {
@@ -39,7 +42,10 @@ interface Axis extends Places {
   runLevels: number;
 }
 
-/** Errors: `invocations/cannot-run`, for collections that do not match. */
+/**
+ * Splits a step's inputs into one slice for each element of the collections that it is mapped over.
+ * @throws `invocations/cannot-run` if the collections do not match
+ */
 export function mappingOf(
   invocation: Invocation,
   step: number,
@@ -48,13 +54,13 @@ export function mappingOf(
   mappedLevels: MappedLevels,
 ): Mapping {
   const { runs, skipped = false } = invocation.record;
-  const around = levelsAround(invocation);
+  const runLevelsByStep = levelsAround(invocation);
   const sources = connectionsOf(invocation.definition, step);
   // Galaxy takes the identifiers from the input whose name sorts first.
   const axes = [...connected.keys()].sort().flatMap((path) =>
     (connected.get(path) ?? []).flatMap((input, position) => {
       const collection = input.kind === 'collection' ? context.collection(input.id) : undefined;
-      const runLevels = around[sources.get(path)?.[position]?.step ?? -1] ?? 0;
+      const runLevels = runLevelsByStep[sources.get(path)?.[position]?.step ?? -1] ?? 0;
       const levels = collection ? mappedLevels(path, collection.collectionType, runLevels) : 0;
       if (collection === undefined || levels === 0) return [];
       return [{ path, position, ...axisOf(collection, levels, Math.min(levels, runLevels)) }];
@@ -66,7 +72,7 @@ export function mappingOf(
   const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
   if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
   if (main.places.length > JOBS_MAX) {
-    const reason = `a step may start at most ${JOBS_MAX} jobs, and ${described(main)} needs more`;
+    const reason = `a step can start at most ${JOBS_MAX} jobs, but ${describeCollection(main)} would need more`;
     throw invocationErrors('cannot-run', { reason });
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
@@ -94,23 +100,23 @@ function axisOf(collection: ToolCollection, levels: number, runLevels: number): 
 }
 
 /**
- * For each element of `main`, the number of its partner in `other`. An input with one element for each run of a
- * subworkflow serves all jobs of that run; any other must have the same structure.
+ * Returns the index of the matching element in `other` for each element of `main`. An input with one element per
+ * subworkflow run is shared by all jobs of that run; any other input must have the same structure.
  */
 function match(main: Axis, other: Axis): number[] {
   const isComparable = other.levels === main.levels || other.levels === other.runLevels;
   const outer = other.levels === main.levels ? main : placesOf(main.collection, other.levels);
   const positions = ({ places }: Places) => places.map((place) => place.positions.join());
   if (!isComparable || positions(outer).join(';') !== positions(other).join(';')) {
-    const reason = `${described(other)} cannot be matched element by element with ${described(main)}`;
+    const reason = `${describeCollection(other)} cannot be matched element by element with ${describeCollection(main)}`;
     throw invocationErrors('cannot-run', { reason });
   }
   const numbers = new Map(positions(other).map((key, number) => [key, number]));
   return main.places.map((place) => numbers.get(place.positions.slice(0, other.levels).join()) as number);
 }
 
-function described({ collection, places, shape }: Axis): string {
-  return `collection ${collection.hid} ("${collection.name.slice(0, 100)}", a ${shape.collectionType} of ${places.length})`;
+function describeCollection({ collection, places, shape }: Axis): string {
+  return `collection ${collection.hid} ("${collection.name.slice(0, 100)}", a ${shape.collectionType} with ${places.length} ${places.length === 1 ? 'element' : 'elements'})`;
 }
 
 function inputOf(element: ToolElement): SliceInput {

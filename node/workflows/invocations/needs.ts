@@ -1,6 +1,6 @@
 /**
- * Fixes the tool versions and reference data of a workflow when it is invoked, and tells each step what was fixed for it. Only
- * the outermost invocation records them, so they also hold for a subworkflow that a node of an earlier release has started.
+ * Pins a workflow's tool versions and reference data when it is invoked, and looks up the pins for each step. Only the
+ * outermost invocation records them, so they also apply to a subworkflow started by a node of an earlier release.
  */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -55,19 +55,22 @@ export class WorkflowNeeds implements PinnedNeeds {
 
   constructor(private readonly deps: WorkflowNeedsDeps) {}
 
-  /** The tools and reference data that the run would use at this node now. Errors: `toolbox/reference-unreadable`. */
+  /**
+   * Returns the tools and reference data that the run would currently use on this node.
+   * @throws `toolbox/reference-unreadable`
+   */
   async pin(view: AccountView, definition: WorkflowDefinition, run: Run): Promise<StepNeeds> {
     const context = toolContext(view, run.history, this.deps);
     const steps = knownStates(definition, run).map(({ step, stateFor }) => ({
       stateFor,
       tool: step.tool && this.installed(view, step.tool).tool,
     }));
-    // A data manager among the steps changes the tables, so each later job fixes its lines when it is submitted.
+    // A data manager step changes the data tables, so later jobs pin their table entries at submission instead.
     const fillsTables = steps.some(({ tool }) => tool?.dataManager);
     const data = Object.values(run.inputs).flatMap((input) => (input.kind === 'value' ? [] : [input]));
     let builds: string[] | undefined;
     const found = new Map<string, StepNeeds[number]>();
-    const slices = new Slices('fixing the tools and reference data of a workflow');
+    const slices = new Slices('pinning the tools and reference data of a workflow');
     for (const [position, { tool, stateFor }] of steps.entries()) {
       if (tool === undefined) continue;
       if (slices.isDue()) await slices.pause();
@@ -75,7 +78,7 @@ export class WorkflowNeeds implements PinnedNeeds {
       if (!fillsTables && readsTables(tool)) {
         builds ??= [...new Set(datasetsOf({ state: {}, inputs: { data } }, context).map(genomeBuildOf))];
         references = this.linesOf(tool, stateFor(tool), builds, context);
-        // A mapper gives its output the build of its genome, and later steps find their lines by that build.
+        // A mapper assigns its genome's build to its output, and later steps look up table entries by that build.
         builds = [...new Set([...builds, ...buildsOfLines(this.deps.tables, references)])];
       }
       const toolCode = this.deps.capabilities.codeOf(tool);
@@ -95,7 +98,10 @@ export class WorkflowNeeds implements PinnedNeeds {
     return (await Promise.all(identified)).flat();
   }
 
-  /** Records what was not known at the request: digests of large files, or everything if an earlier release accepted it here. */
+  /**
+   * Records the pins that were unknown at request time: digests of large files, or all pins if this node accepted the
+   * invocation under an earlier release.
+   */
   async complete({ view, record, definition }: Invocation, signal: AbortSignal): Promise<void> {
     const { log, ids, capabilities } = this.deps;
     if (record.parent || record.ended || !ids.isOwn(record.id)) return;
@@ -129,7 +135,7 @@ export class WorkflowNeeds implements PinnedNeeds {
     const named = invocation.definition.steps[step]?.tool ?? { id: '', version: '' };
     const { tool, change } = this.installed(invocation.view, named);
     const need: Need = { kind: 'tool', id: named.id, version: named.version || (toolAddress(named.id)?.version ?? '') };
-    // Nothing says which version the accepting node would have taken, unless the tool is one that all nodes have.
+    // Without a pin, the version that the accepting node would have used is unknown, unless the tool is bundled.
     const isUncertain = hasMoved && change !== undefined && !tool?.bundled;
     return { tool: isUncertain ? undefined : tool, need, references, hasMoved };
   }
@@ -157,7 +163,7 @@ export class WorkflowNeeds implements PinnedNeeds {
     return toolOfStep({ tool }, { toolbox, ownTool: (uuid) => ownTool(toolbox, view, uuid) });
   }
 
-  /** The outermost invocation, and the step's position among all its steps. */
+  /** Returns the outermost invocation, and the step's position in its flattened step list. */
   private locate({ view, record, definition }: Invocation, step: number): { root: InvocationRecord; position: number } {
     let positions = this.positions.get(definition);
     if (positions === undefined) {
@@ -177,7 +183,8 @@ export class WorkflowNeeds implements PinnedNeeds {
     const { toolbox, tables } = this.deps;
     const { jobs, errors } = toolbox.expand(tool, given, context, { isWorkflowStep: true, keepsInvalid: true });
     const state = jobs[0]?.state ?? given;
-    // A choice that depends on data is refused while that data does not exist.
+    // An option that depends on data fails validation until that data exists, so include the rejected table entries
+    // too.
     const lines = [...chosenLines(tool, state, tables), ...refusedLines(tool, given, errors, tables)];
     mapState(loaded(tool).inputs, state, (parameter) => {
       const table = parameter.dynamic?.depends.length ? tableOfSelect(parameter) : undefined;

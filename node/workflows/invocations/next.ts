@@ -1,4 +1,4 @@
-/** What can be done with a step now. Pure: the log's view in, a word with its reason out. */
+/** Determines from the account view whether a workflow step is done, waiting, ready to run, or has failed. No I/O. */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, InvocationInput } from '../../../protocol/account/records.js';
@@ -10,20 +10,23 @@ import { inputDatasets } from '../../jobs/dispatch/readiness.js';
 import { type Connection, ORDER_ONLY } from '../definition.js';
 import { connectionsOf, type Invocation, innerOf, jobsOf, jobsWithin, type Message, outputOf } from './progress.js';
 
-/** By the path of the parameter. */
+/** The inputs connected to a step, by parameter path. */
 export type Connected = Map<string, InvocationInput[]>;
 
 export type Next =
   | { is: 'done' }
-  /** For the ends of these jobs; without any, for other steps. */
+  /** The step is waiting for these jobs to finish, or for other steps if the list is empty. */
   | { is: 'waiting'; jobs: string[] }
-  /** For a person. */
+  /** The step is a pause that is waiting for the user's review. */
   | { is: 'review' }
   | { is: 'ready'; connected: Connected }
   | { is: 'failed'; message: Message }
   | { is: 'cancelled'; message: Message };
 
-/** `takesValue`: the parameter takes no dataset, so what a dataset holds is read for it. */
+/**
+ * Returns a step's scheduling status. `takesValue` reports whether a parameter needs a dataset's content as a plain
+ * value.
+ */
 export function nextOf(invocation: Invocation, step: number, takesValue: (path: string) => boolean): Next {
   const { record, definition } = invocation;
   const found = definition.steps[step];
@@ -54,7 +57,7 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
       return { is: 'done' };
   }
   for (const { step: source, data } of record.fetched ?? []) {
-    const known = inputOf(invocation, data, { step, source, isRead: true });
+    const known = checkInputKnown(invocation, data, { step, source, isRead: true });
     if (known.is === 'failed') return known;
     if (known.jobs.length > 0) return { is: 'waiting', jobs: known.jobs };
   }
@@ -66,7 +69,7 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
     const values: InvocationInput[] = [];
     for (const { step: source, output } of sources) {
       if (path === ORDER_ONLY) {
-        const awaited = endOf(invocation, step, source);
+        const awaited = checkStepFinished(invocation, step, source);
         if (awaited?.is === 'failed') return awaited;
         isOpen ||= awaited === undefined;
         jobs.push(...(awaited?.jobs ?? []));
@@ -79,7 +82,11 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
         continue;
       }
       values.push(given.value);
-      const known = inputOf(invocation, given.value, { step, source, isRead: needsSuccess || takesValue(path) });
+      const known = checkInputKnown(invocation, given.value, {
+        step,
+        source,
+        isRead: needsSuccess || takesValue(path),
+      });
       if (known.is === 'failed') return known;
       jobs.push(...known.jobs);
     }
@@ -89,7 +96,9 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
   return found.type === 'pause' ? { is: 'review' } : { is: 'ready', connected };
 }
 
-/** What ended a workflow within this one; its steps are named from the outermost to its own. */
+/**
+ * Converts a subworkflow's failure or cancellation message for its parent, by prepending `step` to the step index path.
+ */
 export function within(step: number, message: JsonObject = { reason: 'user_request' }): Message {
   const path = Array.isArray(message.workflow_step_index_path) ? message.workflow_step_index_path : [];
   return { ...message, reason: String(message.reason), workflow_step_index_path: [step, ...path] };
@@ -100,7 +109,7 @@ export function outputNotFound(step: number, from: Connection['from']): Message 
   return { reason: 'output_not_found', output_name: from.output, ...steps };
 }
 
-/** Galaxy's warning for each marked output of the workflow that its step did not make. */
+/** Returns Galaxy's warning for each workflow output that its step did not produce. */
 export function missingOutputs(invocation: Invocation): Message[] {
   return invocation.definition.steps.flatMap(({ outputs }, step) =>
     outputs
@@ -109,11 +118,13 @@ export function missingOutputs(invocation: Invocation): Message[] {
   );
 }
 
-/** `jobs`: the step is looked at again when one of these ends. None means that it need not wait. */
-type Awaited = { is: 'failed'; message: Message } | { is: 'known'; jobs: string[] };
+/**
+ * The status of a step's dependency. The step is checked again when one of `jobs` finishes; if empty, it need not wait.
+ */
+type DependencyStatus = { is: 'failed'; message: Message } | { is: 'known'; jobs: string[] };
 
-/** Waits for all jobs of the step `source` to succeed. Undefined while that step is not scheduled. */
-function endOf(invocation: Invocation, step: number, source: number): Awaited | undefined {
+/** Checks whether all jobs of the step `source` have succeeded. Returns undefined until that step is scheduled. */
+function checkStepFinished(invocation: Invocation, step: number, source: number): DependencyStatus | undefined {
   const { view, record, definition } = invocation;
   const inner = innerOf(invocation, source);
   const type = definition.steps[source]?.type;
@@ -127,12 +138,12 @@ function endOf(invocation: Invocation, step: number, source: number): Awaited | 
   return { is: 'failed', message: { reason: 'job_failed', job_id: failed, ...steps } };
 }
 
-/** Whether enough is known of an input to plan jobs: the elements of a collection, a value, a datatype. */
-function inputOf(
+/** Checks whether enough is known about an input to plan jobs: a collection's elements, a value, or a datatype. */
+function checkInputKnown(
   { view }: Invocation,
   value: InvocationInput,
   { step, source, isRead }: { step: number; source: number; isRead: boolean },
-): Awaited {
+): DependencyStatus {
   if (value.kind === 'value') return { is: 'known', jobs: [] };
   const steps = { workflow_step_id: step, dependent_workflow_step_id: source };
   const collection = view.get('collection', value.id);
@@ -146,7 +157,7 @@ function inputOf(
   for (const dataset of collection ? datasetsIn(view, collection) : [view.get('dataset', value.id)]) {
     if (dataset === undefined || !(isRead || isProvisional(view, dataset))) continue;
     const state = contentOf(view, dataset)?.state;
-    // One job is enough to wait for: all must end, and the scheduler looks again after any failure.
+    // Waiting for one job is enough: all must finish anyway, and the scheduler checks again after any failure.
     if (state === undefined && dataset.job !== undefined && !isHopeless(dataset.job)) awaited = [dataset.job];
     else if (isRead && state !== 'ok' && state !== 'empty') {
       return { is: 'failed', message: { reason: 'dataset_failed', hda_id: dataset.id, ...steps } };
@@ -155,7 +166,7 @@ function inputOf(
   return { is: 'known', jobs: awaited };
 }
 
-/** True if the job that makes the dataset decides its datatype, name or tags, which the next step's outputs inherit. */
+/** Whether the dataset's job still determines its datatype, name or tags, which the next step's outputs inherit. */
 function isProvisional(view: AccountView, { extension, job }: DatasetRecord): boolean {
   return [VALUE_TYPE, 'data'].includes(extension) || operationOf(view.get('job', job ?? '')?.tool ?? '') !== undefined;
 }
@@ -170,7 +181,7 @@ function cannotSucceed(view: AccountView): (job: string) => boolean {
   const test = (id: string): boolean => {
     const job = view.get('job', id);
     if (job?.outcome) return job.outcome.state !== 'ok' && job.outcome.state !== 'skipped';
-    // An operation may exist to filter out failed datasets.
+    // A collection operation can succeed with failed inputs, for example to filter them out.
     if (job === undefined || operationOf(job.tool)) return false;
     if (!known.has(id))
       known.set(

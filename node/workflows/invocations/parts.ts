@@ -1,7 +1,7 @@
 /**
- * Which part of a collection one job of a step gets, where the tool's parameter does not say it alone. As in Galaxy many
- * datasets are taken list by list, so that of a list of lists each inner one is taken together. And a subworkflow that gets
- * more than its input takes is run for each part of it: no step within puts together what belongs to different runs. Pure.
+ * Determines which part of a collection each job of a step receives, where the tool's parameter alone does not decide
+ * it. As in Galaxy, a multiple-dataset parameter receives one inner list at a time. A subworkflow that receives more
+ * levels than its input accepts runs once per part, and its steps never combine data from different runs. No I/O.
  */
 import { asList, fittingTypes } from '../../toolbox/parameters/collection-type.js';
 import { SINGLE } from '../../toolbox/parameters/map-over.js';
@@ -9,27 +9,34 @@ import type { ToolParameter } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
 import { type Invocation, progressOf } from './progress.js';
 
-/** The kind of collection; undefined: what the parameter takes anyway. */
+/**
+ * Returns the type of subcollection that one job receives for a parameter, or undefined for the parameter's default.
+ */
 export type PartOf = (path: string, parameter: ToolParameter, collection: string) => string | undefined;
 
-/** `around`: how many of the collection's levels tell runs of the subworkflow apart. */
+/**
+ * Returns the type of subcollection that one job receives, or undefined for the default. `runLevels` is the number of
+ * outer levels that separate subworkflow runs.
+ */
 export function partTaken(
   parameter: Pick<ToolParameter, 'type' | 'multiple' | 'collectionTypes'>,
   type: string,
-  around: number,
+  runLevels: number,
 ): string | undefined {
-  const inner = type.split(':').slice(around).join(':');
+  const inner = type.split(':').slice(runLevels).join(':');
   if (parameter.type === 'data_collection') {
-    if (around === 0 || inner === '') return undefined;
-    const taken = fittingTypes(parameter.collectionTypes);
-    return taken.length === 0 || taken.includes(inner) ? inner : undefined;
+    if (runLevels === 0 || inner === '') return undefined;
+    const accepted = fittingTypes(parameter.collectionTypes);
+    return accepted.length === 0 || accepted.includes(inner) ? inner : undefined;
   }
   if (!parameter.multiple) return undefined;
   if (inner === '') return SINGLE;
   return inner.endsWith(':list') ? 'list' : inner;
 }
 
-/** How many levels of what each step gives tell runs of the subworkflow apart. */
+/**
+ * Returns, for each step, how many outer collection levels of its outputs separate the runs of a mapped subworkflow.
+ */
 export function levelsAround({ view, record, definition }: Invocation): number[] {
   if (record.parent === undefined) return [];
   const levels: number[] = [];
@@ -44,13 +51,13 @@ export function levelsAround({ view, record, definition }: Invocation): number[]
   return levels;
 }
 
-/** How many more levels a collection has than the input takes. */
+/** Returns how many more nesting levels a collection has than the workflow input accepts. */
 export function beyond({ type: kind, state }: WorkflowStep, type: string): number {
   const levels = type.split(':').length;
   if (kind !== 'data_collection_input') return levels;
   const listed = asList(type);
-  const taken = String(state.collection_type || 'list').split(',');
-  const fitting = fittingTypes(taken.map((one) => asList(one.trim()))).filter(
+  const accepted = String(state.collection_type || 'list').split(',');
+  const fitting = fittingTypes(accepted.map((one) => asList(one.trim()))).filter(
     (one) => listed === one || listed.endsWith(`:${one}`),
   );
   return fitting.length === 0 ? 0 : levels - Math.max(...fitting.map((one) => one.split(':').length));

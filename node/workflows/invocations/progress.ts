@@ -1,6 +1,6 @@
 /**
- * How far an invocation is, read from the log alone. The ids of what a step makes follow from the invocation and the
- * step, so a home that has never heard of it knows as much as the one that began it. Pure.
+ * Reads an invocation's progress from the account log alone. The ids of a step's jobs and outputs are derived from the
+ * invocation and the step, so a new home node knows as much as the one that started it. No I/O.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -12,7 +12,7 @@ import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { outputName } from '../former-steps.js';
 import { inputRules } from './input-rules.js';
 
-/** An invocation with what it runs. */
+/** An invocation's record, with its workflow definition and its owner's account view. */
 export interface Invocation {
   view: AccountView;
   record: InvocationRecord;
@@ -20,16 +20,16 @@ export interface Invocation {
 }
 
 export type StepOutput =
-  /** A dataset or collection that exists, however far its job is, or a value. */
+  /** The output is a value, or a dataset or collection that exists even if its job has not finished. */
   | { is: 'known'; value: InvocationInput }
-  /** Its step has no jobs yet. */
+  /** The output's step has no jobs yet. */
   | { is: 'open' }
-  /** The step has been scheduled, and made no such thing. */
+  /** The step has been scheduled, but has no such output. */
   | { is: 'missing' };
 
-const NOTHING: InvocationInput = { kind: 'value', value: null };
+const NULL_INPUT: InvocationInput = { kind: 'value', value: null };
 
-/** An optional input that was left out, compared by identity. Unlike a null, it leaves a parameter at its default. */
+/** Sentinel for an omitted optional input, compared by identity. Unlike null, it leaves a parameter at its default. */
 export const UNSET: InvocationInput = { kind: 'value', value: null };
 
 /** The value of an input step: the given one, or else its default. */
@@ -48,7 +48,9 @@ export function progressOf(record: InvocationRecord, step: number): StepProgress
   return record.forks?.[step] ?? record.steps[step];
 }
 
-/** The id from which the step's jobs derive theirs. See forks.ts. */
+/**
+ * Returns the id from which a step's job ids are derived: the invocation's id, unless the step is forked (forks.ts).
+ */
 function baseOf({ id, forks }: Pick<InvocationRecord, 'id' | 'forks'>, step: number): string {
   return forks?.[step]?.base ?? id;
 }
@@ -57,20 +59,20 @@ export function jobId(invocation: string, step: number, number: number): string 
   return derivedId(invocation, `step/${step}/job/${number}`);
 }
 
-/** The invocation of a subworkflow. */
+/** Derives the id of a subworkflow step's invocation. */
 export function innerId(invocation: string, step: number): string {
   return derivedId(invocation, `step/${step}/invocation`);
 }
 
-/** The jobs of a tool's step in order; undefined as long as not all of them are in the log. */
+/** Returns the job ids of a tool step in order, or undefined until all its jobs are in the log. */
 export function jobsOf({ view, record }: Pick<Invocation, 'view' | 'record'>, step: number): string[] | undefined {
   const jobs = jobIds(record, step);
   return jobs.every((job) => view.get('job', job) !== undefined) ? jobs : undefined;
 }
 
 function jobIds(record: InvocationRecord, step: number): string[] {
-  const said = progressOf(record, step);
-  return Array.from({ length: said?.jobs ?? 1 }, (_, number) => jobId(baseOf(record, step), step, number));
+  const progress = progressOf(record, step);
+  return Array.from({ length: progress?.jobs ?? 1 }, (_, number) => jobId(baseOf(record, step), step, number));
 }
 
 export function innerOf({ view, record, definition }: Invocation, step: number): Invocation | undefined {
@@ -79,7 +81,10 @@ export function innerOf({ view, record, definition }: Invocation, step: number):
   return inner && workflow && { view, record: inner, definition: workflow };
 }
 
-/** A subworkflow does what its step in the outer one holds. */
+/**
+ * Pairs an invocation record with its workflow definition. A subworkflow's definition comes from its step in the
+ * parent.
+ */
 export function invocationOf(
   view: AccountView,
   record: InvocationRecord,
@@ -88,8 +93,8 @@ export function invocationOf(
   const { parent } = record;
   if (parent === undefined) return { view, record, definition: definition(view, record.version) };
   const outer = view.get('invocation', parent.invocation);
-  const around = outer && invocationOf(view, outer, definition);
-  const inner = around?.definition.steps[parent.step]?.subworkflow;
+  const enclosing = outer && invocationOf(view, outer, definition);
+  const inner = enclosing?.definition.steps[parent.step]?.subworkflow;
   return inner && { view, record, definition: inner };
 }
 
@@ -106,7 +111,7 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
     case 'pause': {
       const [from] = found.connections;
       if (record.reviews[step] !== true) return { is: 'open' };
-      return from ? outputOf(invocation, from.from.step, from.from.output) : { is: 'known', value: NOTHING };
+      return from ? outputOf(invocation, from.from.step, from.from.output) : { is: 'known', value: NULL_INPUT };
     }
     case 'subworkflow': {
       const inner = innerOf(invocation, step);
@@ -115,44 +120,44 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
       return from ? outputOf(inner, from.step, from.output) : { is: 'missing' };
     }
     case 'tool': {
-      const made = outputsOf(invocation, step);
-      if (made === undefined) return { is: 'open' };
-      const value = made.get(output) ?? [...made].find(([name]) => outputName(found, name) === output)?.[1];
+      const produced = outputsOf(invocation, step);
+      if (produced === undefined) return { is: 'open' };
+      const value = produced.get(output) ?? [...produced].find(([name]) => outputName(found, name) === output)?.[1];
       if (value) return { is: 'known', value };
-      // The filters of a skipped job may have seen incomplete parameters.
+      // A skipped job's output filters may have seen incomplete parameters, so treat a missing output as null.
       const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';
       return record.skipped || jobIds(record, step).every(isSkipped)
-        ? { is: 'known', value: NOTHING }
+        ? { is: 'known', value: NULL_INPUT }
         : { is: 'missing' };
     }
   }
 }
 
 /**
- * What the jobs of a tool's step make, by name; of many jobs the collections around it, which are there with the first of
- * them. Undefined as long as there is none.
+ * Returns a tool step's outputs by name; for a mapped step, its implicit collections. Undefined until the step is
+ * submitted.
  */
 export function outputsOf(
   { view, record }: Pick<Invocation, 'view' | 'record'>,
   step: number,
 ): Map<string, InvocationInput> | undefined {
   const job = view.get('job', jobId(baseOf(record, step), step, 0));
-  const isWithout = progressOf(record, step)?.jobs === 0;
-  if (job === undefined && !isWithout) return undefined;
-  const made = new Map<string, InvocationInput>();
-  for (const [name, id] of Object.entries(job?.outputs ?? {})) made.set(name, { kind: 'dataset', id });
-  for (const [name, id] of Object.entries(job?.outputCollections ?? {})) made.set(name, { kind: 'collection', id });
+  const hasNoJobs = progressOf(record, step)?.jobs === 0;
+  if (job === undefined && !hasNoJobs) return undefined;
+  const produced = new Map<string, InvocationInput>();
+  for (const [name, id] of Object.entries(job?.outputs ?? {})) produced.set(name, { kind: 'dataset', id });
+  for (const [name, id] of Object.entries(job?.outputCollections ?? {})) produced.set(name, { kind: 'collection', id });
   for (const name of progressOf(record, step)?.implicit ?? [])
-    made.set(name, { kind: 'collection', id: implicitId(record, step, name) });
-  return made;
+    produced.set(name, { kind: 'collection', id: implicitId(record, step, name) });
+  return produced;
 }
 
-/** The collection around the outputs of one name of all jobs. */
+/** Derives the id of the implicit collection that gathers one output from all jobs of a mapped step. */
 export function implicitId(record: Pick<InvocationRecord, 'id' | 'forks'>, step: number, output: string): string {
   return derivedId(jobId(baseOf(record, step), step, 0), `implicit/${output}`);
 }
 
-/** What a step takes, by the path of its parameter, several in their order. */
+/** Groups the sources of a step's connections by parameter path, preserving their order. */
 export function connectionsOf(
   definition: WorkflowDefinition,
   step: number,
@@ -166,7 +171,10 @@ export function connectionsOf(
   return found;
 }
 
-/** For `${name}` in the names that steps give: what was said at the start, and the values of labelled parameters. */
+/**
+ * Returns the values for `${name}` in post-job actions: labelled input parameters, overridden by the request's
+ * replacements.
+ */
 export function replacementsOf({
   record,
   definition,
@@ -184,7 +192,7 @@ export function replacementsOf({
 
 export type Message = JsonObject & { reason: string };
 
-/** An invocation, and those of its subworkflows. */
+/** Returns an invocation followed by all its subworkflow invocations. */
 export function withInner(invocation: Invocation): Invocation[] {
   const inner = invocation.definition.steps.flatMap(({ type }, step) => {
     const found = type === 'subworkflow' ? innerOf(invocation, step) : undefined;
@@ -193,18 +201,21 @@ export function withInner(invocation: Invocation): Invocation[] {
   return [invocation, ...inner];
 }
 
-/** Every job that there is, also of steps that are half submitted. */
+/** Returns the ids of a step's existing jobs, even if the step is only partly submitted. */
 export function jobsIn({ view, record, definition }: Invocation, step: number): string[] {
   if (definition.steps[step]?.type !== 'tool') return [];
   return jobIds(record, step).filter((job) => view.get('job', job) !== undefined);
 }
 
-/** The jobs of all its steps, those of subworkflows included. */
+/** Returns the ids of all jobs of an invocation, including those of its subworkflows. */
 export function jobsWithin(invocation: Invocation): string[] {
   return withInner(invocation).flatMap((one) => one.definition.steps.flatMap((_, step) => jobsIn(one, step)));
 }
 
-/** Those that have not ended, and that nobody has cancelled. The first home's jobs of a forked step are included. */
+/**
+ * Returns the ids of an invocation's unfinished, uncancelled jobs. For a forked step, this includes the first home
+ * node's jobs.
+ */
 export function openJobs(invocation: Invocation): string[] {
   const { forks, ...unforked } = invocation.record;
   const jobs = invocation.definition.steps.flatMap((_, step) => [

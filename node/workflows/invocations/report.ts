@@ -1,6 +1,6 @@
 /**
- * The report of an invocation: the workflow's own, or the one that Galaxy writes where there is none. What stands there
- * of "this invocation" and of its outputs by label gets the ids that the client shows things by. Pure.
+ * Builds an invocation's Markdown report from the workflow's template, or from Galaxy's default one. References to the
+ * invocation and to labelled inputs, outputs and steps are replaced by the ids that the client needs. No I/O.
  */
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -36,11 +36,11 @@ export function reportOf(invocation: Invocation): string {
     isObject(rest.report) && typeof rest.report.title === 'string'
       ? rest.report.title
       : `Workflow Execution Report: ${workflow}`;
-  // Without the number of an older version, the client would show steps that were not run.
+  // Pass the version number if it is not the latest, or the client would show steps that were not run.
   const older = stored ? versionsOf(view, stored.id).slice(0, -1) : [];
   const version = older.findIndex(({ id }) => id === record.version);
   const markdown = report?.trim() ? report : `# ${title}\n\n${DEFAULT_REPORT}`;
-  // The patterns also match without their closing bracket. Otherwise each unclosed one would scan the rest of the text.
+  // The patterns make the closing bracket optional. Otherwise each unclosed bracket would scan the rest of the text.
   const named = (text: string) =>
     text.replace(/\b(\w+)\(([^)]*)(\)?)/g, (whole, name: string, given: string, end: string) => {
       if (end === '') return whole;
@@ -58,8 +58,8 @@ export function reportOf(invocation: Invocation): string {
 }
 
 /**
- * The report as the text of a page. Its readers cannot read the invocation, so the lists of inputs and outputs are
- * written out, where they first occur, as the items that they contain.
+ * Converts an invocation report to the text of a page. A page's readers cannot access the invocation, so the first
+ * lists of inputs and outputs are expanded to the individual items.
  */
 export function reportPage(invocation: Invocation): string {
   const section = (kind: 'input' | 'output') =>
@@ -67,11 +67,11 @@ export function reportPage(invocation: Invocation): string {
       .flatMap((step, index) => {
         const inputs = isInput(step.type) ? [{ output: 'output', label: step.label }] : [];
         return (kind === 'input' ? inputs : step.outputs).flatMap(({ output, label }) => {
-          const made = outputOf(invocation, index, output);
-          if (!label || made.is !== 'known') return [];
-          if (made.value.kind === 'value') return `#### ${label}\n\n    ${JSON.stringify(made.value.value)}\n`;
-          const item = made.value.kind === 'dataset' ? 'history_dataset' : 'history_dataset_collection';
-          return `#### ${label}\n\`\`\`galaxy\n${item}_display(${item}_id=${made.value.id})\n\`\`\`\n`;
+          const resolved = outputOf(invocation, index, output);
+          if (!label || resolved.is !== 'known') return [];
+          if (resolved.value.kind === 'value') return `#### ${label}\n\n    ${JSON.stringify(resolved.value.value)}\n`;
+          const item = resolved.value.kind === 'dataset' ? 'history_dataset' : 'history_dataset_collection';
+          return `#### ${label}\n\`\`\`galaxy\n${item}_display(${item}_id=${resolved.value.id})\n\`\`\`\n`;
         });
       })
       .join('\n');
@@ -80,10 +80,13 @@ export function reportPage(invocation: Invocation): string {
     .replace(/```galaxy\s+invocation_outputs\(invocation_id=\w+\)\s*```/, () => section('output'));
 }
 
-/** How a call names something of the invocation: `output="mapped"`, `step='map'`, `input=reads`. */
+/** Matches a directive argument that refers to a label: `output="mapped"`, `step='map'`, `input=reads`. */
 const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,]+))/;
 
-/** `output="mapped"` is the dataset with that label, `step="map"` the job of that step; without any word it is this invocation. */
+/**
+ * Rewrites a directive's arguments to ids: an input or output label to its data, a step label to its job, and no label
+ * to the invocation.
+ */
 function argumentsFor(invocation: Invocation, name: string, given: string): string {
   if (/\b\w+_id\s*=/.test(given)) return given;
   const found = NAMED.exec(given);
@@ -104,27 +107,27 @@ function ownId({ record }: Invocation, name: string): string {
 
 function idOf(invocation: Invocation, kind: Kind, label: string): string | undefined {
   if (kind === 'step') {
-    // The client shows one job; of a step that was mapped over a collection that is the first.
+    // The client shows only one job, so use the first job of a mapped step.
     const step = invocation.definition.steps.findIndex((one) => one.label === label);
     const [job] = step < 0 ? [] : jobsIn(invocation, step);
     return job && `job_id=${job}`;
   }
-  const thing = labelled(invocation, kind, label);
-  if (thing === undefined || thing.kind === 'value') return undefined;
-  return thing.kind === 'dataset' ? `history_dataset_id=${thing.id}` : `history_dataset_collection_id=${thing.id}`;
+  const item = labelled(invocation, kind, label);
+  if (item === undefined || item.kind === 'value') return undefined;
+  return item.kind === 'dataset' ? `history_dataset_id=${item.id}` : `history_dataset_collection_id=${item.id}`;
 }
 
 function labelled(invocation: Invocation, kind: 'input' | 'output', label: string): InvocationInput | undefined {
   for (const [index, step] of invocation.definition.steps.entries()) {
     const output = kind === 'input' ? inputLabelled(step, label) : outputLabelled(step, label);
     if (output === undefined) continue;
-    const made = outputOf(invocation, index, output);
-    if (made.is === 'known') return made.value;
+    const resolved = outputOf(invocation, index, output);
+    if (resolved.is === 'known') return resolved.value;
   }
   return undefined;
 }
 
-/** An input's step has one output, which is what was given. */
+/** Returns the name of an input step's only output, if the step has this label. */
 function inputLabelled(step: WorkflowStep, label: string): string | undefined {
   return step.label === label ? 'output' : undefined;
 }

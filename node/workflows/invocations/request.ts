@@ -1,6 +1,6 @@
 /**
- * From a request to run a workflow to what is run: inputs by the index of their step, parameters of steps flat and by
- * index, in each form that Galaxy's clients have ever sent, and one run for each value of a batch. Pure.
+ * Normalises a request to run a workflow, in any form that Galaxy's clients have used: inputs and flat parameters by
+ * step index, and one run for each value of a batch. No I/O.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -14,26 +14,29 @@ import { inputRules } from './input-rules.js';
 import { valueChecker } from './input-value.js';
 
 export interface InvocationRequest {
-  /** Undefined: nothing was said of inputs. */
+  /** The workflow's inputs, keyed as `inputsBy` specifies; undefined if the request has none. */
   inputs?: JsonObject | undefined;
   inputsBy?: string | undefined;
   parameters?: JsonObject | undefined;
-  /** The parameters are named by the index of their step. */
+  /** Whether `parameters` is keyed only by step index. */
   isNormalized?: boolean | undefined;
 }
 
 export interface RequestedRun {
-  /** By the index of the step: a value, or what names a dataset or collection. */
+  /** Inputs by step index: a value, or a reference to a dataset or collection. */
   inputs: { [step: string]: JsonValue };
   parameters: { [step: string]: JsonObject };
-  /** Values of a batch that tell this run from the others. */
+  /** The batch values that distinguish this run from the request's other runs. */
   chosen: JsonValue[];
 }
 
 const RUNS_MAX = 1000;
 const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
 
-/** Errors: `invocations/cannot-run`. */
+/**
+ * Validates an invocation request and expands it into one run for each batch value.
+ * @throws `invocations/cannot-run`
+ */
 export function requestedRuns(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
@@ -45,42 +48,42 @@ export function requestedRuns(definition: WorkflowDefinition, request: Invocatio
   const checkers = definition.steps.map((step, index) =>
     step.type === 'parameter_input' ? valueChecker(inputRules(step), nameOf(index, step), effort) : undefined,
   );
-  return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: said, chosen }) => {
+  return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: params, chosen }) => {
     const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
     for (const [index, step] of definition.steps.entries()) {
       if (!isInput(step.type)) continue;
-      // The form of a workflow asks for its inputs as for parameters of their steps.
-      const own = said[index];
+      // The run form sends a workflow's inputs as parameters of their input steps.
+      const own = params[index];
       if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
-      delete said[index];
+      delete params[index];
       const value = inputs[index];
       const check = checkers[index];
       if (value === undefined || value === null) {
-        const { optional, default: otherwise } = inputRules(step);
-        if (otherwise === undefined && !optional) {
+        const { optional, default: fallback } = inputRules(step);
+        if (fallback === undefined && !optional) {
           throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
         }
         if (value === undefined) delete inputs[index];
       } else if (check) inputs[index] = check(value);
     }
-    return { inputs, parameters: said, chosen };
+    return { inputs, parameters: params, chosen };
   });
 }
 
 function inputAmong(own: JsonObject, index: number, step: WorkflowStep): JsonValue {
   if (Object.hasOwn(own, 'input')) return own.input as JsonValue;
   throw cannotRun(
-    `the input ${nameOf(index, step)} is given by "inputs", or by "input" among the parameters of its step`,
+    `the input ${nameOf(index, step)} must be given in "inputs", or as "input" in the parameters of its step`,
   );
 }
 
 function inputsByStep({ steps }: WorkflowDefinition, given: JsonObject, by: string): { [step: string]: JsonValue } {
   const inputs: { [step: string]: JsonValue } = {};
-  const ways = by.split('|');
+  const schemes = by.split('|');
   const known = new Set<string>();
   for (const [index, step] of steps.entries()) {
-    for (const way of ways) {
-      const key = keyOf(step, index, way);
+    for (const scheme of schemes) {
+      const key = keyOf(step, index, scheme);
       if (!isInput(step.type) || key === undefined || !Object.hasOwn(given, key)) continue;
       known.add(key);
       inputs[index] = given[key] as JsonValue;
@@ -90,13 +93,15 @@ function inputsByStep({ steps }: WorkflowDefinition, given: JsonObject, by: stri
   if (unknown !== undefined) {
     const labels = steps.flatMap((step, index) => (isInput(step.type) ? [nameOf(index, step)] : []));
     const possible = labels.length > 0 ? `its inputs are ${labels.join(', ').slice(0, 500)}` : 'it has no inputs';
-    throw cannotRun(`an input is given for "${unknown.slice(0, 100)}", which is no input step of it; ${possible}`);
+    throw cannotRun(
+      `a value was given for "${unknown.slice(0, 100)}", which is not an input of the workflow; ${possible}`,
+    );
   }
   return inputs;
 }
 
-function keyOf(step: WorkflowStep, index: number, way: string): string | undefined {
-  switch (way) {
+function keyOf(step: WorkflowStep, index: number, scheme: string): string | undefined {
+  switch (scheme) {
     case 'step_index':
     case 'step_id':
       return String(index);
@@ -105,11 +110,13 @@ function keyOf(step: WorkflowStep, index: number, way: string): string | undefin
     case 'name':
       return step.label;
     default:
-      throw cannotRun(`"${way.slice(0, 40)}" is no way to name inputs; use step_index, step_uuid or name`);
+      throw cannotRun(`"${scheme.slice(0, 40)}" is not a valid value for inputs_by; use step_index, step_uuid or name`);
   }
 }
 
-/** By the id of the tool, the index of the step and its UUID; the later ones win. */
+/**
+ * Collects each step's parameters, which may be keyed by tool id, step index or step UUID, in increasing precedence.
+ */
 function parametersByStep(
   { steps }: WorkflowDefinition,
   given: JsonObject,
@@ -120,35 +127,37 @@ function parametersByStep(
   for (const [index, step] of steps.entries()) {
     const keys = isNormalized ? [String(index)] : [step.tool?.id ?? '', String(index), step.uuid];
     for (const key of keys) if (key !== '') known.add(key);
-    const said: JsonObject = {};
+    const params: JsonObject = {};
     for (const key of keys) {
       const values = key !== '' && Object.hasOwn(given, key) ? (given[key] ?? {}) : {};
       if (!isObject(values))
         throw cannotRun(`the parameters for "${key.slice(0, 200)}" must be an object of names and values`);
-      Object.assign(said, values);
+      Object.assign(params, values);
     }
-    if (step.type === 'pause' && Object.keys(said).length > 0)
+    if (step.type === 'pause' && Object.keys(params).length > 0)
       throw cannotRun(`step ${index + 1} is a pause, which has no parameters`);
-    // One parameter, as it was said long ago.
-    if (typeof said.param === 'string' && Object.hasOwn(said, 'value')) {
-      const { param, value, ...rest } = said;
+    // Accept the legacy form for a single parameter, `{param, value}`.
+    if (typeof params.param === 'string' && Object.hasOwn(params, 'value')) {
+      const { param, value, ...rest } = params;
       found[index] = flat({ ...rest, [param as string]: value as JsonValue });
-    } else if (Object.keys(said).length > 0) found[index] = flat(said);
+    } else if (Object.keys(params).length > 0) found[index] = flat(params);
     if (found[index] && step.type === 'subworkflow' && !isNormalized) {
-      throw cannotRun('parameters of the steps of a subworkflow are only taken with "parameters_normalized"');
+      throw cannotRun('parameters for the steps of a subworkflow require "parameters_normalized"');
     }
   }
   const unknown = Object.keys(given).find((key) => !known.has(key));
   if (unknown !== undefined) {
-    throw cannotRun(`parameters are given for "${unknown.slice(0, 200)}", which is no step or tool of it`);
+    throw cannotRun(
+      `parameters were given for "${unknown.slice(0, 200)}", which is not a step or tool of the workflow`,
+    );
   }
   return found;
 }
 
-/** `{cond: {moo: 4}}` is `cond|moo`. What names data, and a batch, stays whole. */
-function flat(said: JsonObject, prefix = '', depth = 0): JsonObject {
+/** Flattens nested parameters: `{cond: {moo: 4}}` becomes `cond|moo`. Data references and batches are not flattened. */
+function flat(params: JsonObject, prefix = '', depth = 0): JsonObject {
   const all: JsonObject = {};
-  for (const [name, value] of Object.entries(said)) {
+  for (const [name, value] of Object.entries(params)) {
     const isWhole =
       !isObject(value) ||
       'src' in value ||
@@ -175,7 +184,7 @@ interface Unbatched {
   chosen: JsonValue[];
 }
 
-/** Linked batches advance together, the others multiply. */
+/** Expands batch values into runs. Linked batches are paired by position; the others form a Cartesian product. */
 function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObject }): Unbatched[] {
   const batches: Batch[] = [];
   const find = (value: JsonValue | undefined, put: Batch['put']) => {
@@ -187,8 +196,8 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
       run.inputs[key] = one;
     });
   }
-  for (const [step, said] of Object.entries(parameters)) {
-    for (const [key, value] of Object.entries(said)) {
+  for (const [step, params] of Object.entries(parameters)) {
+    for (const [key, value] of Object.entries(params)) {
       find(value, (run, one) => {
         run.parameters[step] = { ...run.parameters[step], [key]: one };
       });
@@ -197,16 +206,16 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
   const linked = batches.filter(({ isLinked }) => isLinked);
   const count = linked[0]?.values.length ?? 1;
   if (linked.some(({ values }) => values.length !== count)) {
-    throw cannotRun('the inputs that are run one by one do not have the same number of values');
+    throw cannotRun('the linked batch inputs must all have the same number of values');
   }
   let runs = Array.from({ length: count }, (_, at) =>
     linked.map((batch) => ({ batch, value: batch.values[at] ?? null })),
   );
   for (const batch of batches.filter(({ isLinked }) => !isLinked)) {
-    if (runs.length * batch.values.length > RUNS_MAX) throw cannotRun(`one request may run it ${RUNS_MAX} times`);
+    if (runs.length * batch.values.length > RUNS_MAX) throw cannotRun(`one request can start at most ${RUNS_MAX} runs`);
     runs = runs.flatMap((run) => batch.values.map((value) => [...run, { batch, value }]));
   }
-  if (runs.length > RUNS_MAX) throw cannotRun(`one request may run it ${RUNS_MAX} times`);
+  if (runs.length > RUNS_MAX) throw cannotRun(`one request can start at most ${RUNS_MAX} runs`);
   return runs.map((choices) => {
     const run: Unbatched = {
       inputs: { ...inputs },

@@ -1,9 +1,12 @@
-/** How an archive tells of an invocation, in Galaxy's words: its steps with their jobs, what it read and made. Pure. */
+/** Serialises an invocation in Galaxy's archive format: its steps with their jobs, inputs and outputs. No I/O. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isInput } from '../check.js';
 import { type Invocation, innerOf, jobsIn, outputsOf, progressOf, stepId, withInner } from './progress.js';
 
-/** `workflow`: the name of its file, but for the ending. `has`: whether the archive has a dataset or collection. */
+/**
+ * Serialises an invocation for an archive. `workflow` is the workflow's file name without extension; `has` returns
+ * whether an item is in the archive.
+ */
 export function runLine(invocation: Invocation, workflow: string, has: (id: string) => boolean): JsonObject {
   const { record, definition } = invocation;
   const { ended } = record;
@@ -12,7 +15,7 @@ export function runLine(invocation: Invocation, workflow: string, has: (id: stri
     const value = record.inputs[index];
     return isInput(type) && value ? [{ value, place: { order_index: index, name: label ?? null } }] : [];
   });
-  const things = (kind: 'dataset' | 'collection') =>
+  const inputsOfKind = (kind: 'dataset' | 'collection') =>
     given.flatMap(({ value, place }) => (value.kind === kind ? [{ id: value.id, place }] : []));
   return {
     model_class: 'WorkflowInvocation',
@@ -20,7 +23,7 @@ export function runLine(invocation: Invocation, workflow: string, has: (id: stri
     state: ended?.state ?? 'ready',
     ...times,
     workflow,
-    steps: definition.steps.flatMap((_, index) => stepLine(invocation, index, workflow, has, times) ?? []),
+    steps: definition.steps.flatMap((_, index) => serializeStep(invocation, index, workflow, has, times) ?? []),
     input_parameters: Object.entries(record.replacements ?? {}).map(([name, value]) => ({
       ...{ model_class: 'WorkflowRequestInputParameter', name, value, type: 'replacements' },
     })),
@@ -28,8 +31,8 @@ export function runLine(invocation: Invocation, workflow: string, has: (id: stri
     input_step_parameters: given.flatMap(({ value, place }) =>
       value.kind === 'value' ? [{ ...place, parameter_value: value.value }] : [],
     ),
-    input_datasets: things('dataset').map(({ id, place }) => ({ ...place, dataset: linkTo(id, has) })),
-    input_dataset_collections: things('collection').map(({ id, place }) => ({
+    input_datasets: inputsOfKind('dataset').map(({ id, place }) => ({ ...place, dataset: linkTo(id, has) })),
+    input_dataset_collections: inputsOfKind('collection').map(({ id, place }) => ({
       ...{ ...place, dataset_collection: linkTo(id, has) },
     })),
     output_dataset_collections: [],
@@ -38,7 +41,7 @@ export function runLine(invocation: Invocation, workflow: string, has: (id: stri
   };
 }
 
-function stepLine(
+function serializeStep(
   invocation: Invocation,
   index: number,
   workflow: string,
@@ -46,11 +49,11 @@ function stepLine(
   times: JsonObject,
 ): JsonObject | undefined {
   const { record } = invocation;
-  const made = outputsOf(invocation, index);
+  const produced = outputsOf(invocation, index);
   const inner = innerOf(invocation, index);
   const isTool = invocation.definition.steps[index]?.type === 'tool';
-  if (isTool && made === undefined) return undefined;
-  const outputs = [...(isTool ? (made ?? []) : [])].flatMap(([name, value]) =>
+  if (isTool && produced === undefined) return undefined;
+  const outputs = [...(isTool ? (produced ?? []) : [])].flatMap(([name, value]) =>
     value.kind !== 'value' && has(value.id) ? [{ name, ...value }] : [],
   );
   const [job] = jobsIn(invocation, index);
@@ -74,7 +77,7 @@ function stepLine(
   };
 }
 
-/** The jobs of each step that was run over a collection, those of subworkflows included. */
+/** Serialises the job list of each mapped step as an `ImplicitCollectionJobs` record, including in subworkflows. */
 export function implicitLines(invocation: Invocation): JsonObject[] {
   return withInner(invocation).flatMap((one) =>
     Object.entries({ ...one.record.steps, ...one.record.forks }).flatMap(([index, { implicit }]) =>

@@ -1,6 +1,6 @@
 /**
- * Checks every step when a workflow is invoked, before anything is written: each value, connection and action must have
- * a place in its tool. Values that depend on data are checked when their step is scheduled. Pure.
+ * Validates every step when a workflow is invoked, before anything is written: each value, connection and action must
+ * match the step's tool. Values that depend on data are validated when their step is scheduled. No I/O.
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -46,15 +46,18 @@ interface Level {
 interface Check {
   toolOf(step: WorkflowStep): Tool | undefined;
   errorsOf(tool: Tool, state: JsonObject): Record<string, string>;
-  /** The user allowed defaults in place of stored values that the tool no longer takes. */
+  /** Whether the user allowed defaults to replace stored values that the tool no longer accepts. */
   isCorrected: boolean;
-  /** A data manager among the steps may add the reference data that is missing now. */
+  /** Whether the workflow has a data manager step, which may add reference data that is missing now. */
   fillsTables: boolean;
-  /** Collects the tools whose exact version would remove a problem. */
+  /** Collects the tools whose requested version should be installed to resolve a problem. */
   toInstall: Set<string>;
 }
 
-/** `parameters` are flat, by step index. Errors: `invocations/cannot-run`, with the problems of all steps. */
+/**
+ * Validates all steps of a workflow against their tools. `parameters` are flat, by step index.
+ * @throws `invocations/cannot-run`, listing the problems of all steps
+ */
 export function checkParameters(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>,
   view: AccountView,
@@ -115,7 +118,10 @@ function innerLevel(outer: Level, index: number, definition: WorkflowDefinition)
   return { definition, parameters, inputValue, mayBeSkipped };
 }
 
-/** A connection whose value a job will compute has an empty list. */
+/**
+ * Returns the connected values of a step that are known before the run. A value that a job will compute is an empty
+ * list.
+ */
 function knownConnections(level: Level, index: number): Connected {
   const connected: Connected = new Map();
   for (const [path, sources] of connectionsOf(level.definition, index)) {
@@ -161,26 +167,26 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
     named.has(name) && !connections.some(({ inner }) => inner === named.get(name));
   return [
     ...listed(
-      'has no input for the default of',
+      'has a default value for the unknown input',
       stepDefaults(step).flatMap(([name]) => (named.has(name) || isControlInput(step, name) ? [] : [name])),
     ),
     ...listed(
-      'is a subworkflow, and needs a connection or a default in place of the stored',
+      'is a subworkflow, and needs a connection or a default instead of a stored value for',
       Object.entries(step.state).flatMap(([name, value]) =>
         isUnconnected(name) && !isEmptyValue(value) ? [name] : [],
       ),
     ),
-    // The editor adds a hiding action to every output that is not marked, which loses no result.
+    // Ignore hide actions: the editor adds one to every unmarked output, and skipping them loses no result.
     ...listed(
-      'is a subworkflow, so one of its own steps must have the action',
+      'is a subworkflow, so only a step inside it can have the action',
       step.actions.map(({ type }) => type).filter((type) => type !== 'HideDatasetAction'),
     ),
     ...listed(
-      'has no free input for the connection to',
+      'has a connection to the unknown or already connected input',
       lost.map(({ input }) => input),
     ),
     ...listed(
-      'has no parameter for the requested',
+      'was given a value for the unknown parameter',
       unplaced.map(([path]) => path),
     ),
     ...problemsIn(innerLevel(outer, index, definition), check).map((problem) => `> ${problem}`),
@@ -194,7 +200,8 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const open: Connected = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = parameterFinder(tool.inputs, stateBeforeData(step.state, requested, open, tool.inputs));
   const wanted = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version || tool.version;
-  // Galaxy ignores what earlier versions of a tool left in a step. Another version or wrapper would lose a real setting.
+  // Like Galaxy, ignore values left by earlier tool versions. With another version or wrapper, they could be real
+  // settings.
   const ignoresLeftovers = (wanted === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
   const stored = parameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = actionsOf(step, requested);
@@ -205,21 +212,24 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const takesOnlyData = (path: string) => finder(path).length > 0 && finder(path).every(isData);
   const isValue = (from: { step: number }) => level.definition.steps[from.step]?.type === 'parameter_input';
   const problems = [
-    ...listed('has no parameter for the stored', ignoresLeftovers ? [] : unplacedValues(step.state, stored)),
-    ...listed('has no parameter for the requested', unplacedValues(requested, finder)),
     ...listed(
-      'has no parameter for the default data of',
+      'has a stored value for the unknown parameter',
+      ignoresLeftovers ? [] : unplacedValues(step.state, stored),
+    ),
+    ...listed('was given a value for the unknown parameter', unplacedValues(requested, finder)),
+    ...listed(
+      'has default data for the unknown data parameter',
       stepDefaults(step).flatMap(([path, value]) =>
         isDataDefault(value) && !finder(path).some(isData) && !isControlInput(step, path) ? [path] : [],
       ),
     ),
-    ...listed('has no parameter for the connection to', unplacedConnections(step, finder)),
+    ...listed('has a connection to the unknown parameter', unplacedConnections(step, finder)),
     ...listed(
-      'has both a connection and a requested value for',
+      'has both a connection and a run-time value for',
       [...sources.keys()].filter((path) => Object.hasOwn(requested, path) && !isEmptyValue(requested[path] ?? null)),
     ),
     ...listed(
-      'needs data, but is connected to a value at',
+      'has a parameter input connected to the data input',
       [...sources].filter(([path, from]) => takesOnlyData(path) && from.some(isValue)).map(([path]) => path),
     ),
     ...listed(
@@ -266,8 +276,8 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
       return [];
     if ((isStored && check.isCorrected) || (!isCertain && !isRequested)) return [];
     const label =
-      parameter.label && parameter.label !== parameter.name ? ` The form calls it "${parameter.label}"` : '';
-    return [`does not take what was given for ${path}: ${reason}${label}`];
+      parameter.label && parameter.label !== parameter.name ? `"${parameter.label}" (${path})` : `"${path}"`;
+    return [`has an invalid value for ${label}: ${reason}`];
   });
 }
 

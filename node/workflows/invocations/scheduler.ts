@@ -1,7 +1,8 @@
 /**
- * Starts each step of an invocation the moment its inputs are known, while the jobs that make them may still be running.
- * Nothing is kept here that the log does not say: who becomes an account's home goes on from it, and a step that two homes
- * start is the same jobs twice. It is woken by entries, and when a tool or a table line arrives that a step waits for.
+ * Schedules each step of an invocation as soon as its inputs are known, even if the jobs that produce them are still
+ * running. All state is derived from the account log, so a new home node can resume, and a step started by two home
+ * nodes gets the same job ids. The scheduler is woken by log entries, and when an awaited tool or data table entry is
+ * installed.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -34,43 +35,43 @@ export interface SchedulerDeps {
   needs?: PinnedNeeds;
   capabilities?: Pick<Capabilities, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
-  /** What a version of a workflow does. Throws when it is not in the account's log. */
+  /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   clock: Clock;
   logger: Logger;
 }
 
-/** Before what the disk or the network refused is tried again. */
+/** Delay before retrying after a transient disk or network error. */
 const RETRY_MS = 5_000;
-/** The reason of a failure must fit into one log entry. */
+/** Maximum length of a failure's details, which must fit in one log entry. */
 const DETAILS_CHARS_MAX = 8000;
-/** The schema of `invocation.ended` takes no more. */
+/** Maximum number of messages that the schema of `invocation.ended` allows. */
 const MESSAGES_MAX = 100;
 
-interface Open {
+interface ActiveInvocation {
   account: string;
   id: string;
-  /** Steps that need no further look. */
+  /** Indices of the steps that need no further scheduling. */
   done: Set<number>;
-  /** Jobs whose ends it waits for. */
+  /** Ids of the jobs for which the invocation is waiting. */
   jobs: Set<string>;
-  /** The steps that wait for something that this node lacks. */
+  /** The steps that are waiting for a tool or reference data that this node lacks, by index. */
   lacks: Map<number, { needs: Need[]; reason: string; unwatch(): void }>;
   isPinned?: boolean;
-  /** For room in the queue. */
+  /** Whether the invocation is waiting for space in the job queue. */
   isCrowded: boolean;
   isBusy: boolean;
   isWanted: boolean;
 }
 
 export class Scheduler implements Part {
-  /** Announces an invocation with a step that waits for something which this node lacks. No log entry records that. */
+  /** Emits when a step starts waiting for a tool or reference data that this node lacks. No log entry records this. */
   readonly waits = new Listeners<{ account: string; id: string }>();
-  private readonly table = new Map<string, Open>();
-  private readonly turns = new Turns();
+  private readonly table = new Map<string, ActiveInvocation>();
+  private readonly historyLocks = new Turns();
   private readonly background: Background;
   private unsubscribe: () => void = () => {};
-  private isTaking = false;
+  private isOpen = false;
 
   constructor(private readonly deps: SchedulerDeps) {
     this.background = new Background({ log: deps.logger });
@@ -80,10 +81,13 @@ export class Scheduler implements Part {
     this.unsubscribe = this.deps.log.onApplied((applied) => this.onApplied(applied));
   }
 
-  /** Which accounts are at home here has been asked: what was under way goes on. */
+  /**
+   * Starts scheduling and resumes unfinished invocations. Call this once the node knows for which accounts it is the
+   * home node.
+   */
   open(): void {
-    this.isTaking = true;
-    this.background.run('taking up workflows that were under way', async (signal) => {
+    this.isOpen = true;
+    this.background.run('resuming workflow invocations', async (signal) => {
       const { log, logger } = this.deps;
       const busy = log.census.where((has) => has.openInvocations > 0 || (has.openJobs > 0 && has.invocations > 0));
       for await (const account of busy) {
@@ -91,7 +95,7 @@ export class Scheduler implements Part {
         if (!this.isHome(account)) continue;
         await this.adopt(account).catch((err: unknown) => {
           if (!isDomainError(err, 'log/corrupt')) throw err;
-          logger.error({ account, err }, 'the workflows of a damaged account cannot go on');
+          logger.error({ account, err }, 'cannot resume the workflows of an account with a corrupt log');
         });
       }
     });
@@ -103,41 +107,45 @@ export class Scheduler implements Part {
     for (const one of this.table.values()) this.forget(one);
   }
 
-  /** This node became the account's home, or more of its log has arrived. */
+  /** Resumes an account's unfinished invocations, after this node became its home or received more of its log. */
   async adopt(account: string): Promise<void> {
-    if (this.isGuest(account)) return;
+    if (this.isTemporaryHome(account)) return;
     const view = await this.deps.log.view(account);
     const isBusy = view.openJobs().length > 0;
     for (const record of view.list('invocation')) {
       const { id, ended } = record;
-      // One that was cancelled may have jobs that nobody has ended yet.
+      // A cancelled invocation may still have jobs that need to be cancelled.
       const isCancelling = isBusy && ended?.state === 'cancelled';
       if (isUnderWay(record) || isCancelling || unfinishedForks({ view, record }).length > 0) this.look(account, id);
     }
   }
 
-  /** One whose step is just being started finds out by itself, so that none is ever scheduled twice side by side. */
+  /**
+   * Stops tracking an account's invocations. One that is being scheduled removes itself later, so it never runs twice
+   * concurrently.
+   */
   release(account: string): void {
     for (const one of this.table.values()) if (one.account === account && !one.isBusy) this.forget(one);
   }
 
-  /** Why a step has no jobs although its inputs are known. */
+  /** Returns the reason why a step has no jobs although its inputs are known. */
   whyWaiting(invocation: string, step: number): string | undefined {
     return this.table.get(invocation)?.lacks.get(step)?.reason;
   }
 
-  /** The needs that a node must meet to plan the first such step. */
+  /** Returns the tools and reference data that a node needs to plan the invocation's first blocked step. */
   awaitedBy(invocation: string): Need[] {
     return this.table.get(invocation)?.lacks.values().next().value?.needs ?? [];
   }
 
-  private forget(one: Open): void {
+  private forget(one: ActiveInvocation): void {
     for (const { unwatch } of one.lacks.values()) unwatch();
     this.table.delete(one.id);
   }
 
+  /** Requests a scheduling pass for an invocation. The pass runs in the background. */
   look(account: string, id: string): void {
-    if (!this.isTaking || !this.isHome(account)) return;
+    if (!this.isOpen || !this.isHome(account)) return;
     const fresh = {
       done: new Set<number>(),
       jobs: new Set<string>(),
@@ -155,7 +163,7 @@ export class Scheduler implements Part {
       try {
         while (one.isWanted && this.table.get(id) === one) {
           one.isWanted = false;
-          await this.advanceInTurn(one, signal).catch((error: unknown) => this.hindered(one, error, signal));
+          await this.advanceLocked(one, signal).catch((error: unknown) => this.retryIfTransient(one, error, signal));
         }
       } finally {
         one.isBusy = false;
@@ -164,13 +172,16 @@ export class Scheduler implements Part {
     });
   }
 
-  /** By the disk, the network, or a log that is sealed for a hand-over, which may not come about. Others' errors are thrown. */
-  private async hindered(one: Open, error: unknown, signal: AbortSignal): Promise<void> {
+  /**
+   * Schedules a retry after a transient error: disk, network, or a log sealed for a handover that may be cancelled.
+   * Rethrows other errors.
+   */
+  private async retryIfTransient(one: ActiveInvocation, error: unknown, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    // Whoever is home next goes on.
+    // The account's next home node resumes the invocation.
     if (!this.isHome(one.account)) return;
-    if (!mayPass(error)) throw error;
-    this.deps.logger.warn({ invocation: one.id, err: error }, 'a workflow cannot go on yet');
+    if (!isTransientError(error)) throw error;
+    this.deps.logger.warn({ invocation: one.id, err: error }, 'failed to advance a workflow invocation; will retry');
     await sleep(this.deps.clock, RETRY_MS, signal);
     one.isWanted = true;
   }
@@ -179,8 +190,11 @@ export class Scheduler implements Part {
     return this.deps.leases.current(account) !== undefined;
   }
 
-  /** A stand-in schedules only what its guest asks of it; what was under way waits for the home. */
-  private isGuest(account: string): boolean {
+  /**
+   * Whether this node is the account's temporary home. If so, it schedules only invocations requested on this node;
+   * others wait for the home node.
+   */
+  private isTemporaryHome(account: string): boolean {
     return this.deps.leases.current(account)?.standIn !== undefined;
   }
 
@@ -189,11 +203,11 @@ export class Scheduler implements Part {
     for (const { type, payload } of entries) {
       const { id } = payload;
       if (typeof id !== 'string') continue;
-      if (type === 'history.updated' && payload.deleted === true) this.lookAtAll(account);
-      // A failure can pause a job that a step waits for.
-      if (type === 'job.outcome' && payload.state !== 'ok' && payload.state !== 'skipped') this.lookAtAll(account);
+      if (type === 'history.updated' && payload.deleted === true) this.wakeAll(account);
+      // Recheck after a job fails, because the failure can pause another job that a step is waiting for.
+      if (type === 'job.outcome' && payload.state !== 'ok' && payload.state !== 'skipped') this.wakeAll(account);
       if (type === 'job.outcome') ended.add(id);
-      else if (LOOKED_AT.has(type) && (own || !this.isGuest(account))) this.look(account, id);
+      else if (WAKING_ENTRY_TYPES.has(type) && (own || !this.isTemporaryHome(account))) this.look(account, id);
     }
     if (ended.size === 0) return;
     for (const one of this.table.values()) {
@@ -202,38 +216,42 @@ export class Scheduler implements Part {
     }
   }
 
-  /** What runs in a history that was deleted ends, also where it waits for a person. */
-  private lookAtAll(account: string): void {
+  /**
+   * Rechecks all of an account's invocations, for example to cancel those in a deleted history even if they are paused.
+   */
+  private wakeAll(account: string): void {
     for (const one of [...this.table.values()]) if (one.account === account) this.look(account, one.id);
   }
 
-  private async read({ account, id }: Open): Promise<Invocation | undefined> {
+  private async read({ account, id }: ActiveInvocation): Promise<Invocation | undefined> {
     const view = await this.deps.log.view(account);
     const record = view.get('invocation', id);
     return record && invocationOf(view, record, this.deps.definition);
   }
 
-  /** The invocations of a history take turns, so that the outputs of each run of a batch have consecutive numbers. */
-  private async advanceInTurn(one: Open, signal: AbortSignal): Promise<void> {
+  /**
+   * Advances an invocation under its history's lock, so that the outputs of each run in a batch get consecutive hids.
+   */
+  private async advanceLocked(one: ActiveInvocation, signal: AbortSignal): Promise<void> {
     const history = (await this.deps.log.view(one.account)).get('invocation', one.id)?.history ?? one.id;
-    return this.turns.take(history, () => this.advance(one, signal));
+    return this.historyLocks.take(history, () => this.advance(one, signal));
   }
 
-  /** Every step once, in an order in which each stands after what it takes from. */
-  private async advance(one: Open, signal: AbortSignal): Promise<void> {
+  /** Makes one scheduling pass over the invocation's steps, in dependency order. */
+  private async advance(one: ActiveInvocation, signal: AbortSignal): Promise<void> {
     one.jobs = new Set();
     one.isCrowded = false;
     let left = 0;
     for (let step = 0; ; step += 1) {
       if (one.done.has(step)) continue;
-      // A long workflow does not keep the node from stopping: whoever is home next goes on.
+      // Do not let a long workflow delay shutdown; the account's next home node resumes it.
       signal.throwIfAborted();
       const invocation = await this.read(one);
       if (invocation === undefined || invocation.record.ended || !this.isHome(one.account)) {
         const isOver =
-          invocation === undefined || !this.isHome(one.account) || (await this.follow(one, invocation, signal));
+          invocation === undefined || !this.isHome(one.account) || (await this.finalize(one, invocation, signal));
         if (isOver) this.forget(one);
-        // The workflow around it goes on, or ends for the same reason.
+        // Wake the parent invocation, which now either continues or stops for the same reason.
         if (invocation?.record.parent) this.look(one.account, invocation.record.parent.invocation);
         return;
       }
@@ -255,21 +273,21 @@ export class Scheduler implements Part {
         const isRun = await this.run(one, invocation, step, next.connected, signal);
         if (!isRun) return;
       }
-      // One within it has only begun.
+      // A subworkflow step is not done yet: its invocation has only just been created.
       const hasBegun = next.is === 'ready' && invocation.definition.steps[step]?.type === 'subworkflow';
       if (next.is === 'waiting' || next.is === 'review' || hasBegun || one.lacks.has(step)) left += 1;
       else one.done.add(step);
     }
     const after = await this.read(one);
     if (left === 0) return this.end(one, 'scheduled', after ? missingOutputs(after).slice(0, MESSAGES_MAX) : []);
-    // Steps around a subworkflow wait for what it gives.
+    // Wake the parent invocation, whose steps may be waiting for this subworkflow's outputs.
     const parent = after?.record.parent;
     if (parent) this.look(one.account, parent.invocation);
   }
 
-  /** False: nothing more can be done with the invocation now. */
+  /** Starts a ready step. Returns false if the invocation cannot advance any further for now. */
   private async run(
-    one: Open,
+    one: ActiveInvocation,
     invocation: Invocation,
     step: number,
     connected: Parameters<StepRun['tool']>[2],
@@ -292,21 +310,21 @@ export class Scheduler implements Part {
       }
       one.isCrowded = isDomainError(error, 'jobs/queue-full');
       if (one.isCrowded) return false;
-      if (mayPass(error)) throw error;
-      const isOurs = !isDomainError(error);
-      if (isOurs) logger.error({ invocation: one.id, step, err: error }, 'a step of a workflow could not be planned');
-      const details = isOurs
-        ? 'Something went wrong on this node. Its log has the details.'
+      if (isTransientError(error)) throw error;
+      const isInternal = !isDomainError(error);
+      if (isInternal) logger.error({ invocation: one.id, step, err: error }, 'failed to plan a workflow step');
+      const details = isInternal
+        ? "An internal error occurred on this node. Ask the administrator to check the node's log."
         : describeError(error).slice(0, DETAILS_CHARS_MAX);
       await this.end(one, 'failed', [{ reason: 'unexpected_failure', workflow_step_id: step, details }]);
       return false;
     }
   }
 
-  private completeNeeds(one: Open, invocation: Invocation): void {
+  private completeNeeds(one: ActiveInvocation, invocation: Invocation): void {
     if (one.isPinned) return;
     one.isPinned = true;
-    this.background.run('recording what a workflow needs', async (signal) => {
+    this.background.run('recording the requirements of a workflow', async (signal) => {
       await this.deps.needs?.complete(invocation, signal).catch((error: unknown) => {
         one.isPinned = false;
         if (!isDomainError(error)) throw error;
@@ -314,12 +332,15 @@ export class Scheduler implements Part {
     });
   }
 
-  /** The steps that do not depend on this one go on meanwhile. */
-  private async waitFor(one: Open, invocation: Invocation, step: number, need: Need): Promise<void> {
+  /**
+   * Suspends a step until a missing tool or reference data is available, and notifies the owner. Independent steps
+   * continue.
+   */
+  private async waitFor(one: ActiveInvocation, invocation: Invocation, step: number, need: Need): Promise<void> {
     const { capabilities, log, clock } = this.deps;
     const lack = capabilities?.firstLack([need]);
     const look = () => this.look(one.account, one.id);
-    // Without a lack, the need was met while the step was being planned.
+    // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
     const needs = needsToPlan(need, this.deps.needs?.ofStep(invocation, step));
     one.lacks.set(step, { needs, reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
@@ -327,8 +348,11 @@ export class Scheduler implements Part {
     await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
   }
 
-  /** What follows from its end. False while that waits for jobs. */
-  private async follow(one: Open, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Does the follow-up work after scheduling has finished: cancels jobs, completes forked steps and cleans up. Returns
+   * false while waiting for jobs.
+   */
+  private async finalize(one: ActiveInvocation, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
     const isDeleted = invocation.view.get('history', invocation.record.history)?.deleted;
     for (const step of isDeleted ? [] : unfinishedForks(invocation)) {
@@ -339,14 +363,17 @@ export class Scheduler implements Part {
       if (next.is === 'ready') await this.run(one, invocation, step, next.connected, signal);
       if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
       if (one.isCrowded || one.lacks.has(step) || one.jobs.size > 0) return false;
-      // A failure cannot end the run any more, so it would otherwise be repeated endlessly.
+      // Try the step only once: a failure can no longer fail the invocation, so it would be retried forever.
       one.done.add(step);
     }
-    return !isUntidy(invocation.record) || this.tidy(one, invocation);
+    return !isUntidy(invocation.record) || this.cleanUp(one, invocation);
   }
 
-  /** Its steps have their jobs: when these have ended, what only they needed goes, and its owner is told. */
-  private async tidy(one: Open, invocation: Invocation): Promise<boolean> {
+  /**
+   * Once all jobs have finished, deletes intermediate datasets and notifies the owner, if requested. Returns false
+   * until then.
+   */
+  private async cleanUp(one: ActiveInvocation, invocation: Invocation): Promise<boolean> {
     const next = tidyingOf(invocation);
     if ('job' in next) {
       one.jobs = new Set([next.job]);
@@ -364,13 +391,17 @@ export class Scheduler implements Part {
   }
 
   private async cancelJobs(invocation: Invocation): Promise<void> {
-    // Those that wait for others first: they would end because of these.
+    // Cancel downstream jobs first, or they would be stopped as a consequence of their cancelled inputs.
     for (const job of openJobs(invocation).reverse()) {
       await this.deps.jobs.cancel(invocation.view.account, job, 'The workflow was cancelled.');
     }
   }
 
-  private async end(one: Open, state: 'scheduled' | 'failed' | 'cancelled', messages: Message[]): Promise<void> {
+  private async end(
+    one: ActiveInvocation,
+    state: 'scheduled' | 'failed' | 'cancelled',
+    messages: Message[],
+  ): Promise<void> {
     const { log, clock } = this.deps;
     const payload: JsonObject = { id: one.id, state, endedAt: clock.now() };
     if (messages.length > 0) payload.messages = messages;
@@ -378,20 +409,20 @@ export class Scheduler implements Part {
     await log.append(one.account, (before) =>
       before.get('invocation', one.id)?.ended ? [] : [{ type: 'invocation.ended', payload }],
     );
-    // What follows from its end.
+    // Request another pass, for the follow-up work of the finished invocation.
     one.isWanted = true;
   }
 }
 
-const LOOKED_AT: ReadonlySet<string> = new Set([
+const WAKING_ENTRY_TYPES: ReadonlySet<string> = new Set([
   'invocation.created',
   'invocation.pinned',
   'invocation.reviewed',
   'invocation.ended',
 ]);
 
-/** Kinds of errors that trying again does not mend. */
-const REFUSALS: ReadonlySet<string> = new Set([
+/** Error kinds for which a retry would not help. */
+const PERMANENT_ERROR_KINDS: ReadonlySet<string> = new Set([
   'bad-request',
   'malformed-id',
   'forbidden',
@@ -403,6 +434,6 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'not-implemented',
 ]);
 
-function mayPass(error: unknown): boolean {
-  return isDomainError(error) && !REFUSALS.has(error.kind);
+function isTransientError(error: unknown): boolean {
+  return isDomainError(error) && !PERMANENT_ERROR_KINDS.has(error.kind);
 }

@@ -1,4 +1,6 @@
-/** The needs of a step of an accepted workflow, and the notice that it has to wait. */
+/**
+ * The pinned tool and reference data of a workflow step, and the notification sent when the step must wait for them.
+ */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { describeNeed, type Need, needKey, type Reference } from '../../../protocol/account/needs.js';
@@ -13,31 +15,41 @@ import type { Invocation } from './progress.js';
 import { valueAt } from './step-state.js';
 
 export interface PinnedStep {
-  /** Undefined if this node lacks the tool that `need` names. */
+  /** The step's pinned tool; undefined if it is not installed on this node. */
   tool: Tool | undefined;
   need: Need;
   references: Reference[];
-  /** Another node accepted the workflow, so a line that is missing here may have existed there. */
+  /**
+   * Whether another node accepted the invocation, so a data table entry missing on this node may have existed there.
+   */
   hasMoved: boolean;
 }
 
 export interface PinnedNeeds {
   ofStep(invocation: Invocation, step: number): PinnedStep;
-  /** The lines of all steps. A key means the same content in the whole workflow, also where a step computes it. */
+  /**
+   * Returns the pinned data table entries of all steps. A key has the same content throughout the workflow, even if a
+   * step computes the key.
+   */
   referencesOf(invocation: Invocation): Reference[];
   /** Whether this node's tools are known to be those that the workflow was invoked with. */
   hasSameTools(invocation: Invocation): boolean;
   complete(invocation: Invocation, signal: AbortSignal): Promise<void>;
 }
 
-/** The step's jobs cannot be planned at this node. The scheduler tries again when the need is met. */
+/**
+ * Thrown when this node lacks a tool or reference data for planning a step. The scheduler retries once it is available.
+ */
 export class StepLacks extends Error {
   constructor(readonly need: Need) {
     super(`the step needs ${describeNeed(need)}`);
   }
 }
 
-/** Throws `StepLacks` for the first line whose key is not in its table. Contents are compared when the jobs run. */
+/**
+ * Throws `StepLacks` for the first reference whose key is not in its data table. Contents are compared when the jobs
+ * run.
+ */
 export function requireLines(tables: TableSource, lines: readonly Reference[]): void {
   for (const { table: name, key } of lines) {
     const table = tableNamed(tables, name);
@@ -45,13 +57,16 @@ export function requireLines(tables: TableSource, lines: readonly Reference[]): 
   }
 }
 
-/** All that a node must have to plan a step that lacks `need` here. Planning takes any content under a line's key. */
+/**
+ * Returns everything that a node needs to plan a blocked step. For planning, a data table key is enough, whatever its
+ * content.
+ */
 export function needsToPlan(need: Need, pinned: PinnedStep | undefined): Need[] {
   if (pinned === undefined) return [need];
   return [need, pinned.need, ...pinned.references.map(({ table, key }): Need => ({ kind: 'reference', table, key }))];
 }
 
-/** The lines that `state` names for the parameters that have errors. */
+/** Returns the data table entries that `state` selects for the parameters that failed validation. */
 export function refusedLines(
   tool: Tool,
   state: JsonObject,
@@ -66,13 +81,15 @@ export function refusedLines(
   );
 }
 
-/** Galaxy's page of an invocation has no place for a reason to wait, so the owner gets one notification for each need. */
+/**
+ * Builds one notification per missing requirement, because Galaxy's invocation page cannot show why a step is waiting.
+ */
 export function waitNotice({ view, record, definition }: Invocation, need: Need, now: number): Draft[] {
   // The runs of a batch share one notification.
   const id = derivedId(record.workflow, 'wait-notice', record.history, needKey(need));
   if (view.get('notification', id) || preferencesOf(view).message?.enabled === false) return [];
-  const subject = `The workflow "${view.get('workflow', record.workflow)?.name ?? definition.name}" waits`;
-  const message = `A step needs ${describeNeed(need)}, which the node that serves you does not have in the form that the workflow was invoked with. The workflow continues by itself when that is installed, or when your account moves to a node that has it.`;
+  const subject = `The workflow "${view.get('workflow', record.workflow)?.name ?? definition.name}" is waiting`;
+  const message = `A step needs ${describeNeed(need)}. Your current node does not have the version with which the workflow was started. The workflow continues automatically when that version is installed, or when your account moves to a node that has it.`;
   return [
     draftOf('notification.received', {
       id,

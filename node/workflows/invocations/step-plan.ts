@@ -29,28 +29,34 @@ export interface StepPlanDeps {
   isolate: Isolate;
   context: ToolContext;
   values: StepValues;
-  /** Called before an error is reported or corrected. Throws if the cause is something that this node lacks. */
+  /**
+   * Called before a validation error is reported or corrected. Throws if the cause is reference data missing on this
+   * node.
+   */
   onInvalid?(state: JsonObject, errors: Record<string, string>): void;
 }
 
 export interface SliceJob {
   job: ExpandedJob;
   isSkipped: boolean;
-  /** False only for a skipped job: a missing input is a common reason to skip a step. */
+  /**
+   * Whether the job's parameters are valid. Only a skipped job may be invalid, as a missing input is a common reason to
+   * skip.
+   */
   isValid: boolean;
 }
 
 export interface StepPlan {
   submissions: Submission[];
   implicit: ImplicitCollection[];
-  /** In the order of the submissions. */
+  /** The planned jobs, in the same order as `submissions`. */
   jobs: SliceJob[];
   runLevels: number;
 }
 
 /** Planning yields to other requests after this many bytes of parameters. */
 const BYTES_PER_TURN = 16 * 1024;
-/** The parameters of all jobs of a step are in memory together. */
+/** Maximum total size of the parameters of a step's jobs, which are all in memory at once. */
 const STEP_BYTES_MAX = 64 * 1024 * 1024;
 
 export class StepPlanner {
@@ -70,7 +76,10 @@ export class StepPlanner {
     return requestedOf(this.step, this.invocation.record.parameters?.[this.index]);
   }
 
-  /** Errors: `invocations/cannot-run`, and `StepFailure` for a condition that cannot be evaluated. */
+  /**
+   * Plans the step's jobs and implicit collections from its connected inputs.
+   * @throws `invocations/cannot-run`, or `StepFailure` if the condition cannot be evaluated
+   */
   async plan(all: Connected): Promise<StepPlan> {
     const { context } = this.deps;
     const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
@@ -80,12 +89,12 @@ export class StepPlanner {
       this.index,
       connected,
       context,
-      (path, type, around) => {
+      (path, type, outerLevels) => {
         const parameter = finder(path).find(isData);
         if (parameter === undefined) return type.split(':').length;
-        // Several collections at one parameter are taken together.
-        if ((connected.get(path)?.length ?? 0) > 1) return around;
-        return mappedLevels(parameter, type, partTaken(parameter, type, around));
+        // Several collections connected to one parameter are passed together instead of being mapped over.
+        if ((connected.get(path)?.length ?? 0) > 1) return outerLevels;
+        return mappedLevels(parameter, type, partTaken(parameter, type, outerLevels));
       },
     );
     this.deps.values.expect(slices);
@@ -95,7 +104,10 @@ export class StepPlanner {
       const planned = await this.jobOf(slice);
       jobs.push(planned);
       bytes += jsonBytes(planned.job.state);
-      if (bytes > STEP_BYTES_MAX) throw this.refusal({ jobs: `Their parameters exceed ${STEP_BYTES_MAX} bytes.` });
+      if (bytes > STEP_BYTES_MAX)
+        throw this.invalidParameters({
+          jobs: `The parameters of this step's jobs exceed the total limit of ${STEP_BYTES_MAX} bytes.`,
+        });
       if (bytes - yieldedAt < BYTES_PER_TURN) continue;
       yieldedAt = bytes;
       await nextTurn();
@@ -111,7 +123,7 @@ export class StepPlanner {
     };
     const planner = { expand: () => expansion, outputPlan: this.outputPlanner(pattern ? [pattern] : jobs) };
     const plan = await planInTurns(planner, this.tool, {}, context);
-    if ('errors' in plan) throw this.refusal(plan.errors);
+    if ('errors' in plan) throw this.invalidParameters(plan.errors);
     return { ...plan, jobs, runLevels };
   }
 
@@ -123,7 +135,7 @@ export class StepPlanner {
     await toolbox.loadChoices?.(tool, { inputs: state, context });
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     if (Object.keys(errors).length > 0 && tool.action === 'command') {
-      // As in Galaxy, data that does not fit fails its own job when that starts, and the other elements go on.
+      // As in Galaxy, invalid data fails only its own job when that starts, and the other elements still run.
       const early = toolbox.expand(tool, state, withoutContents(context), this.options);
       if (Object.keys(early.errors).length === 0) ({ jobs, errors } = early);
     }
@@ -138,12 +150,16 @@ export class StepPlanner {
     }
     const [job] = jobs;
     if (jobs.length > 1)
-      throw this.refusal({ inputs: 'A batch of values must be given with the request, not stored in a step.' });
-    if (job === undefined) throw this.refusal(errors);
-    // A connection is in use if some element chooses its case, so only the choices that the workflow fixes count.
+      throw this.invalidParameters({
+        inputs: 'A batch of values must be given with the request, not stored in a step.',
+      });
+    if (job === undefined) throw this.invalidParameters(errors);
+    // A connection is in use if any element selects its case, so consider only the cases that the workflow itself
+    // selects.
     const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));
     for (const path of inputs.keys()) {
-      // Inputs that a condition does not read are refused with the request. One that 0.2.0 accepted must not fail its run.
+      // Inputs that a condition does not read are rejected at request time. A run that 0.2.0 accepted must not fail
+      // because of one.
       if (step.when !== undefined && !path.includes('|')) continue;
       if (finder(path).length === 0 && !isControlInput(step, path)) errors[path] = 'The tool has no such parameter.';
     }
@@ -155,12 +171,12 @@ export class StepPlanner {
     const isValid = Object.keys(errors).length === 0;
     if (!isValid && !isSkipped) {
       this.deps.onInvalid?.(state, errors);
-      throw this.refusal(errors, slice);
+      throw this.invalidParameters(errors, slice);
     }
     return { job, isSkipped, isValid };
   }
 
-  /** A collection that the request gives to a parameter is mapped like a connected one. */
+  /** Returns the collections that the request assigns to parameters. They are mapped over like connected ones. */
   private requestedCollections(): Connected {
     const collections: Connected = new Map();
     for (const [path, value] of Object.entries(this.requested)) {
@@ -171,7 +187,10 @@ export class StepPlanner {
     return collections;
   }
 
-  /** The run form sends null for an empty optional input. For a parameter that refuses null, the input counts as omitted. */
+  /**
+   * Treats a null input as omitted, for a parameter that rejects null. The run form sends null for an empty optional
+   * input.
+   */
   private defaultForNull(path: string): [string, SliceInput[]][] {
     const source = this.step.connections.find(({ input }) => input === path)?.from.step ?? -1;
     const [input, given] = [this.invocation.definition.steps[source], this.invocation.record.inputs[source]];
@@ -183,7 +202,10 @@ export class StepPlanner {
     return parameterFinder(inputs, stateBeforeData(this.step.state, this.requested, connected, inputs));
   }
 
-  /** Replaces each dataset at a plain parameter by its value. A value can choose a case, and so reveal further ones. */
+  /**
+   * Replaces each dataset connected to a non-data parameter with its value. Recursive, because a value can select a
+   * case with more such parameters.
+   */
   private async withValues(connected: Slice['inputs']): Promise<Slice['inputs']> {
     const finder = this.finder(connected);
     const unread = [...connected].filter(
@@ -213,7 +235,7 @@ export class StepPlanner {
       try {
         own = toolbox.outputPlan(tool, job, context);
       } catch (error) {
-        // A label may refer to the input that is missing.
+        // Output planning can fail because an output's label refers to the missing input, so use the declared outputs.
         if (!isDomainError(error)) throw error;
         own = declaredOutputs(tool);
       }
@@ -228,10 +250,14 @@ export class StepPlanner {
     };
   }
 
-  private refusal(errors: Record<string, string>, slice?: Slice): Error {
+  private invalidParameters(errors: Record<string, string>, slice?: Slice): Error {
     const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
-    const reasons = Object.entries(errors).map(([path, reason]) => `${path}: ${reason}`);
-    const subject = `${this.tool.name} does not accept its parameters${element ? ` for the element "${element}"` : ''}`;
+    const reasons = Object.entries(errors).map(([path, reason]) => {
+      const [parameter] = parameterFinder(this.tool.inputs, this.step.state)(path);
+      const hasLabel = parameter?.label && parameter.label !== parameter.name;
+      return `${hasLabel ? `"${parameter?.label}" (${path})` : path}: ${reason}`;
+    });
+    const subject = `${this.tool.name} has invalid parameters${element ? ` for the element "${element}"` : ''}`;
     return invocationErrors('cannot-run', { reason: `${subject}. ${reasons.join(' ').replace(/\.$/, '')}` });
   }
 }

@@ -1,4 +1,6 @@
-/** Runs one step whose inputs are known: from the workflow's definition to jobs, or to an invocation within this one. */
+/**
+ * Runs a step whose inputs are known: submits the jobs of a tool step, or creates the invocation of a subworkflow step.
+ */
 
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -47,21 +49,23 @@ export interface StepRunDeps {
   jobs: Pick<JobService, 'submit'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
-  /** Without these two, a step takes the installed version of its tool, and fails if there is none. */
+  /**
+   * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
+   */
   needs?: PinnedNeeds;
   capabilities?: Capabilities;
-  /** Whether every member knows forked steps. Without it, no step is forked. */
+  /** Whether all member nodes support forked steps. If absent, steps are never forked. */
   isUpgraded?: () => boolean;
-  /** For `when`. */
+  /** JavaScript sandbox for evaluating `when` conditions. */
   isolate: Isolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal, onComing?: undefined, size?: number) => Promise<void>;
   tables: Pick<DataTables, 'table'>;
   clock: Pick<Clock, 'now'>;
-  /** For steps that send e-mail when they have ended. */
+  /** Registers e-mail notifications for steps that send one when their jobs finish. */
   notices: Pick<JobNotices, 'drafts'>;
 }
 
-/** Undefined: it is not here. */
+/** Returns the installed or user-defined tool for a step, or undefined if this node lacks it. */
 export function toolOf(toolbox: Pick<Toolbox, 'tool' | 'ofUser'>, view: AccountView, tool: StepTool): Tool | undefined {
   return toolOfStep({ tool }, { toolbox, ownTool: (uuid) => ownTool(toolbox, view, uuid) }).tool;
 }
@@ -69,7 +73,10 @@ export function toolOf(toolbox: Pick<Toolbox, 'tool' | 'ofUser'>, view: AccountV
 export class StepRun {
   constructor(private readonly deps: StepRunDeps) {}
 
-  /** Accepted (fsynced) when it resolves. Errors: those of the jobs, and `invocations/cannot-run` for what no tool takes. */
+  /**
+   * Plans and submits a tool step's jobs, and resolves once they are fsynced.
+   * @throws `invocations/cannot-run` for invalid parameters, and the errors of job submission
+   */
   async tool(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<void> {
     const { view, record, definition } = invocation;
     const found = definition.steps[step];
@@ -106,18 +113,19 @@ export class StepRun {
       ],
     });
     if (named.submissions.length === 0) {
-      const place = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
+      const target = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
       await this.deps.log.append(view.account, (now) =>
-        notMadeYet(now, emptyOutputs(implicit, { ...place, hid: now.nextHid(record.history) }, base)),
+        notMadeYet(now, emptyOutputs(implicit, { ...target, hid: now.nextHid(record.history) }, base)),
       );
       return;
     }
-    const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
+    const nullBlob = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
     const planned = named.submissions.map((one, number): Submission => {
       const job = plan.jobs[number];
       if (!job?.isSkipped) return { ...one, toolCode: pinned?.need.digest };
-      const skipped = leftOut(one, nothing);
-      // Only the operation itself can tell which elements its collections have.
+      const skipped = leftOut(one, nullBlob);
+      // A skipped collection operation is still submitted, because only running it determines its collections'
+      // elements.
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
@@ -132,7 +140,8 @@ export class StepRun {
     };
     const drafts: Draft[] =
       isPlain && base === record.id ? [] : [progressDraft(record.id, step, base, isPlain ? {} : progress)];
-    // The drafts are written with the first job. If another home has submitted that, the step may show a different fork.
+    // The drafts are normally written with the first job. If another home node already submitted it, write them now, or
+    // the step may show a different fork.
     if (base !== record.id && view.get('job', jobs[0] ?? '')) await this.deps.log.append(view.account, () => drafts);
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
@@ -179,9 +188,10 @@ export class StepRun {
     const pinned = new Set(references.map(lineId));
     if (plan.jobs.every(({ job }) => chosenLines(tool, job.state, tables).every((line) => pinned.has(lineId(line)))))
       return plan;
-    // A parameter without a value takes the first line of its table, which may now be another one than at the request.
+    // Replan with only the pinned entries: an unset parameter defaults to its table's first entry, which may have
+    // changed since the request.
     return planIn({ ...context, tables: onlyLines(tables, references, 'kept') }).catch((error: unknown) => {
-      // The other line is no default: an earlier step has computed it.
+      // The unpinned entry was not a default but was computed by an earlier step, so keep the first plan.
       if (isDomainError(error, 'invocations/cannot-run')) return plan;
       throw error;
     });
@@ -196,7 +206,7 @@ export class StepRun {
     };
   }
 
-  /** An invocation of its own, which has the inputs that this one has for it. */
+  /** Creates the nested invocation of a subworkflow step from its connected inputs, and returns its id. */
   async subworkflow(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<string> {
     const { view, record, definition } = invocation;
     const { connections, subworkflow, when } = definition.steps[step] as WorkflowStep;
@@ -230,7 +240,7 @@ export class StepRun {
     const parameters = innerParameters(record.parameters?.[step] ?? {});
     for (const [index, inner] of subworkflow?.steps.entries() ?? []) {
       if (!isInput(inner.type)) continue;
-      // The request has fetched the default data of an input that gets none from a connection.
+      // An unconnected input uses its default data, which was fetched when the request was accepted.
       const data = (parameters[index] as JsonObject | undefined)?.input;
       if (isObject(data) && data.id)
         inputs[index] = { kind: data.src === 'hdca' ? 'collection' : 'dataset', id: data.id };
@@ -284,7 +294,10 @@ export class StepRun {
     };
   }
 
-  /** The failure for the first connection from an output that its tool does not have. Checked before any job starts. */
+  /**
+   * Returns a failure message for the first connection from an output that its tool lacks. Checked before any job
+   * starts.
+   */
   unknownOutput(view: AccountView, { steps }: WorkflowDefinition): Message | undefined {
     for (const [step, { connections, subworkflow }] of steps.entries()) {
       for (const { from } of connections) {
@@ -300,22 +313,22 @@ export class StepRun {
   }
 }
 
-/** The name of the input for `#{path}`. As in Galaxy, the end of a nested path is enough. */
+/** Returns the name of the input data for `#{path}`. As in Galaxy, the end of a nested path is enough. */
 function inputName(view: AccountView, wanted: string, connected: Connected, job?: Submission): string | undefined {
   const paths = [...Object.keys(job?.inputs ?? {}), ...connected.keys()];
   const path = paths.includes(wanted) ? wanted : paths.find((one) => one.includes('|') && one.endsWith(wanted));
   if (path === undefined) return undefined;
   const [given] = connected.get(path) ?? [];
   const own = job?.inputs[path] ?? [];
-  // A collection that one job takes as many datasets gives its own name.
+  // If one job receives a whole collection as multiple datasets, use the collection's name.
   const input = own.length > 1 && given?.kind === 'collection' ? given : (own[0] ?? given);
   return input === undefined || input.kind === 'value' ? undefined : view.get(input.kind, input.id)?.name;
 }
 
-/** `1|lines` is the parameter `lines` of the second step within. */
-export function innerParameters(said: JsonObject): JsonObject {
+/** Groups a subworkflow's flat parameters by inner step index: `1|lines` is the parameter `lines` of step 1. */
+export function innerParameters(flat: JsonObject): JsonObject {
   const inner: { [step: string]: { [path: string]: JsonValue } } = {};
-  for (const [key, value] of Object.entries(said)) {
+  for (const [key, value] of Object.entries(flat)) {
     const [, step, path] = /^(\d+)\|(.+)$/.exec(key) ?? [];
     if (step === undefined || path === undefined) continue;
     inner[step] ??= {};

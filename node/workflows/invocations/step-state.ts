@@ -1,4 +1,6 @@
-/** A step's state with what is connected to it, as a tool's form would send it. Pure. */
+/**
+ * Merges a step's stored state with its requested and connected values, in the format that a tool form sends. No I/O.
+ */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject, parseJson, referenceState } from '../../toolbox/parameters/data-reference.js';
@@ -10,7 +12,10 @@ import { UNSET } from './progress.js';
 
 type Inputs = ReadonlyMap<string, readonly SliceInput[]>;
 
-/** `requested`: the flat parameters of the invocation request. `partOf`: the part of a collection that one job gets. */
+/**
+ * Builds a job's tool state. `requested` has the request's flat parameters; `partOf` selects the subcollection type for
+ * one job.
+ */
 export function stepState(
   state: JsonObject,
   requested: JsonObject,
@@ -24,7 +29,7 @@ export function stepState(
     const parameter = finder(path).find(isData);
     if (parameter === undefined) continue;
     const references = values.flatMap((one): JsonValue[] => {
-      // The tool refuses a plain value here, with the reason.
+      // Pass a plain value through, so that the tool's validation rejects it with a reason.
       if (one.kind === 'value') return one.value === null ? [] : [one.value];
       const { id, kind, identifier } = one;
       const src = kind === 'dataset' ? 'hda' : identifier === undefined ? 'hdca' : 'dce';
@@ -36,7 +41,7 @@ export function stepState(
       const part = src === 'hdca' ? partOf(path, parameter, id) : undefined;
       return [part === undefined ? reference : { ...reference, map_over_type: part }];
     });
-    // An omitted optional input gives way to the step's default data, which the request has fetched.
+    // An omitted optional input falls back to the step's default data, which was fetched with the request.
     put(
       whole,
       path,
@@ -51,8 +56,8 @@ export function stepState(
 }
 
 /**
- * The state with all plain values, which choose the cases of conditionals. A connection that brings data, or whose
- * value is not known yet (an empty list), has a placeholder.
+ * Builds a step's state from its plain values only, which select the cases of conditionals. Data connections and values
+ * that are not known yet (empty lists) get a placeholder.
  */
 export function stateBeforeData(
   state: JsonObject,
@@ -70,25 +75,28 @@ export function stateBeforeData(
     if (given.length === 0 || given.some(({ kind }) => kind !== 'value'))
       put(whole, path, { __class__: 'ConnectedValue' });
     else if (values.length > 0) put(whole, path, values.length > 1 ? values.flat() : (values[0] ?? null));
-    // A repeat keeps the instance that the connection names, also without a value.
+    // Create the repeat instance that the connection refers to, even though it has no value.
     else if (path.includes('|')) put(whole, `${path.slice(0, path.lastIndexOf('|'))}|__index__`, null);
   }
   return whole;
 }
 
-/** A copy without the values that wait for the request or a connection, so that the tool's defaults apply. */
+/** Returns a copy without runtime and connection placeholders, so that the tool's defaults apply. */
 function withoutPlaceholders(value: JsonValue): JsonValue {
   if (Array.isArray(value)) return value.map(withoutPlaceholders);
   if (!isObject(value)) return value;
-  const kept = Object.entries(value).filter(([, one]) => !isPlaceholder(one));
-  return Object.fromEntries(kept.map(([name, one]) => [name, withoutPlaceholders(one)]));
+  const retained = Object.entries(value).filter(([, one]) => !isPlaceholder(one));
+  return Object.fromEntries(retained.map(([name, one]) => [name, withoutPlaceholders(one)]));
 }
 
 export function isData({ type }: Pick<ToolParameter, 'type'>): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
 }
 
-/** Into the nested state, where instances of repeats are items of a list; what has no place there stands flat. */
+/**
+ * Sets a value in a nested tool state, where repeats are lists. If its group is missing, the value is stored under its
+ * flat path.
+ */
 export function put(state: JsonObject, path: string, value: JsonValue): void {
   const names = path.split('|');
   const last = names.pop() as string;
@@ -112,7 +120,7 @@ export function valueAt(state: JsonObject, path: string): JsonValue | undefined 
   return state[path] ?? at?.[last];
 }
 
-/** The tool's default takes its place. */
+/** Removes a value from a tool state, so that the tool's default applies. */
 export function drop(state: JsonObject, path: string): void {
   const names = path.split('|');
   const last = names.pop() as string;
@@ -122,7 +130,7 @@ export function drop(state: JsonObject, path: string): void {
   delete state[path];
 }
 
-/** Old files store a group as JSON text, which is unpacked in place so that it can be changed. */
+/** Returns a parameter group. Old files store it as JSON text, which is parsed in place so that it can be modified. */
 function storedGroup(at: JsonObject, name: string): JsonValue | undefined {
   if (!Object.hasOwn(at, name)) return undefined;
   const parsed = typeof at[name] === 'string' ? parseJson(at[name]) : undefined;
@@ -137,7 +145,7 @@ function groupIn(at: JsonObject, name: string): JsonObject | undefined {
   const list = repeat?.[1] === undefined ? undefined : storedGroup(at, repeat[1]);
   if (!Array.isArray(list)) return undefined;
   const index = Number(repeat?.[2]);
-  // A connection may name an instance that the state does not have.
+  // A connection may refer to a repeat instance that the state does not have yet.
   while (list.length <= index) list.push({});
   const item = list[index];
   return isObject(item) ? item : undefined;

@@ -18,7 +18,7 @@ const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
 export class StepValues {
-  /** By blob, because every job of a mapped step may read the same dataset. */
+  /** Cached text by blob id, because every job of a mapped step may read the same dataset. */
   private readonly cache = new Map<string, string>();
 
   private readonly groups = new Map<string, string[]>();
@@ -29,7 +29,7 @@ export class StepValues {
     private readonly bringBlob: (blob: string, size?: number) => Promise<void>,
   ) {}
 
-  /** Notes the datasets that each connection maps over. When one of them has to be fetched, the others come with it. */
+  /** Registers the datasets that each connection maps over, so that fetching one of them prefetches the others. */
   expect(slices: readonly Slice[]): void {
     for (const path of slices[0]?.inputs.keys() ?? []) {
       const given = slices.flatMap(({ inputs }) => inputs.get(path) ?? []);
@@ -37,12 +37,15 @@ export class StepValues {
     }
   }
 
-  /** The JSON in a dataset, or else its text. With `isText`, a number keeps its digits: `1.10`. Errors: `invocations/cannot-run`. */
+  /**
+   * Reads a dataset as JSON, or else as text. With `isText`, a number keeps its spelling, such as `1.10`.
+   * @throws `invocations/cannot-run`
+   */
   async read(id: string, isText = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
     const file = mainFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
-      const fault = file && !file.linked ? 'is too long for' : 'has no stored content to use as';
+      const fault = file && !file.linked ? 'is too large to use as' : 'has no stored content to use as';
       const reason = `the dataset "${dataset?.record.name ?? id}" ${fault} the value of a parameter`;
       throw invocationErrors('cannot-run', { reason });
     }
@@ -61,8 +64,8 @@ export class StepValues {
   }
 
   /**
-   * The `inputs` of a `when` expression: the job's state, and each connection under its path. `takesData` tells the
-   * connections that feed a dataset or collection from those that exist only for the condition.
+   * Builds the `inputs` of a `when` expression: the job's state, and each connection by path. `takesData` distinguishes
+   * connections to data parameters from those used only by the condition.
    */
   async forCondition(
     when: string,
@@ -74,7 +77,8 @@ export class StepValues {
     for (const [name, value] of Object.entries(state)) {
       inputs.set(name, mentions(when, name) ? await this.withFiles(value) : value);
     }
-    // 0.2.0 gave a condition the content of any dataset. That stays, unless the expression treats it as a file.
+    // For compatibility with 0.2.0, a condition receives a dataset's content unless the expression uses file
+    // properties.
     const readsContent = !FILE_PROPERTIES.some((name) => mentions(when, name));
     for (const [path, [input]] of connected) {
       if (input === undefined || inputs.has(path)) continue;
@@ -90,7 +94,9 @@ export class StepValues {
     for (const id of ids) this.groups.set(id, ids);
   }
 
-  /** A group is tried once. A failure is reported when that value is read. */
+  /**
+   * Prefetches the other datasets in a dataset's group, once. A failure is reported when the affected value is read.
+   */
   private async fetchGroupOf(id: string): Promise<void> {
     const files = (this.groups.get(id)?.splice(0) ?? []).flatMap((other) => {
       const file = other === id ? undefined : mainFile(this.context.dataset(other)?.content);
@@ -110,7 +116,10 @@ export class StepValues {
     return Object.fromEntries(await Promise.all(entries));
   }
 
-  /** As in Galaxy, an `expression.json` stands for its value, and any other dataset is a CWL file. */
+  /**
+   * Converts a dataset for a condition. As in Galaxy, an `expression.json` becomes its value and any other a CWL file
+   * object.
+   */
   private async file(id: string, identifier: string | undefined, readsContent = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
     if (dataset === undefined) return null;
@@ -123,7 +132,7 @@ export class StepValues {
     return { ...reference, class: 'File', basename, nameroot, nameext };
   }
 
-  /** A list is an array, and any other collection an object by identifier. */
+  /** Converts a collection for a condition: a list to an array, and any other type to an object keyed by identifier. */
   private async collection(id: string): Promise<JsonValue> {
     const collection = this.context.collection(id);
     if (collection === undefined) return null;

@@ -1,47 +1,51 @@
-/** Whether a step runs: the expression that its workflow's author gave, over what the step gets. */
+/** Evaluates a step's `when` expression against its inputs, to decide whether the step runs. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import { conditionInput } from '../step-parameters.js';
 import type { Message } from './progress.js';
 
+/** Thrown to fail an invocation at a step. `told` is the message to record, in Galaxy's format. */
 export class StepFailure extends Error {
   constructor(readonly told: Message) {
     super(told.reason);
   }
 }
 
-/** Throws a `StepFailure` for what is no JavaScript, or says neither true nor false. */
+/**
+ * Evaluates a step's `when` condition.
+ * @throws `StepFailure` if the expression is invalid or its result is not a boolean
+ */
 export async function isWanted(
   isolate: Isolate,
   expression: string,
   inputs: JsonObject,
   step: number,
 ): Promise<boolean> {
-  const value = plainInput(expression, inputs) ?? (await evaluated(isolate, expression, inputs, step));
+  const value = plainInput(expression, inputs) ?? (await evaluateInIsolate(isolate, expression, inputs, step));
   if (typeof value === 'boolean') return value;
   const details = `Type is: ${pythonType(value)}`;
   throw new StepFailure({ reason: 'when_not_boolean', workflow_step_id: step, details });
 }
 
-/** Galaxy's client explains the failure itself, and appends the type as Galaxy names it. */
+/** Returns a value's Python type name, which Galaxy's client appends to its own explanation of the failure. */
 function pythonType(value: JsonValue): string {
   if (typeof value === 'object') return value === null ? 'NoneType' : Array.isArray(value) ? 'list' : 'dict';
   return typeof value === 'string' ? 'str' : Number.isInteger(value) ? 'int' : 'float';
 }
 
-/** `$(inputs.run)`, as most are, needs no thread. */
+/** Evaluates the common form `$(inputs.name)` directly, without the JavaScript worker thread. */
 function plainInput(expression: string, inputs: JsonObject): JsonValue | undefined {
   const name = conditionInput(expression);
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 
-async function evaluated(isolate: Isolate, text: string, inputs: JsonObject, step: number): Promise<JsonValue> {
+async function evaluateInIsolate(isolate: Isolate, text: string, inputs: JsonObject, step: number): Promise<JsonValue> {
   const failed = (details: string) =>
     new StepFailure({ reason: 'expression_evaluation_failed', workflow_step_id: step, details });
   const [, call, body] = /^\s*\$(?:\(([\s\S]*)\)|\{([\s\S]*)\})\s*$/.exec(text) ?? [];
   const code = call ?? body;
-  if (code === undefined) throw failed('An expression stands in $(…).');
+  if (code === undefined) throw failed('The condition must be an expression of the form $(…).');
   const result = await isolate.evaluate({
     libraries: [],
     plain: JSON.stringify(inputs),
