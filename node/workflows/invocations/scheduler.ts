@@ -343,7 +343,7 @@ export class Scheduler implements Part {
     // If nothing is missing, the requirement was met while the step was being planned, so retry after a delay.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
     const needs = needsToPlan(need, this.deps.needs?.ofStep(invocation, step));
-    one.lacks.set(step, { needs, reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    one.lacks.set(step, { needs, reason: `waiting for ${lack?.text ?? describeNeed(need)}`, unwatch });
     this.waits.tell(one);
     await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
   }
