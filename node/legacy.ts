@@ -24,6 +24,7 @@ import { levelsAround, type PartOf, partTaken } from './workflows/invocations/pa
 import { connectionsOf, type Invocation } from './workflows/invocations/progress.js';
 import { parameterFinder } from './workflows/step-parameters.js';
 
+/** Returns the blob id of a dataset's primary file. */
 export function primaryBlob(content: Pick<Content, 'files'> | undefined): string | undefined {
   return mainFile(content && { files: content.files })?.id;
 }
@@ -82,19 +83,23 @@ export function withIndex<T extends Indexed>(
   return new Indexer(deps, { ...options, run }).indexed(result);
 }
 
+/** Returns the content files of a collected job output. */
 export function filesOf(output: AdoptedOutput): ContentFile[] {
   return heldIn(output).files;
 }
 
+/** Builds the log entry drafts that import a model store. */
 export function storeDrafts(store: ReadStore, into: Into): Draft[] {
   return [...lazyStoreDrafts(store, into)].filter((draft) => draft !== undefined);
 }
 
+/** Returns the JSON value unchanged, or throws if it is nested too deeply. */
 export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
   refuseDeep(value, what, JSON_DEPTH_MAX);
   return value;
 }
 
+/** Lists the archive members of a history export. */
 export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
   const steps = historyMemberSteps(...given);
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
@@ -110,7 +115,7 @@ export function partsFor(invocation: Invocation, step: number): PartOf {
   };
 }
 
-/** The first parameter at a path, in any case of a conditional. */
+/** Returns the first tool parameter at a path, searching all cases of conditionals. */
 export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {
   return parameterFinder(inputs)(path)[0];
 }

@@ -171,7 +171,7 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
 
   const untracked = (): number => domain.jobs.uploadsLeft + domain.jobs.undelivered;
   const { ledger, replication, secondHolder } = createReplication(core, untracked);
-  // Every service that writes is added below and so stops earlier: its last changes still reach the peers.
+  // Services that write are added after this one and so stop before it, which lets their last changes reach the peers.
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>
     isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });

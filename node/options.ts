@@ -345,7 +345,7 @@ export const NODE_OPTIONS = {
   'interactive.publicUrl': option(
     publicUrl.nullable(),
     null,
-    'A second host name of this node, under which it serves interactive tools and proxies nothing.\nAn entrance needs it to serve them at all.',
+    'A second URL of this node, with its own host name, that serves interactive tools and is never proxied.\nAn entrance cannot serve interactive tools without it.',
   ),
   'interactive.walltimeMinutes': liveOption(
     z.number().positive(),

@@ -70,6 +70,6 @@ for (const { name, fileName, isEntry, code } of output) {
 for (const name of PROGRAMS) {
   const file = join(root, `dist/bin/${name}.js`);
   writeFileSync(file, `#!/usr/bin/env node\nimport '../bundled/program/${name}.js';\n`);
-  // `npm link` sets the mode only once, and each build creates the file again.
+  // Make the file executable: `npm link` sets the mode only once, and each build recreates the file.
   chmodSync(file, 0o755);
 }

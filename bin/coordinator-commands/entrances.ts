@@ -13,7 +13,7 @@ const CHANGES = [
       "Allow a node to proxy every user's requests. The node can read them, including API keys and passwords.",
     result: [
       "is an entrance. The network's DNS name may now point to it too.",
-      'If it runs interactive tools, set interactive.publicUrl there.',
+      'If the node runs interactive tools, set its interactive.publicUrl option.',
     ],
   },
   {

@@ -72,7 +72,7 @@ function assessStandby(status: StandbyStatus): Verdict {
 
 function assessNodes(members: PeerListing['peers']): Verdict {
   const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
-  if (gone.length === 0) return ok(`None of ${counted(members.length, 'node')} is missing.`);
+  if (gone.length === 0) return ok(`No node is unexpectedly down (${counted(members.length, 'node')} checked).`);
   return warning(
     `${gone.length} of ${counted(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
     'Ask their administrators to run `galaxy-node doctor`.',

@@ -115,7 +115,7 @@ export function judgeFastLane({ opened, missed }: Pick<LaneCounts, 'opened' | 'm
   if (missed === 0) return undefined;
   return warning(
     'No peer was reachable on the fast transfer channel, so large files go through libp2p, which is slower.',
-    'The log says why, at "no fast lane". Let TLS through to the port of network.listen, and upgrade older peers.',
+    'Search the log for "fast transfer channel unavailable". Allow TLS to the network.listen port, and upgrade older peers.',
   );
 }
 

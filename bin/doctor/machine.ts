@@ -102,7 +102,7 @@ export async function checkFolder(folder: DataFolder, isRunning: boolean): Promi
       `chown -R --reference=${folder.path} ${folder.path}`,
     );
   }
-  if (isRunning) return ok(`${folder.path} is in use.`);
+  if (isRunning) return ok(`The data folder ${folder.path} is in use by the running server.`);
   const { refuseDamaged } = await import('../../protocol/runtime/store/store.js');
   refuseDamaged(store, { mustExist: folder.info.boot > 0, tables: false });
   return ok(`${folder.path} can be opened.`);

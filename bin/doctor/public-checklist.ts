@@ -1,4 +1,7 @@
-/** The checklist of docs/PUBLIC.md. Its findings are warnings, because a private node may have good reasons to differ. Pure. */
+/**
+ * The `doctor` checklist for public nodes (docs/PUBLIC.md). Findings are only warnings, because a private node may have
+ * good reasons to differ.
+ */
 import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';

@@ -106,7 +106,7 @@ export function draftCaddyfile(
   const taken = domains.map(hostOf).find((host) => served.includes(host));
   if (taken !== undefined) throw conflict(`it already has a site for ${taken}`);
   if (config.admin?.disabled) throw conflict('with `admin off` Caddy cannot reload it');
-  // Where Caddy is already in use, the administrator's own tools may depend on its API.
+  // Move the admin API only if Caddy is otherwise unused, because the administrator's own tools may depend on it.
   const isUnused = served.length === 0 && config.admin === undefined && !/^\s*(import|reverse_proxy)\s/m.test(others);
   const movesAdmin = isUnused && existsSync(join(root, CADDY_HOME));
   const base = movesAdmin ? withPrivateAdmin(current) : current;

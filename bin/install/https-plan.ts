@@ -83,7 +83,9 @@ export function readRecord(kind: FolderKind, root: string): HttpsRecord | undefi
   }
 }
 
-/** The former values of the changed options, except those that the administrator has changed since. */
+/**
+ * Returns the pre-installation values of the changed options, except those that the administrator has changed since.
+ */
 export function formerOptions({ changes }: Pick<HttpsRecord, 'changes'>, current: Values): Values {
   const untouched = changes.filter(({ option, after }) => isDeepStrictEqual(current[option], after));
   return Object.fromEntries(untouched.map(({ option, before }) => [option, before]));
@@ -129,7 +131,8 @@ export function planHttps(
   const initial = { ...(existing ? {} : standby?.options), ...given };
   const own = optionsInFile(source, join(root, configFile), { ...(last && formerOptions(last, current)), ...initial });
 
-  // Users and members know a coordinator's HTTPS address, and a standby inherits it, so it stays the network's name.
+  // Keep a coordinator's existing HTTPS host as the network's name: users and members know it, and a standby inherits
+  // it.
   const url = kind === 'coordinator' ? String(own.publicUrl) : '';
   const inherited = url.startsWith('https://') ? new URL(url).host : undefined;
   const wanted = flags.networkDomain ?? (last && existing ? last.networkDomain : inherited) ?? false;

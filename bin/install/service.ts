@@ -64,7 +64,7 @@ export function planService(request: Wishes, help: { manual: string; completion(
     command: [process.execPath, resolve(process.argv[1] ?? '')],
     programsFolder: SERVICE_PATH.split(':').includes(programs) ? undefined : programs,
   };
-  // A copy of the package's unit would hide the units of later packages.
+  // Reuse the Debian package's unit. A copy in /etc would override the units of later package versions.
   const isUnitUnchanged = folder === before?.folder && service.user === before.user;
   if (request.domain !== undefined && isPackaged(kind, root) && isUnitUnchanged) return { ...service, root, files: [] };
   const paths = placesOf(kind, 'administrator');

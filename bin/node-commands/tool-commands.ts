@@ -69,7 +69,10 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
     .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
     .option('--programs', 'also create the conda environments of tools from a Tool Shed')
-    .option('--no-programs', "create no environments for `tutorials`, the tools of Galaxy's first tutorials")
+    .option(
+      '--no-programs',
+      "do not create conda environments when installing `tutorials` (the tools of Galaxy's introductory tutorials)",
+    )
     .option('--no-dependencies', 'do not install repository dependencies')
     .option('--section <name>', 'the tool panel section to add the tools to')
     .addHelpText(

@@ -15,7 +15,7 @@ type Flags = CommonFlags & { yes?: boolean; librariesTo?: string };
 
 const STATE_TEXT: Record<HolderStatus['state'], string> = {
   erased: 'confirmed',
-  'records-erased': 'records erased; files wait for other holders or for running jobs',
+  'records-erased': 'records erased; files will be erased once other holders and running jobs are done',
   pending: 'not confirmed yet',
   unreachable: 'not erased: the holder is unreachable, and will erase the data when it returns',
   'older-version': 'not erased: the holder runs an older version, and will erase the data once upgraded',

@@ -86,13 +86,11 @@ Example:
     );
 
   dataFlags(workflow.command('install'))
-    .description(
-      'Install the exact tools of a workflow and their programs, and name the reference data that is missing.',
-    )
+    .description("Install a workflow's exact tool versions and their programs, and list any missing reference data.")
     .argument('<file>', 'a workflow (.ga, or YAML of format 2), or its http or https address')
     .option('--yes', 'install without asking')
-    .option('--shed <url>', 'take the tools from this Tool Shed, unless their own is in tools.sheds')
-    .option('--no-programs', 'create no conda environments')
+    .option('--shed <url>', "install from this Tool Shed, unless a tool's own Tool Shed is in tools.sheds")
+    .option('--no-programs', 'do not create conda environments')
     .addHelpText(
       'after',
       '\nExit code 1 when a tool or a program is still missing.\n\nExample:\n  $ galaxy-node workflow install rnaseq.ga\n',

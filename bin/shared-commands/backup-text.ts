@@ -13,7 +13,7 @@ import { columns } from '../cli/columns.js';
 /** Maximum number of damaged files listed as text. --json lists all of them. */
 const SHOWN_MAX = 20;
 
-/** A snapshot without its lists of hashes. */
+/** Summarises a backup snapshot for output, without its lists of piece hashes. */
 export function summaryOf({ id, takenAt, version, wasRunning, bucket, tables, blobs, files, copied }: Snapshot) {
   const store = { rows: tables.store.rows, bytes: tables.store.bytes };
   const bytes = store.bytes + blobs.bytes + files.bytes;

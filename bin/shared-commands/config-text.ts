@@ -33,7 +33,7 @@ export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigVie
   if (state.problem !== null) lines.push(`# REFUSED: ${state.problem}`, '');
   for (const [name, spec] of Object.entries(specs)) {
     const known = state.options[name];
-    // A process of an older version has fewer options.
+    // Skip options that the running process, which may be an older version, does not know.
     if (known === undefined) continue;
     const { value, origin, next, overruled } = known;
     const text = (one: unknown) => (spec.secret && one !== null ? '(set, not shown)' : jsonOf(one));

@@ -112,7 +112,10 @@ async function executeQuery(folder: DataFolder, work: { sql: string; from: strin
     limits,
   });
   const lacking = refreshed === undefined ? lackingWhenStopped(folder, result) : refreshed;
-  return { table: result.table, lacking: lacking ?? (result.isBehind ? 'Records are still being merged.' : null) };
+  return {
+    table: result.table,
+    lacking: lacking ?? (result.isBehind ? 'Some usage records are still being merged.' : null),
+  };
 }
 
 async function refresh(folder: DataFolder): Promise<string | null> {

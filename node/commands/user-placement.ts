@@ -20,7 +20,7 @@ export interface PlacementReport {
   localOnly: boolean;
   /** The other institutions that may hold the user's data, or null for all. */
   maySendTo: readonly string[] | null;
-  /** An explanation for the user. */
+  /** A plain-language explanation of where the data may be stored, shown to the user. */
   explanation: string;
   /** Number of other serving nodes of this institution that may hold the user's data. */
   siblings: number;

@@ -63,8 +63,11 @@ export function declareJobs(metrics: Metrics, sources: JobSources): void {
   const pool = metrics.once(() => executor.figures?.());
   metrics.gauge('galaxy_job_slots', 'Job slots on this machine (jobs.slots).', () => executor.slots());
   metrics.gauge('galaxy_job_slots_used', 'Job slots in use. A job uses one slot per core.', () => pool()?.slotsTaken);
-  metrics.gauges('galaxy_job_handlers', 'Handler processes. The state is starting, serving or late.', ['state'], () =>
-    samplesOf(pool()?.handlers),
+  metrics.gauges(
+    'galaxy_job_handlers',
+    'Job handler processes. The state is starting, serving or late.',
+    ['state'],
+    () => samplesOf(pool()?.handlers),
   );
   metrics.total(
     'galaxy_job_handler_restarts_total',

@@ -90,7 +90,7 @@ export function declareNetwork(metrics: Metrics, { neighbours, replication }: Ne
   );
   metrics.gauges(
     'galaxy_repair_bytes',
-    'Size of the files that have lost a copy. The state is due, or awaited while its holder may come back.',
+    'Size of the files that have lost a copy. The state is due (to be repaired) or awaited (the holder may still return).',
     ['state'],
     () => samplesOf({ due: info()?.repair?.due.bytes, awaited: info()?.repair?.awaited.bytes }),
   );

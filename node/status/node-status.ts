@@ -108,7 +108,9 @@ export interface NodeReport {
     atRisk: { objects: number; bytes: number; oldestAgeMs: number };
     /** Number of account changes (names, jobs, tags) with fewer than `wanted` copies on other holders. */
     logEntriesAtRisk: number;
-    /** False while no holder responds, so that changes are accepted at this node alone. Absent on a standalone node. */
+    /**
+     * Whether another holder is responding. If not, changes are stored only on this node. Absent on a standalone node.
+     */
     hasSecondHolder?: boolean;
   };
   disk: { objects: number; bytes: number; freeBytes: number };

@@ -9,7 +9,7 @@ import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
 export interface ClientPage {
   /** The page title, shown until the client sets its own. */
   title: string;
-  /** The `options` of the client's `config.set`. */
+  /** The startup options passed to the Galaxy client's `config.set`. */
   options: object;
   /** Paths of further scripts, loaded before Galaxy's. */
   scripts?: readonly string[];

@@ -149,7 +149,7 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         const { name, '*': file } = request.params as { name: string; '*': string };
         const files = deps.visualizations?.files(name);
         if (files === undefined) return reply.callNotFound();
-        // The packages include demo pages, which would show a dataset without the sanitiser.
+        // Block scripts in HTML files: visualisation packages include demo pages that would show a dataset unsanitised.
         if (!file.endsWith('.js')) reply.header(POLICY_HEADER, contentPolicy({ 'script-src': "'none'" }));
         return reply
           .header('cache-control', 'public, no-cache')

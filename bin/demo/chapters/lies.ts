@@ -40,7 +40,7 @@ export const lies: Chapter = {
         equal(got.sha256, sha256, 'the hash of the download');
         count(got.bytes);
         if (corruptingPeer.lies === 0) throw new Error('the node never requested the blob from the corrupting peer');
-        if (!node.program.errors.some((line) => /wrong bytes/.test(line)))
+        if (!node.program.errors.some((line) => /corrupt (blob chunk|data)/.test(line)))
           throw new Error('the node did not log the corruption');
         // The download can finish before the blob is synced and moved into the store.
         await eventually('the fetch has finished', 60_000, async () => {

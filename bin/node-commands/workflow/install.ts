@@ -34,7 +34,7 @@ export interface WorkflowInstallFlags extends CommonFlags {
   programs: boolean;
 }
 
-/** Returns the exit code: 1 if a tool or a program is still missing, or an environment could not be created. */
+/** Installs a workflow's tools and programs. Returns exit code 1 if any is still missing or an environment failed. */
 export async function installWorkflow(
   definition: WorkflowDefinition,
   place: NodeFolder,
@@ -51,7 +51,7 @@ export async function installWorkflow(
     progress.say(`The workflow needs ${counted(planned.length, 'more tool')}:`);
     for (const line of columns([['REPOSITORY', 'TOOL SHED', 'TOOL'], ...rows])) progress.say(`  ${line}`);
     progress.say(`Their repository dependencies${flags.programs ? ' and conda packages' : ''} will be installed too.`);
-    if (!flags.yes) await confirm('Their code will run on this machine. Install them?', signal);
+    if (!flags.yes) await confirm('The code of these tools will run on this machine. Install them?', signal);
   }
   const install = async () => ({
     outcomes: await installPlanned(installer, planned, progress),

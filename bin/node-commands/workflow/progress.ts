@@ -79,7 +79,7 @@ export function progressOf(
   };
 }
 
-/** Why an invocation stopped. */
+/** Formats the messages that explain why an invocation stopped. */
 export function reasonsOf({ messages }: Pick<InvocationAnswer, 'messages'>): string[] {
   return messages.map(({ reason, workflow_step_id: step, details, output_name: output }) => {
     const place = typeof step === 'number' ? `step ${step + 1}: ` : '';

@@ -96,7 +96,7 @@ function failed(repository: string, error: unknown): Outcome {
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
 
-/** Creates the environments of the chosen tools that need one. */
+/** Creates conda environments for the chosen tools that need one. */
 export async function installPrograms(
   clock: Clock,
   node: NodeFolder,

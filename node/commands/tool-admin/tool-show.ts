@@ -1,4 +1,5 @@
 /** Builds and formats the output of `galaxy-node tool show`: a tool's parameters, outputs and packages. */
+import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { type LoadedParameter, loaded } from '../../toolbox/loaded.js';
 import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
 import type { Resolution } from '../../toolbox/requirements/requirements.js';
@@ -90,7 +91,7 @@ export function shownText(tool: ShownTool): string[] {
     `${tool.name} ${tool.description}`.trim(),
     `  id        ${tool.id}, version ${tool.version}${tool.versions.length > 1 ? ` (also ${tool.versions.filter((one) => one !== tool.version).join(', ')})` : ''}`,
     `  section   ${tool.section}`,
-    `  wrapper   ${tool.file} (${tool.origin}, profile ${tool.profile}, ${tool.tests} tests)`,
+    `  wrapper   ${tool.file} (${tool.origin}, profile ${tool.profile}, ${counted(tool.tests, 'test')})`,
   ];
   lines.push('Inputs');
   if (tool.inputs.length === 0) lines.push('  none');

@@ -51,7 +51,7 @@ export function assertionNames(): string[] {
 
 function run(name: string, file: ProducedFile, attributes: Attributes, children: readonly Assertion[]) {
   const check = CHECKS.get(name);
-  return check ? check(file, attributes, children) : [`the assertion is not known`];
+  return check ? check(file, attributes, children) : [`this assertion type is not supported`];
 }
 
 function isFault(error: unknown): error is Error {

@@ -2,7 +2,9 @@
  * Compares a tool's output with the expected file, using the test's `compare` method. A mismatch yields a message with
  * an excerpt.
  */
+
 import { createHash, getHashes } from 'node:crypto';
+import { counted } from '../../../protocol/runtime/text/amounts.js';
 import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
 import { diffLines } from './line-diff.js';
 import { Pattern, PatternFault } from './pattern.js';
@@ -48,7 +50,9 @@ function diff(expected: ProducedFile, produced: ProducedFile, options: Compariso
   const { changed, excerpt } = diffLines(sorted(left.lines, options), sorted(right.lines, options));
   if (changed <= options.linesDiff) return undefined;
   const allowed = options.linesDiff > 0 ? ` (${options.linesDiff} allowed)` : '';
-  return [`${produced.name} differs from ${expected.name} in ${changed} lines${allowed}`, ...excerpt].join('\n');
+  return [`${produced.name} differs from ${expected.name} in ${counted(changed, 'line')}${allowed}`, ...excerpt].join(
+    '\n',
+  );
 }
 
 /** Keywords of PDF metadata lines, which may differ between runs that draw the same page. */
@@ -59,7 +63,7 @@ function pdf(expected: ProducedFile, produced: ProducedFile, options: Comparison
   const wrong = edits.filter((line) => !PDF_MAY_DIFFER.some((word) => line.toLowerCase().includes(word)));
   if (edits.length <= options.linesDiff || wrong.length <= options.linesDiff) return undefined;
   return [
-    `${produced.name} differs from ${expected.name} in ${wrong.length} lines other than PDF metadata`,
+    `${produced.name} differs from ${expected.name} in ${counted(wrong.length, 'line')} other than PDF metadata`,
     ...excerpt,
   ].join('\n');
 }
@@ -79,7 +83,9 @@ function contains(expected: ProducedFile, produced: ProducedFile, options: Compa
   const [left, right] = decompressIfRequested(expected, produced, options);
   const missing = left.lines.filter((line) => !right.text.includes(line));
   if (missing.length <= options.linesDiff) return undefined;
-  return [`${produced.name} lacks ${missing.length} lines of ${expected.name}`, ...excerpt(missing)].join('\n');
+  return [`${produced.name} lacks ${counted(missing.length, 'line')} of ${expected.name}`, ...excerpt(missing)].join(
+    '\n',
+  );
 }
 
 /** Matches each output line against the regular expression on the same line of the expected file. */
@@ -88,7 +94,7 @@ function matchLines(expected: ProducedFile, produced: ProducedFile, options: Com
   const patterns = sorted(left.lines, options);
   const lines = sorted(right.lines, options);
   if (patterns.length !== lines.length) {
-    return `${produced.name} has ${lines.length} lines, ${expected.name} has ${patterns.length} patterns`;
+    return `${produced.name} has ${counted(lines.length, 'line')}, ${expected.name} has ${counted(patterns.length, 'pattern')}`;
   }
   const wrong = patterns.flatMap((pattern, index) => {
     const line = lines[index] ?? '';
@@ -97,7 +103,7 @@ function matchLines(expected: ProducedFile, produced: ProducedFile, options: Com
   if (wrong.length / 2 <= options.linesDiff) return undefined;
   const signed = wrong.map((line, index) => `${index % 2 === 0 ? '-' : '+'}${line}`);
   return [
-    `${wrong.length / 2} lines of ${produced.name} do not match ${expected.name}`,
+    `${counted(wrong.length / 2, 'line')} of ${produced.name} did not match ${expected.name}`,
     ...signed.slice(0, 12).map((line) => line.slice(0, 160)),
   ].join('\n');
 }

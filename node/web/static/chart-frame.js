@@ -27,9 +27,9 @@
     window.fetch = async (url, init) => (datasets.has(url) ? new Response(datasets.get(url)) : fetch(url, init));
     const [embed] = Object.values(run(program));
     const spec = JSON.parse(json);
-    // The chart's own options win over ours, and a link must not navigate this frame.
+    // Remove the chart's own loader options, which would override ours and could let a link navigate this frame.
     delete spec.usermeta?.embedOptions?.loader;
-    // The other actions write into a new window, which the sandbox forbids.
+    // Offer only the export action. The others write into a new window, which the sandbox forbids.
     const actions = { export: true, source: false, compiled: false, editor: false };
     await embed('#chart', spec, { ...options, actions, loader: { target: '_blank' } });
     const reportHeight = () => port.postMessage({ height: document.body.offsetHeight });

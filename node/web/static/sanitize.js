@@ -17,7 +17,7 @@
   const URL_ATTRIBUTE = /^(\w+:)?(href|src|action|formaction|data)$/i;
   /** These attributes attach a button to a form of the page, or redirect that form. */
   const FORM_ATTRIBUTE = /^form(action|method|target|enctype)?$/;
-  /** The client's own buttons are links to this URL. */
+  /** The no-op URL that the Galaxy client uses for links that act as buttons. It is allowed. */
   const PLACEHOLDER_URL = /^javascript:void\(0\);?$/;
   /** The one form that the client builds from text. Any other could send a request with the viewer's session. */
   const DOWNLOAD_ACTION = /^\/api\/libraries\/datasets\/download\/\w+$/;
@@ -46,7 +46,7 @@
     }
     // The client's window manager builds its frames from text. jQuery needs an empty frame to measure styles.
     if (!context.classList.contains('wb-body')) for (const frame of all('iframe')) frame.removeAttribute('src');
-    // The name of such an element would shadow a property of `document`.
+    // Remove the `name` attribute, because on these elements it would shadow a property of `document`.
     for (const element of all('img, iframe, form')) removeAttribute.call(element, 'name');
     for (const element of all('*')) {
       for (const name of getAttributeNames.call(element)) {
@@ -106,7 +106,9 @@
     };
   }
 
-  /** Vue binds users' URLs to attributes, for example the home page of a workflow's creator. */
+  /**
+   * Blocks script URLs set through attributes. Vue binds user-supplied URLs, such as a workflow creator's home page.
+   */
   function protectUrls(realm) {
     const { prototype } = realm.Element;
     const { setAttribute, setAttributeNS } = prototype;
@@ -127,7 +129,10 @@
     realm.open = (url, ...rest) => (isScriptUrl(url) ? null : open.call(realm, url, ...rest));
   }
 
-  /** The client runs a visualisation of a page in a blank frame, which has DOM prototypes of its own. */
+  /**
+   * Extends the sanitiser to blank iframes, which have their own DOM prototypes. The client runs visualisations in
+   * them.
+   */
   function protectBlankFrames({ HTMLIFrameElement: { prototype } }) {
     const { get } = Object.getOwnPropertyDescriptor(prototype, 'contentDocument');
     Object.defineProperty(prototype, 'contentDocument', {
@@ -148,8 +153,8 @@
   }
 
   /**
-   * Following a placeholder link does nothing but violate the policy. The click is cancelled only after the link's own
-   * listeners, because the client's router ignores a cancelled click.
+   * Cancels clicks on `javascript:` placeholder links, which would only violate the CSP. This happens after the link's
+   * own listeners, because the client's router ignores a cancelled click.
    */
   function cancelPlaceholderClick({ target }) {
     const link = target.closest?.('a[href^="javascript:"]');

@@ -97,7 +97,7 @@ export async function saveFile(
   return { is: 'file', mode: modeOf(found), size, mtimeMs: Number(found.mtimeMs), stamp: isFresh ? '' : stamp, pieces };
 }
 
-/** The paths whose content differs between two walks. Pure. */
+/** Returns the paths whose content differs between two folder walks. */
 export function changesBetween(before: ReadonlyMap<string, Entry>, after: ReadonlyMap<string, Entry>): string[] {
   const contentOf = (entry: Entry | undefined) => JSON.stringify(entry?.is === 'file' ? entry.pieces : entry);
   const changed = [...after].filter(([path, entry]) => contentOf(entry) !== contentOf(before.get(path)));

@@ -278,7 +278,7 @@ class Backup {
           const small = this.options.skipBucket ? undefined : blobInRow(place);
           if (small === undefined) await store.add(row);
           else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
-          // Blobs that are known to be damaged count too: the target may have the last good copy, and must keep it.
+          // List damaged blobs too: the backup target may have the last good copy, which pruning must keep.
           const ref = this.options.skipBucket ? undefined : recordedBlob(place, row[1]);
           if (ref === undefined) continue;
           await list.addJson(ref.blob, ref.size);
