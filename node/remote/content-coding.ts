@@ -11,7 +11,7 @@ const DECODERS = new Map<string, () => Transform>([
 const UNSUPPORTED = ['zstd', 'compress', 'x-compress'];
 const CODINGS_MAX = 3;
 
-/** Ignores labels that name no compression, such as `UTF-8` from a misconfigured server, as browsers do. */
+/** Removes a response's content codings. Like browsers, ignores unknown labels such as a misconfigured `UTF-8`. */
 export function decoded(bytes: AsyncIterable<Buffer>, codings: readonly string[]): AsyncIterable<Buffer> {
   if (codings.length > CODINGS_MAX || codings.some((coding) => UNSUPPORTED.includes(coding))) {
     throw new Error(`its server uses an unsupported content encoding (${codings.join(', ').slice(0, 100)})`);
@@ -20,7 +20,7 @@ export function decoded(bytes: AsyncIterable<Buffer>, codings: readonly string[]
   return decoders.reduceRight(through, bytes);
 }
 
-/** An error of either side reaches the reader of the result. */
+/** Pipes a stream through a decoder, propagating errors from both to the reader. */
 export function through(bytes: AsyncIterable<Buffer>, decoder: Transform): AsyncIterable<Buffer> {
   return pipeline(Readable.from(bytes, { objectMode: false }), decoder, () => {});
 }

@@ -1,6 +1,8 @@
 /**
- * Streams the file behind an http, https, ftp or zip link. A connection that ends too early is resumed, if the server can
- * confirm that the file is unchanged. A server that limits its request rate is waited for.
+ * This folder downloads files from other servers, and decides which hosts may be contacted.
+ *
+ * This file streams an http, https, ftp or zip URL. It resumes an interrupted transfer if the server confirms that the
+ * file is unchanged, and waits when the server limits its request rate.
  */
 import type { IncomingMessage } from 'node:http';
 import { sleep } from '../../protocol/runtime/clock.js';
@@ -25,14 +27,14 @@ import { contactedUrl, readZipMember, zipMemberOf } from './zip-member.js';
 
 export type { DownloadDeps, DownloadOptions, Remote };
 
-const WHOLE_MS = 24 * 60 * 60 * 1000;
-/** Limits the failures in a row, without a byte between them. */
+const DOWNLOAD_TIMEOUT_MS = 24 * 60 * 60 * 1000;
+/** Maximum number of consecutive failures without receiving any data. */
 const FAILURES_MAX = 3;
 const RESUMED_MAX = 20;
 const PAUSE = { firstMs: 1000, mostMs: 10_000 };
-/** The default suits downloads that an API request waits for. */
+/** Default total wait for rate limits, short enough for downloads that an API request waits for. */
 const WAIT_MAX_MS = 40_000;
-/** These pauses follow a 429 without `Retry-After`. Such limits are mostly counted per minute. */
+/** Backoff after a 429 response without `Retry-After`. Such limits are usually per minute. */
 const RATE_PAUSE = { firstMs: 2000, mostMs: 60_000 };
 const REFUSALS_MAX = 30;
 const TRANSIENT_CODES = new Set([
@@ -51,13 +53,16 @@ export class BrokenOff extends Error {}
 class Rejected extends Error {}
 
 export function tooLarge(bytesMax: number): Error {
-  return new Error(`The file is larger than this node takes (${bytesMax} bytes).`);
+  return new Error(`The file exceeds this node's size limit of ${bytesMax} bytes.`);
 }
 
-/** Throws plain errors, whose messages are meant for the user who gave the URL. */
+/**
+ * Streams the content of a remote file.
+ * @throws A plain `Error` worded for the user who supplied the URL
+ */
 export async function* download(deps: DownloadDeps, remote: Remote, options: DownloadOptions): AsyncGenerator<Buffer> {
   const ended = new AbortController();
-  const limit = startDeadline(deps.clock, WHOLE_MS, options.signal, ended.signal);
+  const limit = startDeadline(deps.clock, DOWNLOAD_TIMEOUT_MS, options.signal, ended.signal);
   const member = zipMemberOf(remote.url);
   const source = member ? { ...remote, url: member.archive.href } : remote;
   const file = new RemoteFile(deps, source, { ...options, signal: limit.signal });
@@ -80,7 +85,7 @@ export async function* download(deps: DownloadDeps, remote: Remote, options: Dow
     const message = `${url ? shownUrl(url) : 'The URL'} could not be fetched: ${failureReason(cause)}.`;
     throw cause instanceof BrokenOff ? new BrokenOff(message, { cause }) : new Error(message, { cause });
   } finally {
-    // A decoder reads ahead, so a connection may still be open. This also cancels the deadline.
+    // Close any connection that a decoder's read-ahead left open, and cancel the deadline.
     ended.abort();
   }
 }
@@ -107,7 +112,7 @@ class RemoteFile {
     this.waitMaxMs = options.waitMaxMs ?? WAIT_MAX_MS;
   }
 
-  /** Decodes outside of `read`, because the offsets of a resumed transfer count encoded bytes. */
+  /** Yields the whole decoded file. Decoding wraps `read`, because resume offsets count encoded bytes. */
   async *whole(): AsyncGenerator<Buffer> {
     let codings: string[] = [];
     const encoded = this.read({ from: 0 }, (transfer) => {
@@ -152,7 +157,7 @@ class RemoteFile {
           yield chunk;
         }
         if (size === undefined || arrived === size) return;
-        throw new TransientError('the connection ended before the whole file was here');
+        throw new TransientError('the connection closed before the whole file was received');
       } catch (error) {
         if (signal.aborted || !isTransient(error) || failures >= FAILURES_MAX || tries >= RESUMED_MAX) throw error;
         if (arrived > 0 && version === undefined) throw new BrokenOff(failureReason(error), { cause: error });
@@ -187,7 +192,10 @@ class RemoteFile {
     }
   }
 
-  /** Fails at once if the host has been refusing for too long, so that a list of links does not wait anew for each. */
+  /**
+   * Waits out the host's rate limit. Fails immediately if it has lasted too long, so that each link does not wait
+   * again.
+   */
   private async awaitHost({ host }: URL): Promise<void> {
     const { clock } = this.deps;
     const pause = this.pauses.current(host, clock.monotonic());

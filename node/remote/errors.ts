@@ -1,17 +1,17 @@
-/** What can go wrong with the places on the server that users may take files from. */
+/** Errors of file sources: the server-side locations from which users may import files. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const sourceErrors = defineErrors('file-sources', {
   unknown: {
     kind: 'not-found',
     say: 'This node has no file source "{id}".',
-    mend: 'Choose one of those under "Choose remote files"; each node has its own, and some are restricted to a group.',
+    mend: 'Pick a file source under "Choose remote files". Each node has its own, and some are restricted to a group.',
   },
-  'bad-path': { kind: 'bad-request', say: '{uri} names no file of a file source: {reason}.', mend: '' },
+  'bad-path': { kind: 'bad-request', say: '{uri} is not a valid file source path: {reason}.', mend: '' },
   'not-there': {
     kind: 'not-found',
-    say: 'There is no {what} {uri}.',
-    mend: 'Look into the folder again: it may have been moved.',
+    say: 'The {what} {uri} was not found.',
+    mend: 'Browse the folder again; the item may have been moved.',
   },
   unreadable: {
     kind: 'unavailable',
@@ -20,27 +20,27 @@ export const sourceErrors = defineErrors('file-sources', {
   },
   'too-many': {
     kind: 'too-large',
-    say: 'More than {max} files and folders are in {uri}.',
-    mend: 'Open a folder in it.',
+    say: '{uri} contains more than {max} files and folders.',
+    mend: 'Open one of its subfolders instead.',
   },
   'linked-elsewhere': {
     kind: 'conflict',
-    say: 'The data of "{name}" stays at {node}: it is a file there that was linked, not copied.',
-    mend: 'Use it at {node}, or ask there for a copy.',
+    say: 'The dataset "{name}" is only available at {node}, because its file was linked there instead of copied.',
+    mend: 'Use the dataset at {node}, or import the file there as a copy.',
   },
   'linked-changed': {
     kind: 'conflict',
-    say: 'The data of "{name}" is not there any more as it was linked: {reason}.',
-    mend: 'Put the file {uri} back, or take it in again.',
+    say: 'The linked file of dataset "{name}" is no longer available in its original form: {reason}.',
+    mend: 'Restore the file {uri}, or import it again.',
   },
   'not-linked': {
     kind: 'bad-request',
     say: '{uri} cannot be linked: {reason}.',
-    mend: 'Have it copied.',
+    mend: 'Import it as a copy instead.',
   },
   'own-data': {
     kind: 'conflict',
-    say: 'The file source "{id}" would show the data of this node itself ({folder}).',
-    mend: 'Name another folder in uploads.fileSources.',
+    say: 'The file source "{id}" would expose this node\'s own data ({folder}).',
+    mend: 'Set a different folder in uploads.fileSources.',
   },
 });

@@ -14,7 +14,7 @@ const DEFAULT_PORT = 21;
 const ADDRESSES_MAX = 4;
 const REPLY_CHARS_MAX = 200;
 
-/** `addresses` are those of the URL's host, and have passed the address rules. */
+/** Opens an FTP transfer. `addresses` are the host's IP addresses, already checked by `allowedAddresses`. */
 export async function openFtp(
   url: URL,
   addresses: readonly string[],
@@ -55,7 +55,7 @@ function partsOf(url: URL): { user: string; password: string; path: string } {
   const password = percentDecoded(url.password) || (user === 'anonymous' ? 'anonymous@' : '');
   const path = percentDecoded(url.pathname.slice(1).replace(/;type=[ai]$/i, ''));
   if (/\p{Cc}/u.test(user + password + path)) throw new Error('it contains a control character');
-  if (path === '' || path.endsWith('/')) throw new Error('it names a folder; give the address of each file');
+  if (path === '' || path.endsWith('/')) throw new Error('it points to a folder; enter the URL of each file instead');
   return { user, password, path };
 }
 
@@ -81,7 +81,7 @@ async function connect(client: Client, addresses: readonly string[], port: numbe
  */
 async function enterPassiveMode(ftp: FTPContext, signal: AbortSignal): Promise<FTPResponse> {
   const host = ftp.socket.remoteAddress;
-  if (host === undefined) throw new Error('its server ended the connection');
+  if (host === undefined) throw new Error('its server closed the connection');
   const connected = async () => {
     let reply = await ifSupported(enterPassiveModeIPv6(ftp));
     if (reply === undefined) {
@@ -106,7 +106,7 @@ async function describeFile(client: Client, path: string): Promise<Pick<Transfer
 async function* retrieve(client: Client, path: string, from: number, signal: AbortSignal): AsyncGenerator<Buffer> {
   const data = new PassThrough({ signal });
   const confirmed = client.downloadTo(data, path, from);
-  // A reader that stops early never awaits the confirmation.
+  // Avoid an unhandled rejection if the reader stops early and never awaits the confirmation.
   confirmed.catch(() => {});
   try {
     yield* data;
@@ -127,7 +127,7 @@ async function ifSupported<T>(command: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** Replies from 500 on are permanent (RFC 959, 4.2). Other replies and broken connections are worth another attempt. */
+/** Classifies an FTP failure. 5xx replies are permanent (RFC 959, 4.2); all other failures are transient. */
 function classified(cause: unknown): Error {
   const oneLine = (text: string) =>
     text

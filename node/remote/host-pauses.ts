@@ -3,7 +3,7 @@ import { Recent } from '../../protocol/runtime/recent.js';
 
 const HOSTS_MAX = 1000;
 const PAUSE_MIN_MS = 1000;
-/** A refusal this soon after the end of a pause continues the same series of refusals. */
+/** A rate limit response within this time after a pause counts as part of the same series. */
 const SERIES_GAP_MS = 60_000;
 
 export interface HostPause {
@@ -12,7 +12,7 @@ export interface HostPause {
   totalMs: number;
 }
 
-/** All times are readings of a monotonic clock. */
+/** Tracks the rate limit pauses that hosts have requested. All times are monotonic. */
 export class HostPauses {
   private readonly pauses = new Recent<string, { since: number; until: number }>(HOSTS_MAX);
 
@@ -22,7 +22,7 @@ export class HostPauses {
     this.pauses.set(host, { since, until: Math.max(now + pauseMs, last?.until ?? now) });
   }
 
-  /** Ends the series of refusals. A pause that another download was given meanwhile stays in force. */
+  /** Records a successful response, which ends the host's series of rejections. A newer pause stays in force. */
   served(host: string, now: number): void {
     const last = this.pauses.get(host);
     if (last !== undefined) last.since = now;

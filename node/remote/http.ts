@@ -1,4 +1,4 @@
-/** Sends HTTP requests under the address rules, and reads what a response says about the file in it. */
+/** Sends HTTP requests to allowed hosts, and extracts a file's size, name and version from the response. */
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
@@ -17,7 +17,7 @@ import {
 } from './transfer.js';
 
 const REDIRECTS_MAX = 10;
-/** A server that answers a form runs the query before it sends anything. */
+/** Idle timeout for form submissions. It is long because the server runs the query before it sends anything. */
 const FORM_IDLE_MS = 10 * 60_000;
 const TRANSIENT_STATUSES = [408, 425, 429, 500, 502, 503, 504];
 const GZIP_NAME = /\.(gz|tgz|bgz|bgzip|bam|bcf)$/i;
@@ -30,7 +30,7 @@ export interface RequestOptions extends Pick<DownloadOptions, 'privateHosts' | '
   beforeRequest?: (url: URL) => Promise<void>;
 }
 
-/** Follows redirects, and checks every server on the way. There is no response if the last URL is one of FTP. */
+/** Follows redirects and checks each host. Returns no response if the final URL uses FTP. */
 export async function followRedirects(
   deps: DownloadDeps,
   remote: Remote,
@@ -40,7 +40,7 @@ export async function followRedirects(
   let { headers = {}, form } = remote;
   let { sign } = options;
   for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
-    if (url === undefined) throw new Error('it leads to an address that is neither http nor https nor ftp');
+    if (url === undefined) throw new Error('it leads to a URL that is not http, https or ftp');
     if (url.protocol === 'ftp:') return { url };
     await options.beforeRequest?.(url);
     const sent = { ...headers, ...options.publicHeaders, ...sign?.(url) };
@@ -74,7 +74,7 @@ export function statusReason({ statusCode, statusMessage = '' }: IncomingMessage
   return `its server answered ${statusCode} ${statusMessage}`.trim();
 }
 
-/** Throws, and closes the response, unless it delivers the span. `url` is the one that answered. */
+/** Wraps a response from `url` as a transfer. Closes it and throws if it does not contain the requested range. */
 export function httpTransfer(
   remote: Remote,
   url: URL,
@@ -90,13 +90,13 @@ export function httpTransfer(
     response.destroy();
     if (TRANSIENT_STATUSES.includes(status)) throw new TransientError(statusReason(response));
     if (isWhole(span) || status >= 300) throw new Error(statusReason(response));
-    throw new Error(span.version === undefined ? 'its server does not send parts of a file' : FILE_CHANGED);
+    throw new Error(span.version === undefined ? 'its server does not support partial downloads' : FILE_CHANGED);
   }
   const length = /^\d+$/.test(headers['content-length'] ?? '') ? Number(headers['content-length']) : undefined;
   const canResume = (status === 206 || headers['accept-ranges'] === 'bytes') && remote.form === undefined;
   const name = suggestedName(headers['content-disposition']);
   const codings = (headers['content-encoding'] ?? '').toLowerCase().match(/[\w-]+/g) ?? [];
-  // Many servers label a stored .gz file as encoded. Its user wants that file, which is also what checksums describe.
+  // Do not decode a .gz file that the server labels as gzip-encoded: users and checksums expect the compressed file.
   const isGzipFile =
     keepsGzip ||
     /^application\/(x-)?gzip/i.test(headers['content-type'] ?? '') ||
@@ -129,7 +129,7 @@ async function send(
   const { request } = url.protocol === 'https:' ? https : http;
   const method = form === undefined ? 'GET' : 'POST';
   return new Promise((settle, fail) => {
-    const asked = request(url, {
+    const outgoing = request(url, {
       // A connection is never reused, because its address was checked for one name only.
       agent: false,
       lookup: pinned(addresses),
@@ -144,16 +144,16 @@ async function send(
         ...headers,
       },
     });
-    asked.on('response', settle);
-    asked.on('error', fail);
-    asked.on('timeout', () =>
-      asked.destroy(new TransientError(`its server sent nothing for ${idleMs / 1000} seconds`)),
+    outgoing.on('response', settle);
+    outgoing.on('error', fail);
+    outgoing.on('timeout', () =>
+      outgoing.destroy(new TransientError(`its server sent nothing for ${idleMs / 1000} seconds`)),
     );
-    asked.end(form);
+    outgoing.end(form);
   });
 }
 
-/** A form is sent again where browsers do so, and when a server only redirects from http to https. */
+/** Whether to resend a form after a redirect: where browsers would, and for a plain upgrade from http to https. */
 function keepsForm(status: number, from: URL, to: URL | undefined): boolean {
   if (status === 307 || status === 308) return true;
   return status !== 303 && to?.protocol === 'https:' && to.host === from.host && to.pathname === from.pathname;

@@ -1,7 +1,10 @@
-/** A text behind a URL, whole. What it may be and where it may be is judged as for every download. */
+/** Downloads a URL as text, with the same size and host restrictions as any other download. */
 import { type DownloadDeps, type DownloadOptions, download, type Remote } from './download.js';
 
-/** Errors: plain ones, in words for who gave the URL. */
+/**
+ * Downloads a URL and decodes it as UTF-8.
+ * @throws A plain `Error` worded for the user who supplied the URL
+ */
 export async function fetchText(deps: DownloadDeps, remote: Remote, options: DownloadOptions): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of download(deps, remote, options)) chunks.push(chunk);

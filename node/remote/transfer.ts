@@ -9,20 +9,20 @@ export interface Remote {
   url: string;
   /** These headers go only to the URL's own server, not to one that it redirects to. */
   headers?: Record<string, string>;
-  /** The encoded fields of a form, which the server answers with the file. */
+  /** URL-encoded form fields to POST in order to get the file. */
   form?: string;
 }
 
 export interface DownloadDeps {
   clock: Clock;
-  /** Returns all addresses of a name. */
+  /** Resolves a host name to all its IP addresses. */
   resolve?: (host: string) => Promise<string[]>;
   /** Downloads that share this object all wait when a server tells one of them to. */
   pauses?: HostPauses;
 }
 
 export interface DownloadOptions {
-  /** See `reach.ts`. */
+  /** Non-public hosts that may be contacted (see allowed-hosts.ts). */
   privateHosts: readonly string[];
   bytesMax: number;
   signal: AbortSignal;
@@ -32,15 +32,15 @@ export interface DownloadOptions {
   keepsGzip?: boolean;
   /** Returns headers for each request to the URL's own server. It is called when the request is sent. */
   sign?: (url: URL) => Record<string, string>;
-  /** Is called when the server has answered. An error from it ends the download. */
+  /** Called with the file's size once the server responds. If it throws, the download stops. */
   onSize?: (bytes: number | undefined) => Promise<void>;
-  /** Is called if the server suggests a file name. */
+  /** Called if the server suggests a file name. */
   onName?: (name: string) => void;
   onProgress?: (arrived: number, size: number | undefined) => void;
   onWait?: (host: string, ms: number) => void;
 }
 
-/** The bytes of a file that one connection asks for. */
+/** The byte range of a file that one connection requests. */
 export interface Span {
   from: number;
   /** The offset after the last byte. The default is the end of the file. */
@@ -49,10 +49,10 @@ export interface Span {
   version?: string | undefined;
 }
 
-/** One open connection that delivers a span. */
+/** An open connection that delivers a byte range of a file. */
 export interface Transfer {
   body: AsyncIterable<Buffer>;
-  /** The length of the span, if the server tells it. */
+  /** The length of the range, if the server reports it. */
   size: number | undefined;
   /** Identifies the file's current content. Undefined if the transfer cannot be resumed. */
   version: string | undefined;
@@ -62,11 +62,11 @@ export interface Transfer {
   close(): void;
 }
 
-/** How long a server may stay silent. */
+/** How long a server may send nothing before the connection times out. */
 export const IDLE_MS = 60_000;
-export const FILE_CHANGED = 'the file was changed while it was fetched';
+export const FILE_CHANGED = 'the file changed during the download';
 
-/** Another attempt may succeed: the server is busy, or the connection broke. */
+/** A download error that a retry may fix, such as a busy server or a broken connection. */
 export class TransientError extends Error {}
 
 /**
@@ -93,10 +93,10 @@ async function addressesOf(host: string): Promise<string[]> {
 const REASONS: Record<string, string> = {
   ENOTFOUND: 'there is no server of that name',
   EAI_AGAIN: 'its name could not be looked up',
-  ECONNREFUSED: 'its server takes no connections',
-  ECONNRESET: 'its server ended the connection',
-  ETIMEDOUT: 'its server does not answer',
-  Z_BUF_ERROR: 'its compressed data is cut short',
+  ECONNREFUSED: 'its server refused the connection',
+  ECONNRESET: 'its server closed the connection',
+  ETIMEDOUT: 'its server did not respond',
+  Z_BUF_ERROR: 'its compressed data is truncated',
   Z_DATA_ERROR: 'its compressed data is damaged',
 };
 

@@ -13,7 +13,7 @@ export interface ZipMember {
   compressedSize: number;
 }
 
-/** The client does not encode the source, which may have a query of its own. */
+/** Matches a zip member URL. The client does not encode `source`, which may have its own query. */
 const MEMBER_URL =
   /^zip:\/\/extract\?source=(.+)&header_offset=(\d{1,15})&compress_size=(\d{1,15})&compression_method=\d+$/;
 
@@ -42,13 +42,13 @@ export function contactedUrl(link: string): URL | undefined {
   return zipMemberOf(link)?.archive ?? fileUrl(link);
 }
 
-/** Verifies the member's checksum, which also reveals a wrong size in the link and an archive that has changed. */
+/** Streams a zip member and verifies its checksum, which also detects a wrong size in the URL or a changed archive. */
 export async function* readZipMember(
   { headerOffset, compressedSize }: ZipMember,
   read: (from: number, length: number) => AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer> {
   const header = await buffer(read(headerOffset, HEADER.bytes));
-  if (header.readUInt32LE(0) !== HEADER.signature) throw new Error('no file of a ZIP archive begins at that offset');
+  if (header.readUInt32LE(0) !== HEADER.signature) throw new Error('the ZIP archive has no file at the given offset');
   const flags = header.readUInt16LE(HEADER.flagsAt);
   const method = header.readUInt16LE(HEADER.methodAt);
   if (flags & FLAG.encrypted) throw new Error('the file in the archive is encrypted');

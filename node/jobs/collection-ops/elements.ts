@@ -41,7 +41,7 @@ export interface Made {
 
 export type Asking = Pick<JobRecord, 'params' | 'inputs'>;
 
-/** A job's inputs as an operation reads them. */
+/** Gives a collection operation access to its job's parameters, datasets and collections. */
 export class Inputs {
   constructor(
     private readonly view: AccountView,

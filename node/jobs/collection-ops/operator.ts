@@ -97,7 +97,7 @@ export class Operator {
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
       return { drafts: operationDrafts(now, job, result, ending), also: [...also] };
     });
-    // An input changed while the list was being stored.
+    // Start over if an input changed while the element list was being stored.
     if (isStale) await this.perform(account, id, attempt, also);
   }
 

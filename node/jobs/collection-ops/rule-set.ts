@@ -16,9 +16,9 @@ const column = z.number().int().nonnegative().max(1000);
 const columns = z.array(column).max(100);
 const text = z.string().max(10_000);
 const whole = z.number().int();
-/** The client leaves this option out when a rule is edited. */
+/** A rule's `invert` option. It has a default because Galaxy's client omits it when a rule is edited. */
 const invert = z.boolean().default(false);
-/** The client sends the numbers of some fields as text. */
+/** Accepts a number or a numeric string, because Galaxy's client sends some numeric fields as text. */
 const numberOrText = (number: z.ZodNumber) =>
   z.preprocess((value) => (typeof value === 'string' ? pythonFloat(value) : value), number);
 
@@ -102,7 +102,7 @@ const ROWS_MAX = 20_000;
 const STEPS = { base: 100_000, perMatch: 5000, max: 5_000_000 };
 /** Copying this many cells costs as much as handling one row. */
 const CELLS_PER_OPERATION = 32;
-/** Rules that cost more than one operation for a row. */
+/** Budget cost per row of the rule types that cost more than the default of 1. */
 const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
   sort: 8,
   add_column_regex: 8,
@@ -287,7 +287,7 @@ function expanded(parts: readonly (string | number)[], found: Found, budget: Bud
 }
 
 function substring(cell: string, length: number, how: (Rule & { type: 'add_column_substr' })['substr_type']): string {
-  // Python counts code points.
+  // Slice by code points, as Python does.
   const characters = /[\ud800-\udbff]/.test(cell) ? [...cell] : cell;
   const cut = how.endsWith('prefix') ? length : Math.max(0, characters.length - length);
   const kept = how === 'keep_prefix' || how === 'drop_suffix' ? characters.slice(0, cut) : characters.slice(cut);

@@ -279,7 +279,7 @@ export class Dispatcher {
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
       const isIntact = (await this.events.verifyInputs?.(item)) !== false;
-      // Hashing a large input takes long enough for the job's inputs to change.
+      // Re-check readiness, because the inputs may have changed while large files were being hashed.
       if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
       const sharedHome = join(this.options.jobsFolder, 'home');

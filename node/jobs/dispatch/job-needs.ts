@@ -53,7 +53,9 @@ export class JobNeeds {
     this.waiting.delete(item);
   }
 
-  /** Records content digests in place of local ones once the files are hashed, so that other nodes can run the job. */
+  /**
+   * Replaces a job's node-local reference data digests with content hashes once known, so that other nodes can run it.
+   */
   completeDigests(item: TrackedJob, job: JobRecord | undefined): void {
     const { capabilities, background, log } = this.deps;
     const before = job?.references;

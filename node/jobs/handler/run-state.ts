@@ -203,7 +203,7 @@ export async function removeStagedInputs(folder: string): Promise<void> {
   const link = stateFile(folder, STAGED_INPUTS);
   if (!existsSync(link)) return;
   const staged = await readlink(link);
-  // In a copy of the data folder, the link leads to the inputs of the original's run, which must stay.
+  // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
   if (basename(staged) === stagedInputsName(folder)) await removeAll(staged);
 }
 

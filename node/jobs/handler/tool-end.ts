@@ -1,4 +1,7 @@
-/** Determines how a tool exited, from the run's marker files and the runner's final state. */
+/**
+ * Determines how a tool exited, from the run's marker files and the runner's final state. Usage reports classify
+ * failures by how these messages begin (protocol/ops/usage/rows.ts), so their first words must not change.
+ */
 import { constants } from 'node:os';
 import type { Failure } from '../destination.js';
 import type { RunSpec } from '../run-spec.js';
@@ -25,7 +28,7 @@ export interface EndFacts {
   outputBytes: number;
 }
 
-export const FILLED = 'The job was stopped because it filled the disk. The files that it wrote have been removed.';
+export const FILLED = 'The job filled the disk and was stopped. The files that it wrote have been removed.';
 
 /** Determines how the tool exited. Returns `lost` if the cause was external, so that a retry may succeed. */
 export function toolEnd(spec: RunSpec, evidence: EndFacts): ToolEnd | { lost: string } {
@@ -53,7 +56,7 @@ function stoppedBy({ limits, work }: RunSpec, evidence: EndFacts, end: ToolEnd):
   }
   if (marks.stopped === 'walltime' || gone?.failure === 'walltime_reached') {
     const allowed = limits.walltimeMs === null ? '' : ` of ${describeMs(limits.walltimeMs)}`;
-    return limit(`The job was stopped because it exceeded its time limit${allowed}.`, 'walltime_reached');
+    return limit(`The job ran longer than its time limit${allowed} and was stopped.`, 'walltime_reached');
   }
   for (const [log, name] of [
     ['stdout', 'output'],
@@ -64,12 +67,12 @@ function stoppedBy({ limits, work }: RunSpec, evidence: EndFacts, end: ToolEnd):
     }
   }
   if (marks.stopped === 'output' || outputBytes > (limits.outputBytesMax ?? Number.POSITIVE_INFINITY)) {
-    return limit(`The job was stopped because an output exceeded the size limit of ${limits.outputBytesMax} bytes.`);
+    return limit(`An output grew beyond the size limit of ${limits.outputBytesMax} bytes, so the job was stopped.`);
   }
   if (marks.stopped === 'filled' || marks.stopped === 'room') {
     return { by: 'room', message: FILLED, failure: 'unknown_error' };
   }
-  return gone?.failure === undefined ? undefined : limit(`The job was stopped: ${gone.why}.`, gone.failure);
+  return gone?.failure === undefined ? undefined : limit(`The job was ended: ${gone.why}.`, gone.failure);
 }
 
 function signalName(number: number): string {

@@ -101,7 +101,7 @@ export class AcrossHomes {
     for (const item of restartable) keeper.consider(item, view, cause);
     for (const item of lost) {
       if (restartable.includes(item) || item.phase !== 'elsewhere') continue;
-      const message = `The uploaded bytes are no longer available: ${cause}. Upload the files again.`;
+      const message = `The uploaded bytes cannot be had any more: ${cause}. Upload the files again.`;
       await keeper.dispatcher.endWithout(item, 'unable', message);
     }
   }

@@ -154,7 +154,7 @@ export class Outbox implements Part {
   }
 
   private async readFiles(outcome: JobOutcome): Promise<ReadonlySet<string>> {
-    // After a failed read, the next request tries again.
+    // Evict a failed read from the cache, so that the next request retries.
     const found = await readFound(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
     const named = blobsNamedBy(draftOf('job.outcome', outcome)).map(({ blob }) => blob);
     return new Set([...named, ...blobsOfFound(found)]);

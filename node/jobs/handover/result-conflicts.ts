@@ -38,7 +38,7 @@ const NOTIFY_INTERVAL_MS = 3_600_000;
 export class ResultConflicts {
   /** For each account being processed, the jobs that have finished since the last pass. */
   private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
-  /** By account with conflicts: the epoch under which the inputs of all its jobs were checked. */
+  /** For each account with conflicts, the epoch in which the inputs of all its jobs were last checked. */
   private readonly scanned = new Map<string, number>();
 
   constructor(private readonly deps: ResultConflictsDeps) {}
@@ -94,7 +94,7 @@ export class ResultConflicts {
     const contested = view.jobsWithRivals?.();
     if (!contested?.size) return;
     const unresolved = this.scanned.get(account) === epoch ? ended.filter((id) => contested.has(id)) : [...contested];
-    // A run whose list of files is at an absent node must not hold up the others.
+    // Collect errors per job, so that a file list on an unreachable node does not block the other conflicts.
     const errors = new Map<string, unknown>();
     for (const id of unresolved) {
       for (const run of unkeptResults(view.get('job', id) ?? {})) {

@@ -10,8 +10,8 @@ import { ENV_PROGRAM, RESET_OPTION } from '../runners/supervisor.js';
 import { mountPlan } from './mount-plan.js';
 
 /**
- * bubblewrap is in the tool's process group, and forwards no signals. If SIGTERM ended it, the tool would be killed without its
- * grace period. So bubblewrap ignores these signals, and the tool gets their default actions back.
+ * Signals that bubblewrap must ignore. It shares the tool's process group and forwards nothing, so its death would kill
+ * the tool without a grace period. The tool gets the default handlers back.
  */
 const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
 
@@ -52,7 +52,7 @@ export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
   }
   const ask = asking({ PATH: path });
   const ignoresSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
-  // Inside a user namespace, root could not reach the paths to hide in other users' private folders.
+  // Root must not use a user namespace, in which it could not access, and so not hide, other users' private folders.
   const choices = process.geteuid?.() !== 0 && canSealUsers(path) ? [true, false] : [false];
   let failure = '';
   for (const disablesUserNamespaces of choices) {

@@ -21,7 +21,7 @@ export function isolatedStart(folder: string, isolation: Isolation, start: ToSta
   const paths = runPaths(folder);
   const isTool = start.purpose === 'tool';
   if (isTool) for (const log of [paths.stdout, paths.stderr]) replaceFile(log, '');
-  // The tool's variables are set inside: one such as LD_PRELOAD must not act on bubblewrap itself.
+  // Set the tool's variables inside the sandbox, so that LD_PRELOAD and the like do not affect bubblewrap itself.
   replaceFile(
     paths.entry,
     `cd ${quoted(start.cwd)} || exit 125
@@ -61,7 +61,7 @@ function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
     ...isolation.rules,
     ...inputs.map((input) => ({ ...input, access: 'read' as const })),
     { path: folder, access: 'write' },
-    // The supervisor writes the logs from outside, and would follow a link that the tool put in their place.
+    // Mount the logs read-only, because the supervisor writes them from outside and would follow a planted link.
     { path: stdout, access: 'read' },
     { path: stderr, access: 'read' },
   ];

@@ -106,7 +106,7 @@ export class JobIsolation implements Part {
     const indexFiles = (await Promise.all(references.map(withIndexFiles))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
-    // For one path, a later line overrides an earlier one.
+    // If several rules have the same path, the last one wins.
     const rules = [
       // These paths are guessed from names, so they must not reveal a whole file source.
       rulesFor('read', indexFiles, libraryFolders),

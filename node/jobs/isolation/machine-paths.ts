@@ -1,4 +1,4 @@
-/** The paths of this machine that matter for isolation and that no option names. */
+/** Finds the system paths that job isolation must hide or expose, beyond those configured in options. */
 import { lstatSync, mkdirSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';

@@ -22,7 +22,7 @@ export interface ResolvedRule extends ResolvedPath {
 
 type Rules = ReadonlyMap<string, ResolvedRule>;
 
-/** bubblewrap fills this folder with harmless devices, so a job of root cannot read a disk's raw device. */
+/** Rule that replaces /dev with bubblewrap's minimal devices, so that a job running as root cannot read raw disks. */
 const DEVICES: ResolvedRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
 
 export function mountPlan(given: readonly ResolvedRule[]): string[] {
@@ -37,7 +37,8 @@ export function mountPlan(given: readonly ResolvedRule[]): string[] {
     mounts.set(real, mountOf(rule));
     if (access === 'hidden' && rule.isFolder) emptyFolders.push(real);
   }
-  // A job that renamed a parent folder would move a path away from its rule for the next job. Mount points cannot be renamed.
+  // Make writable parents mount points, which cannot be renamed. A rename would let a path escape its rule in later
+  // jobs.
   for (const parent of [...mounts.keys()].flatMap(parentsOf)) {
     if (!mounts.has(parent) && accessTo(parent, rules) === 'write') mounts.set(parent, ['--dev-bind', parent, parent]);
   }

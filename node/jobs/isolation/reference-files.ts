@@ -1,6 +1,6 @@
 /**
- * Finds the files of the data table rows that a job uses. They may lie in a hidden folder, such as a file source, or in a
- * writable one, and the job must get them read-only in both cases.
+ * Finds the files of the data table rows that a job uses. They may be in a hidden folder, such as a file source, or in
+ * a writable one. Either way, the job must get them read-only.
  */
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse } from 'node:path';
@@ -20,8 +20,8 @@ export function referenceFiles(tables: readonly TableRows[], command: PreparedCo
 }
 
 /**
- * Wrappers append to a table's path, so `/a/b.fa.bwt` mentions `/a/b.fa`. Both the table and the text can be long, so the text is
- * read once, and not searched for each path.
+ * Returns the paths that occur in the text, also as a prefix (`/a/b.fa` in `/a/b.fa.bwt`). Indexes the text first,
+ * because both the text and the table can be long.
  */
 function mentionedIn(text: string, paths: readonly string[]): string[] {
   const firstWord = (path: string) => path.match(PATH_WORD)?.[0] ?? path;
@@ -33,7 +33,7 @@ function mentionedIn(text: string, paths: readonly string[]): string[] {
   return paths.filter((path) => beginnings.has(firstWord(path)) && text.includes(path));
 }
 
-/** A table often names only the common prefix of the files of an index. Tools also look for `hg38.dict` beside `hg38.fa`. */
+/** Returns a path and the index files next to it that share its prefix, such as `hg38.dict` for `hg38.fa`. */
 export async function withIndexFiles(path: string): Promise<string[]> {
   const folder = dirname(path);
   const names = await readdir(folder).catch(() => []);

@@ -1,20 +1,20 @@
 /**
- * A job with many inputs gets one mount for all of them: a folder of hard links, which takes the place of the blob folder.
- * That folder lies inside the blob folder, because hard links cannot leave a file system.
+ * Stages the inputs of an isolated job. Many inputs share a single mount: a folder of hard links that replaces the blob
+ * folder. It is created inside the blob folder, because hard links cannot cross file systems.
  */
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { STAGED_INPUTS, stagedInputsName, stateFile } from '../handler/run-state.js';
 
-/** Up to this number, a mount for each input is cheaper. */
+/** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
-const LINKS_AT_ONCE = 64;
+const LINK_CONCURRENCY = 64;
 const COPIED_BYTES_MAX = 64 * 2 ** 20;
 
 /**
- * Some programs copy an input with its mode and then write to the copy, which works with Galaxy's files but not with read-only
- * blobs. A job therefore sees copies with Galaxy's mode, as far as they are cheap. Their mount is read-only all the same.
+ * Selects the inputs that are small enough to present as copies with Galaxy's file mode, still mounted read-only. Some
+ * programs copy an input with its mode and then write to the copy, which fails for read-only blobs.
  */
 export async function inputsToCopy(blobs: readonly string[]): Promise<string[]> {
   if (blobs.length > MOUNTED_MAX) return [];
@@ -33,7 +33,9 @@ export function copyOfInput(run: string, blob: string): string {
   return stateFile(run, `input-${basename(blob)}`);
 }
 
-/** `blobs` are paths of the form BLOB_FOLDER/xx/ID. Returns undefined when they are mounted one by one. */
+/**
+ * Returns the staging folder for `blobs` (paths like BLOB_FOLDER/xx/ID), or undefined if they are mounted individually.
+ */
 export function stagingOf(run: string, blobs: readonly string[]): { blobFolder: string; folder: string } | undefined {
   const [first] = blobs;
   if (first === undefined || blobs.length <= MOUNTED_MAX) return undefined;
@@ -54,17 +56,17 @@ export async function stageInputs(
   const staging = stagingOf(run, blobs);
   if (staging === undefined) return;
   const staged = (path: string) => join(staging.folder, relative(staging.blobFolder, path));
-  // The run's state names the folder first, so that it is removed with the run even after a crash.
+  // Record the staging folder in the run's state first, so that it is cleaned up even after a crash.
   await symlink(staging.folder, stateFile(run, STAGED_INPUTS));
   await rm(staging.folder, { recursive: true, force: true });
   for (const folder of new Set(blobs.map(dirname))) await mkdir(staged(folder), { recursive: true, mode: 0o700 });
-  for (let first = 0; first < blobs.length; first += LINKS_AT_ONCE) {
+  for (let first = 0; first < blobs.length; first += LINK_CONCURRENCY) {
     signal.throwIfAborted();
-    await Promise.all(blobs.slice(first, first + LINKS_AT_ONCE).map((blob) => linkOrCopy(blob, staged(blob))));
+    await Promise.all(blobs.slice(first, first + LINK_CONCURRENCY).map((blob) => linkOrCopy(blob, staged(blob))));
   }
 }
 
-/** Some file systems have no hard links. */
+/** Creates a hard link, or a copy on file systems without hard links. */
 function linkOrCopy(from: string, to: string): Promise<void> {
   return link(from, to).catch(() => copyFile(from, to, constants.COPYFILE_FICLONE));
 }

@@ -1,6 +1,7 @@
 /**
- * A failure in a lent slot may be the lender's fault, for example a program that does not start there. Such a lender always has
- * a free slot and would fail most jobs. So the job runs once more at home, and that run decides whether the lender is rested.
+ * Handles failures in lent slots, which may be the lender's fault (for example a broken program). Such a lender always
+ * has free slots and would fail most jobs. The job is therefore retried on its home node, and that run decides whether
+ * the lender stays in cooldown.
  */
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
@@ -10,10 +11,10 @@ import { lentAttempt } from './fence.js';
 export const REST_MS = 3_600_000;
 /** The shell's exit codes for a program that is missing or cannot be started. */
 const NOT_STARTED = new Set<number | null>([126, 127]);
-/** A program that did not start in this many lent slots is taken to be broken everywhere. */
+/** Number of lenders on which a program must fail to start before it is assumed to be broken everywhere. */
 const LENDERS_TRIED_MAX = 3;
 
-/** Whether the home sets a reported outcome aside and runs the job again. */
+/** Whether the home node should ignore a lender's failed outcome and run the job again. */
 export function isRunAgain(job: JobRecord, outcome: JobOutcome, canRunAtHome: () => boolean): boolean {
   const lent = lentAttempt(job);
   const isLentRun = lent?.attempt === outcome.attempt && lent.executor === outcome.executor;
@@ -21,34 +22,37 @@ export function isRunAgain(job: JobRecord, outcome: JobOutcome, canRunAtHome: ()
   return canRunAtHome() || (NOT_STARTED.has(outcome.exitCode) && lendersOf(job).length < LENDERS_TRIED_MAX);
 }
 
-/** The executor of each lent attempt. */
+/** Returns the PeerId of the lender for each of the job's attempts that ran in a lent slot. */
 export function lendersOf({ attempts }: Pick<JobRecord, 'attempts'>): string[] {
   return Object.values(attempts).flatMap(({ executor, lender }) => (lender === undefined ? [] : executor));
 }
 
 export class RestedLenders {
-  /** By job and lender. A rest begins with the failure, because the second run may take hours. `until` is monotonic. */
-  private readonly rests = new Map<string, { job: string; peer: string; tool: string; until: number }>();
+  /** Cooldowns by job and lender. They start at the failure, as the retry may take hours. `until` is monotonic. */
+  private readonly cooldowns = new Map<string, { job: string; peer: string; tool: string; until: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
   failed({ id: job, tool }: Pick<JobRecord, 'id' | 'tool'>, peer: string): void {
-    this.rests.set(`${job} ${peer}`, { job, peer, tool, until: this.deps.clock.monotonic() + REST_MS });
+    this.cooldowns.set(`${job} ${peer}`, { job, peer, tool, until: this.deps.clock.monotonic() + REST_MS });
   }
 
-  /** A second failure shows that the fault was the job's, and a success that it was the lender's. */
+  /**
+   * Updates the cooldowns after a job's retry: a success confirms that the lender was at fault, and a failure clears
+   * it.
+   */
   ended(job: string, isSuccess: boolean): void {
-    for (const [key, rest] of this.rests) {
-      if (rest.job === job && isSuccess) rest.until = this.deps.clock.monotonic() + REST_MS;
-      else if (rest.job === job || rest.until <= this.deps.clock.monotonic()) this.rests.delete(key);
+    for (const [key, cooldown] of this.cooldowns) {
+      if (cooldown.job === job && isSuccess) cooldown.until = this.deps.clock.monotonic() + REST_MS;
+      else if (cooldown.job === job || cooldown.until <= this.deps.clock.monotonic()) this.cooldowns.delete(key);
     }
   }
 
   whyNot(peer: string, tool: string): string | undefined {
     const now = this.deps.clock.monotonic();
-    const isResting = [...this.rests.values()].some(
-      (rest) => rest.peer === peer && rest.tool === tool && rest.until > now,
+    const isCoolingDown = [...this.cooldowns.values()].some(
+      (cooldown) => cooldown.peer === peer && cooldown.tool === tool && cooldown.until > now,
     );
-    return isResting ? 'a job of this tool failed there, so it gets none for an hour' : undefined;
+    return isCoolingDown ? 'a job of this tool failed on it, so it is not used for this tool for an hour' : undefined;
   }
 }

@@ -1,15 +1,15 @@
 /**
- * Whether an attempt in a lent slot still counts. The log alone says it, so every home of the account says the same, also after
- * a restart. Pure.
+ * Fencing for attempts in lent slots. It depends only on the account log, so every home node decides the same way, also
+ * after a restart.
  *
- * Among other outcomes the highest replaces the rest (outcome-rank.ts). That is not enough here: a lender that was cut off may
- * report just before the attempt that replaces it does, and the job would be seen to end twice.
+ * Outcome ranking (outcome-rank.ts) is not sufficient: a lender that was disconnected may report just before the
+ * replacement attempt does, and the job would appear to finish twice.
  */
 import type { JobRecord } from '../../../protocol/account/records.js';
 
 type Attempts = Pick<JobRecord, 'attempts' | 'outcome' | 'cancelled'>;
 
-/** The job's last attempt, when that is one in a lent slot. */
+/** Returns the job's latest attempt if it ran in a lent slot. */
 export function lentAttempt(
   job: Attempts | undefined,
 ): { attempt: number; executor: string; lender: string } | undefined {
@@ -18,16 +18,18 @@ export function lentAttempt(
   return executor === undefined || lender === undefined ? undefined : { attempt, executor, lender };
 }
 
-/** Nobody waits for this attempt any more. Once true it stays so, so any copy of the log may say it. */
+/**
+ * Whether the job has finished, been cancelled or started a later attempt. Stays true, so any log replica can be used.
+ */
 export function isOver(job: Attempts | undefined, attempt: number): boolean {
   return job !== undefined && (job.outcome !== undefined || job.cancelled || lastNumber(job) > attempt);
 }
 
-/** A lender's outcome that must not be written. */
+/** Whether a lender's outcome is stale and must not be written. */
 export function isFenced(job: Attempts | undefined, outcome: { attempt: number; executor: string }): boolean {
   const started = job?.attempts[outcome.attempt];
   if (job === undefined || started?.lender === undefined || started.executor !== outcome.executor) return false;
-  // A cancelled job needs an end too, and may have no other.
+  // Cancellation alone does not fence the outcome, because a cancelled job still needs one.
   return job.outcome !== undefined || lastNumber(job) > outcome.attempt;
 }
 

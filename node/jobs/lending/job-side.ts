@@ -1,4 +1,4 @@
-/** The parts of the job manager on which both sides of lending work. */
+/** The job manager's components that the lender and the borrower use. */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -28,10 +28,10 @@ export interface JobSide extends LendableDeps {
   logger: Logger;
 }
 
-/** Another node's job that has not started here goes back to its home, which is told why. */
+/** Returns another node's job to its home node with a reason, unless it has already started. */
 export function giveBack({ keeper, background }: JobSide, item: TrackedJob, reason: string): void {
   if (keeper.dispatcher.holds(item.job)) return;
-  background.run('giving a job back', () => keeper.dispatcher.endWithout(item, 'unable', reason));
+  background.run('returning a job to its home node', () => keeper.dispatcher.endWithout(item, 'unable', reason));
 }
 
 export function giveBackWaiting(side: JobSide, reason: string): void {

@@ -1,9 +1,9 @@
 /**
- * Which jobs can run at another node, and the records that go with one.
+ * Decides which jobs can run on another node, and builds the records that are sent with a job.
  *
- * What a command reads of its node cannot be seen in the wrapper: a template may look into any data table. So the home renders it
- * twice, once as it would itself and once from the records alone, and lends only when both are the same. A home that
- * lacks what the job needs cannot render it. The lender then checks the tool, and the digests of the job's reference data.
+ * A wrapper does not declare which node-local data it reads: a template may use any data table. The home node therefore
+ * renders the command twice, normally and from the records alone, and offloads only if both match. If it lacks the tool
+ * or data needed to render, the lender checks the tool and the reference data digests instead.
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
@@ -48,30 +48,36 @@ export interface LendableDeps {
 }
 
 const NO_TABLES: LendableDeps['tables'] = { table: () => undefined };
-const TOO_MANY = 'it has too many inputs or parameters to send';
-const READS_NODE = "it reads this node's data tables, or a genome build of its owner's";
+const TOO_MANY = 'the job has too many inputs or parameters to send';
+const READS_NODE = "the job uses this node's data tables or a custom genome build";
 
-/** Both sides ask it of their own copy of the tool. A clause; undefined when jobs of the tool can be lent. */
+/**
+ * Returns why jobs of a tool cannot be offloaded, or undefined if they can. Both nodes check their own copy of the
+ * tool.
+ */
 export function whyNotTool(
   { toolbox }: Pick<LendableDeps, 'toolbox'>,
   id: string,
   version: string,
 ): string | undefined {
-  if (isUpload({ tool: id })) return 'an upload runs where its bytes are';
-  if (operationOf(id) !== undefined) return 'an operation on collections needs no slot';
+  if (isUpload({ tool: id })) return 'uploads run on the node that received the files';
+  if (operationOf(id) !== undefined) return 'collection operations do not need a slot';
   const tool = toolbox.tool(id, version);
-  if (tool === undefined || tool.version !== version) return `${id} ${version} is not among the node's tools`;
-  if (tool.confine !== undefined) return "a user's own tool runs at her home";
+  if (tool === undefined || tool.version !== version) return `${id} ${version} is not installed`;
+  if (tool.confine !== undefined) return "user-defined tools run only on their owner's home node";
   if (tool.dataManager !== undefined) return 'a data manager fills the data tables of its own node';
-  if ('entryPoints' in tool) return 'an interactive tool runs where its user is';
+  if ('entryPoints' in tool) return "interactive tools run only on the user's home node";
   return ['internal', 'operation', 'source', 'expression'].includes(tool.action)
-    ? 'its tool is a part of the node'
+    ? 'the tool runs inside the node itself'
     : undefined;
 }
 
-export const OTHER_TOOL = 'its release or its copy of the tool differs, and could give another result';
+export const OTHER_TOOL = 'it has a different release or a different copy of the tool, which could change the result';
 
-/** The digest of this node's copy of a job's tool, unless the job was accepted with other code. */
+/**
+ * Returns the digest of this node's copy of the job's tool, or undefined if it is missing or differs from the submitted
+ * one.
+ */
 export function digestHere(
   { toolbox, capabilities }: Pick<LendableDeps, 'toolbox' | 'capabilities'>,
   job: Pick<JobRecord, 'tool' | 'toolVersion' | 'toolCode'>,
@@ -80,14 +86,18 @@ export function digestHere(
   return tool && capabilities?.hasCode(tool, job.toolCode) !== false ? toolDigest(tool) : undefined;
 }
 
-/** Why the rules of its home keep a job there. */
+/** Returns why the job's destination prevents offloading, or undefined if it does not. */
 export function whyNotDestination(destination: Destination | undefined): string | undefined {
-  if (destination?.runner !== 'local') return 'it does not run on this machine';
+  if (destination?.runner !== 'local') return 'the job is not routed to the local runner';
   const isSetUp = destination.setUp !== undefined || Object.keys(destination.env).length > 0;
-  return isSetUp || destination.gpus > 0 ? `environment ${destination.environment} is set up for it here` : undefined;
+  return isSetUp || destination.gpus > 0
+    ? `the job's environment ${destination.environment} has settings specific to this node`
+    : undefined;
 }
 
-/** Why the parameters are not what this node's copy of the tool takes, with only the job's own table lines to choose from. */
+/**
+ * Validates the job's parameters against the local tool, using only the job's recorded table rows. Returns any problem.
+ */
 export function whyNotParameters(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
   const tool = deps.toolbox.tool(job.tool, job.toolVersion);
   const context = toolContext(view, job.history, {
@@ -97,28 +107,30 @@ export function whyNotParameters(deps: LendableDeps, view: AccountView, job: Job
   const expansion = tool && deps.toolbox.expand?.(tool, job.params, context);
   if (expansion === undefined) return undefined;
   const [first] = Object.entries(expansion.errors);
-  if (first !== undefined) return `its parameter ${first[0]} does not hold away from its home: ${first[1]}`;
+  if (first !== undefined) return `the parameter ${first[0]} is only valid on the job's home node: ${first[1]}`;
   const [checked, ...more] = expansion.jobs;
-  if (checked === undefined || more.length > 0) return 'its parameters are not those of one job';
-  return holds(job.params, checked.state) ? undefined : 'its parameters are not those that its tool makes of them';
+  if (checked === undefined || more.length > 0) return 'the parameters do not describe exactly one job';
+  return containsState(job.params, checked.state) ? undefined : "the job's parameters differ from their validated form";
 }
 
 /**
- * Whether the state that will be rendered says all that the checked one says. Checking works out the case of a conditional anew,
- * and rendering believes it, so another number there would bring unchecked values into the command.
+ * Whether the state to be rendered contains all of the validated state. Validation recomputes a conditional's case
+ * while rendering trusts it, so a different case number would let unvalidated values into the command.
  */
-function holds(rendered: JsonValue | undefined, checked: JsonValue): boolean {
+function containsState(rendered: JsonValue | undefined, checked: JsonValue): boolean {
   if (typeof checked !== 'object' || checked === null) return rendered === checked;
   if (typeof rendered !== 'object' || rendered === null) return false;
   if (Array.isArray(checked)) {
     const isAsLong = Array.isArray(rendered) && rendered.length === checked.length;
-    return isAsLong && checked.every((one, index) => holds(rendered[index], one));
+    return isAsLong && checked.every((one, index) => containsState(rendered[index], one));
   }
   if (Array.isArray(rendered)) return false;
-  return Object.entries(checked).every(([key, one]) => holds(rendered[key], one));
+  return Object.entries(checked).every(([key, one]) => containsState(rendered[key], one));
 }
 
-/** The records of a job whose inputs are here, or why it has to stay. `run`: what it would be given here. */
+/**
+ * Builds the records to send with an offloaded job, or returns why it must stay. `run` has the job's local resources.
+ */
 export async function pack(
   deps: LendableDeps,
   view: AccountView,
@@ -130,28 +142,28 @@ export async function pack(
   if ('why' in packed) return packed;
   const { records } = packed;
   const render = async (seen: AccountView, tables: LendableDeps['tables']) => {
-    const links = { path: () => Promise.reject(new Error('an input is linked')) };
-    const asked = {
+    const links = { path: () => Promise.reject(new Error('an input is a linked file')) };
+    const request = {
       job,
       view: seen,
       fetch: undefined,
       sharedHome: '/home',
       run: { ...run, attempt: 1, folder: '/job' },
     };
-    return JSON.stringify((await prepareRun({ ...deps, tables, links }, asked)).spec.work);
+    return JSON.stringify((await prepareRun({ ...deps, tables, links }, request)).spec.work);
   };
   try {
-    const alone = viewOfRecords(view.account, records);
-    const here = await render(view, deps.tables);
-    if (here !== (await render(alone, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
-    const unfit = whyNotParameters(deps, alone, job);
-    return unfit === undefined ? { records } : { why: unfit };
+    const recordsView = viewOfRecords(view.account, records);
+    const localCommand = await render(view, deps.tables);
+    if (localCommand !== (await render(recordsView, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
+    const problem = whyNotParameters(deps, recordsView, job);
+    return problem === undefined ? { records } : { why: problem };
   } catch (error) {
-    return { why: `its command cannot be made: ${describeError(error)}` };
+    return { why: `the job's command could not be built: ${describeError(error)}` };
   }
 }
 
-/** As `pack`, for a job that this node cannot run. */
+/** Builds the records to send with a job that this node cannot run, and so cannot verify by rendering. */
 export function packUnchecked(
   deps: LendableDeps,
   view: AccountView,
@@ -163,16 +175,16 @@ export function packUnchecked(
   const hasOwnBuild = inputDatasets(view, job).some(
     ({ dataset }) => dataset && lengthsOf(genomeBuildOf({ record: dataset, content: contentOf(view, dataset) })),
   );
-  return hasOwnBuild ? { why: "an input has a genome build of its owner's" } : packRecords(deps, view, job);
+  return hasOwnBuild ? { why: 'an input uses a custom genome build' } : packRecords(deps, view, job);
 }
 
-/** Why a lender cannot be sure that the records alone give the command that the job was accepted with. */
+/** Returns why a lender cannot trust unverified records to reproduce the submitted job's command, if so. */
 export function whyNotUnchecked({ toolbox }: LendableDeps, job: LoanRecords['job']): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool === undefined) return undefined;
   if (job.references === undefined && readsTables(tool)) return 'the job does not identify its reference data';
   return /\.(?:creating_job|history)\b/.test(loaded(tool).templateText ?? '')
-    ? 'the tool reads where its inputs come from'
+    ? 'the tool reads the history or the creating job of its inputs'
     : undefined;
 }
 
@@ -181,28 +193,28 @@ function packRecords(
   view: AccountView,
   job: JobRecord,
 ): { records: LoanRecords } | { why: string } {
-  const why = whyNotInputs(deps, view, job);
+  const why = checkInputs(deps, view, job);
   if (why !== undefined) return { why };
-  // The schema leaves out whatever the lender is not to learn.
+  // Parsing strips all fields that the lender must not see.
   const records = loanRecords.safeParse(recordsOf(deps, view, job)).data;
   if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
   if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
   return { records };
 }
 
-function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
-  if (job.validates) return 'its outputs must be validated, which an older node would not do';
+function checkInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+  if (job.validates) return "the job's outputs must be validated, which an older node would not do";
   const inputs = inputDatasets(view, job);
   if (inputs.length > LOAN_ITEMS_MAX) return TOO_MANY;
   if (inputs.some(({ dataset }) => dataset && contentOf(view, dataset)?.linked)) {
-    return 'an input is a link to a file of this node';
+    return 'an input is a link to a file on this node';
   }
   return conversionsFor(deps, view, job).some(isFetch) ? 'an input is deferred' : undefined;
 }
 
 function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unknown {
   const inputs = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
-  // The second step of a conversion is known by what the first has made.
+  // Include the intermediate dataset of a two-step conversion, because the second step is identified by it.
   const converted = conversionsFor(deps, view, job).flatMap((one) =>
     one.is === 'made' ? [one.dataset, ...(one.reads.record.id === one.source.record.id ? [] : [one.reads.record])] : [],
   );
@@ -212,7 +224,7 @@ function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unkno
     .flatMap(({ kind, id }) => (kind === 'collection' ? (view.get('collection', id) ?? []) : []));
   const collections = new Set([
     ...given.flatMap((record) => [...collectionsIn(view, record)]),
-    ...placesNamed(job.params).flatMap((place) => holderOf(view, place) ?? []),
+    ...elementIdsIn(job.params).flatMap((place) => parentCollection(view, place) ?? []),
   ]);
   const owner = view.get('account', view.account);
   return {
@@ -227,14 +239,14 @@ function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unkno
   };
 }
 
-/** A job that is one of many over a collection names its input by the place that it has there. */
-function placesNamed(value: JsonValue | undefined): string[] {
+/** Returns the collection element ids in the parameters, by which a mapped-over job refers to its inputs. */
+function elementIdsIn(value: JsonValue | undefined): string[] {
   if (typeof value !== 'object' || value === null) return [];
   if (!Array.isArray(value) && value.src === 'dce' && typeof value.id === 'string') return [value.id];
-  return Object.values(value).flatMap(placesNamed);
+  return Object.values(value).flatMap(elementIdsIn);
 }
 
-function holderOf(view: AccountView, place: string): CollectionRecord | undefined {
+function parentCollection(view: AccountView, place: string): CollectionRecord | undefined {
   const outer = findPlace(view, place)?.outer;
   return outer && [...collectionsIn(view, outer)].find((one) => placesIn(view, one).some(({ id }) => id === place));
 }

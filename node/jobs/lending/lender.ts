@@ -1,8 +1,9 @@
 /**
- * The lender's side: takes other nodes' jobs into free slots, and asks their homes from time to time whether they are still wanted.
+ * This folder implements lending: running one node's jobs in another node's free slots.
  *
- * A job that was taken is a note like any other, so the keeper fetches its inputs, the dispatcher runs it, a restart finds its run,
- * and the outbox brings its outcome home. A home that does not answer ends nothing: it may be restarting, or its account moving.
+ * This file is the lender. It accepts offered jobs and periodically asks their home nodes whether they are still
+ * wanted. An accepted job has an ordinary queue record, so input fetching, dispatch, recovery and outcome delivery work
+ * as usual. An unresponsive home node does not stop the job: it may be restarting, or the account may be moving.
  */
 
 import { describeNeed } from '../../../protocol/account/needs.js';
@@ -23,22 +24,25 @@ import { bytesOf, filesOfRecords, type Loan, viewOfRecords } from './loan.js';
 
 export interface LenderDeps {
   side: JobSide;
-  /** Asks the account's home whether the attempt is over; rejects when that does not answer. */
+  /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
   renew(attempt: LentAttempt, signal: AbortSignal): Promise<boolean>;
-  /** The institution of a member. */
+  /** Returns the name of a member's institution. */
   nameOf(peer: string): string;
-  /** The epoch of a lease that makes the peer the account's home. Errors: `trust/…`. */
+  /**
+   * Verifies that the lease makes the peer the account's home, and returns its epoch.
+   * @throws `trust/…`
+   */
   epochOf(lease: string, account: string, peer: string): number;
 }
 
 export interface LenderOptions {
-  /** That other nodes' jobs may have at a time; 0 when lending is off, and only what was taken before is seen to its end. */
+  /** Maximum number of slots lent at a time. 0 disables lending, but jobs already accepted still finish. */
   slots: number;
   mayHoldFrom: readonly string[] | null;
 }
 
 export const RENEW_MS = 30_000;
-/** The slot is kept for a job this long, and as long as its inputs take over a very bad link. */
+/** Base time allowed for fetching an accepted job's inputs. Their transfer time over a very slow link is added. */
 export const FETCH_MS_MIN = 300_000;
 const FETCH_BYTES_PER_MS = 250;
 const REASON_CHARS_MAX = 400;
@@ -46,7 +50,7 @@ const REASON_CHARS_MAX = 400;
 export class Lender implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  /** Jobs whose notes are being written. */
+  /** Accepted jobs whose queue records are being written. */
   private readonly accepting = new Set<TrackedJob>();
 
   constructor(
@@ -71,13 +75,13 @@ export class Lender implements Part {
     return this.background.stop();
   }
 
-  slot(peer: string, question: SlotQuestion): SlotAnswer {
-    const refusal = this.whyNotKind(peer, question) ?? this.whyNotNow(1);
+  slot(peer: string, query: SlotQuestion): SlotAnswer {
+    const refusal = this.checkJobKind(peer, query) ?? this.checkCapacity(1);
     if (refusal) return { refusal };
-    return { lackingBytes: this.lacking(question.files), toolDigest: digestHere(this.deps.side, question) };
+    return { lackingBytes: this.missingBytes(query.files), toolDigest: digestHere(this.deps.side, query) };
   }
 
-  /** Without a refusal the job is on the disk when this resolves. */
+  /** Handles a job offer. Returns a rejection, or undefined once the job is stored on disk. */
   async offer(
     peer: string,
     { account, lease, attempt, records, toolDigest, isUnchecked }: Offer,
@@ -89,37 +93,39 @@ export class Lender implements Part {
     const known = keeper.get(job);
     if (known?.account === account && known.note.loan?.attempt === attempt) return undefined;
     if (known !== undefined || keeper.isHome(account) || [...this.accepting].some((item) => item.job === job)) {
-      return refuse('job', 'it has this job already');
+      return refuse('job', 'it already has this job');
     }
     const files = filesOfRecords(records);
     const loan: Loan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
     const note: JobNote = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
-    const coming = newTracked(note, { attempt, crashes: 0 });
+    const incoming = newTracked(note, { attempt, crashes: 0 });
     const uncertain = isUnchecked ? whyNotUnchecked(side, records.job) : undefined;
     const refusal =
-      this.whyNotKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
+      this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
-      this.whyNotJob(coming, loan) ??
-      this.whyNotNow(coming.cost ?? 1);
+      this.checkJob(incoming, loan) ??
+      this.checkCapacity(incoming.cost ?? 1);
     if (refusal !== undefined) return refusal;
-    this.accepting.add(coming);
+    this.accepting.add(incoming);
     try {
-      // What is here already counts as new from now on, so that it is not deleted under the run (`busySince`).
+      // Refresh inputs that are already stored, so that they are not deleted during the run (see `busySince`).
       await blobs.keep(files.map(({ blob }) => blob));
       await store.commit([queue.record(note)]);
     } finally {
-      this.accepting.delete(coming);
+      this.accepting.delete(incoming);
     }
     const view = viewOfRecords(account, records);
-    const item = Object.assign(keeper.track(note, undefined), { attempt, cost: coming.cost });
+    const item = Object.assign(keeper.track(note, undefined), { attempt, cost: incoming.cost });
     if (keeper.dispatcher.isTaking) keeper.consider(item, view);
-    else giveBack(side, item, 'that node starts no jobs any more');
+    else giveBack(side, item, 'that node is no longer starting jobs');
     if (keeper.loans.size === 1) this.wakeup.wake();
-    logger.info({ job, peer, attempt }, 'a job of another node was taken');
+    logger.info({ job, peer, attempt }, 'accepted a job from another node');
     return undefined;
   }
 
-  /** The node that offered it is believed. Another may be the account's new home, which is then asked. */
+  /**
+   * Drops a job recalled by the node that offered it. A recall from any other peer triggers a check with the home node.
+   */
   async recall(peer: string, { account, job, attempt }: LentAttempt): Promise<void> {
     const item = this.deps.side.keeper.get(job);
     const loan = item?.note.loan;
@@ -128,7 +134,7 @@ export class Lender implements Part {
     else this.wakeup.wake();
   }
 
-  /** For a lender that asks, by this node's copy of the log. */
+  /** Tells a lender whether an attempt is obsolete, according to this node's copy of the account log. */
   async isOver({ account, job, attempt }: LentAttempt): Promise<boolean> {
     const { keeper, log } = this.deps.side;
     return keeper.isHome(account) && isOver((await log.view(account)).get('job', job), attempt);
@@ -140,94 +146,99 @@ export class Lender implements Part {
     if (note.loan === undefined) return;
     const { attempt, acceptedAt, records } = note.loan;
     const fetchMs = FETCH_MS_MIN + bytesOf(filesOfRecords(records)) / FETCH_BYTES_PER_MS;
-    if (side.clock.now() - acceptedAt > fetchMs) giveBack(side, item, 'its inputs did not arrive in time');
+    if (side.clock.now() - acceptedAt > fetchMs) giveBack(side, item, "the job's inputs did not arrive in time");
     try {
-      const asked = { account, job, attempt };
-      if (await (side.keeper.isHome(account) ? this.isOver(asked) : this.deps.renew(asked, signal)))
+      const request = { account, job, attempt };
+      if (await (side.keeper.isHome(account) ? this.isOver(request) : this.deps.renew(request, signal)))
         await this.drop(item);
     } catch (error) {
-      if (!signal.aborted) side.logger.debug({ job, err: error }, 'the home of a job could not be asked about it');
+      if (!signal.aborted)
+        side.logger.debug({ job, err: error }, "failed to renew a lent slot with the job's home node");
     }
   }
 
-  /** Kills its run and reports nothing. One that is ending has its outcome refused. */
+  /** Kills the run without reporting an outcome. If the job is already finishing, the home node rejects its outcome. */
   private async drop(item: TrackedJob): Promise<void> {
     const { side } = this.deps;
     const { keeper, store, queue } = side;
     if (!keeper.loans.has(item) || item.phase === 'ending') return;
     keeper.dispatcher.overtake(item);
-    giveBack(side, item, 'it is not wanted any more');
+    giveBack(side, item, 'the run is no longer needed');
     await store.commit([queue.forget(item.job)]);
   }
 
-  /** What speaks against every such job of this peer. */
-  private whyNotKind(peer: string, question: SlotQuestion): Refusal | undefined {
-    const { tool: id, toolVersion, toolDigest, files } = question;
+  /** Checks whether this node accepts jobs with this tool, reference data and inputs from the peer. */
+  private checkJobKind(peer: string, query: SlotQuestion): Refusal | undefined {
+    const { tool: id, toolVersion, toolDigest, files } = query;
     const { side, nameOf } = this.deps;
     const { slots, mayHoldFrom } = this.options;
-    if (slots === 0) return refuse('node', 'it lends no slots (jobs.lend)');
+    if (slots === 0) return refuse('node', 'it does not lend slots (jobs.lend)');
     if (mayHoldFrom !== null && !mayHoldFrom.includes(nameOf(peer))) {
-      return refuse('node', `it holds nothing of ${nameOf(peer)} (replication.mayHoldFrom)`);
+      return refuse('node', `it does not accept data from ${nameOf(peer)} (replication.mayHoldFrom)`);
     }
     const why = whyNotTool(side, id, toolVersion);
     if (why !== undefined) return refuse('tool', why);
     const tool = side.toolbox.tool(id, toolVersion);
-    // A home without digests runs an earlier release, whose bundled tools differ from these under the same versions.
-    const isOtherRelease = toolDigest === undefined && question.toolCode === undefined && tool?.bundled;
-    const own = digestHere(side, question);
+    // A home node that sends no digests runs an earlier release, whose bundled tools differ despite equal versions.
+    const isOtherRelease = toolDigest === undefined && query.toolCode === undefined && tool?.bundled;
+    const own = digestHere(side, query);
     if (isOtherRelease || own === undefined || own !== (toolDigest ?? own)) return refuse('tool', OTHER_TOOL);
     try {
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {
       return refuse('tool', describeError(error));
     }
-    for (const reference of question.references ?? []) {
+    for (const reference of query.references ?? []) {
       const state = reference.digest === undefined ? 'different' : side.capabilities?.references.stateOf(reference);
       const name = describeNeed({ kind: 'reference', ...reference });
       if (state === 'checking') return refuse('busy', `it is still checking ${name}`);
       if (state !== 'present') return refuse('tool', `it does not have ${name} with the same content`);
     }
-    if (!files.every(({ blob }) => isBlobId(blob))) return refuse('job', 'an input is not named by a content id');
-    return this.lacking(files) > side.blobs.room() ? refuse('job', 'it has no room for the inputs') : undefined;
+    if (!files.every(({ blob }) => isBlobId(blob))) return refuse('job', 'an input has an invalid content id');
+    return this.missingBytes(files) > side.blobs.room()
+      ? refuse('job', 'it does not have enough disk space for the inputs')
+      : undefined;
   }
 
-  /** What speaks against these records, by this node's tool and rules. It says how many slots the job takes. */
-  private whyNotJob(item: TrackedJob, { records }: Loan): Refusal | undefined {
+  /** Validates an offered job against the local tool and routing rules, and sets the number of slots that it needs. */
+  private checkJob(item: TrackedJob, { records }: Loan): Refusal | undefined {
     const { side } = this.deps;
     const { router } = side.keeper.dispatcher;
     const view = viewOfRecords(item.account, records);
     const [job] = view.openJobs();
-    if (job === undefined) throw new Error('records without a job');
+    if (job === undefined) throw new Error('the offered records contain no job');
     try {
       const ready = readiness(view, job, {
         ...{ peerId: side.self, hasBlob: () => true, isPaused: () => false },
         conversions: () => conversionsFor(side, view, job),
       });
       const why =
-        ready.is === 'ready' ? whyNotParameters(side, view, job) : `its inputs are not ready: ${ready.reason}`;
+        ready.is === 'ready' ? whyNotParameters(side, view, job) : `the job's inputs are not ready: ${ready.reason}`;
       if (why !== undefined) return refuse('job', why);
     } catch (error) {
       return refuse('job', describeError(error));
     }
     const route = router.route(view, job);
-    if (route.is !== 'placed') return refuse('job', `its rules do not let the job run: ${route.reason}`);
-    if (route.destination.runner !== 'local') return refuse('tool', 'its rules send such a job to a batch system');
+    if (route.is !== 'placed') return refuse('job', `its routing rules do not allow the job: ${route.reason}`);
+    if (route.destination.runner !== 'local')
+      return refuse('tool', 'its routing rules send this job to a batch system');
     router.place(item, route.destination);
     return undefined;
   }
 
-  private whyNotNow(cost: number): Refusal | undefined {
+  private checkCapacity(cost: number): Refusal | undefined {
     const { keeper, queue, executor } = this.deps.side;
-    if (!keeper.dispatcher.isTaking) return refuse('busy', 'it starts no jobs at the moment');
-    if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'jobs of its own users wait');
+    if (!keeper.dispatcher.isTaking) return refuse('busy', 'it is not starting jobs at the moment');
+    if (queue.peek(['local', 'upload']) !== undefined) return refuse('busy', 'its own users have jobs waiting');
     const loans = [...keeper.loans, ...this.accepting];
-    if (costOf(loans) + cost > this.options.slots) return refuse('busy', 'it lends no more slots (jobs.lendSlots)');
+    if (costOf(loans) + cost > this.options.slots)
+      return refuse('busy', 'it has reached its limit of lent slots (jobs.lendSlots)');
     const own = keeper.dispatcher.running().filter((one) => one.lane !== 'batch' && !keeper.loans.has(one));
     const free = Math.min(executor.free(), executor.slots() - costOf(own) - costOf(loans));
     return free < cost ? refuse('busy', 'it has no free slot') : undefined;
   }
 
-  private lacking(files: SlotQuestion['files']): number {
+  private missingBytes(files: SlotQuestion['files']): number {
     return bytesOf(files.filter(({ blob }) => !this.deps.side.blobs.has(blob)));
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Hands a job to the lender that offloader.ts has chosen, counts it while it runs there, and recalls it if it is cancelled.
+ * Sends a job to the lender that offloader.ts chose, counts it against local limits, and recalls it if it is cancelled.
  *
- * The attempt is in the log, with the peer as its executor, before the peer hears of it. From then on the job is one that runs
- * elsewhere: handover/remote-runs.ts asks about it and takes it back, and fence.ts keeps a late outcome out.
+ * The attempt is written to the account log, with the lender as executor, before the offer is sent. It is then a remote
+ * job: handover/remote-runs.ts polls and reclaims it, and fence.ts rejects a late outcome.
  */
 
 import type {
@@ -23,7 +23,7 @@ import type { JobSide } from './job-side.js';
 import { digestHere } from './lendable.js';
 import type { Refusals } from './refusals.js';
 
-/** Each call has the deadline of its protocol. */
+/** Client for the requests that a borrower sends to a lender. Each call uses its protocol's deadline. */
 export interface LenderLine {
   slot(peer: string, question: SlotQuestion, signal: AbortSignal): Promise<SlotAnswer>;
   offer(peer: string, offer: Offer, signal: AbortSignal): Promise<Refusal | undefined>;
@@ -35,28 +35,28 @@ export interface LentJobsDeps {
   line: LenderLine;
   refusals: Pick<Refusals, 'remember'>;
   background: Background;
-  /** Called after each offer. */
+  /** Called after each job offer to a lender. */
   onLent(): void;
 }
 
-/** Only the home lends a job out. A stand-in runs what was submitted to it by itself. */
+/** Whether this node may offload the job. Only the home node may; a temporary home runs its jobs itself. */
 export function mayLend({ leases }: Pick<JobSide, 'leases'>, { account }: TrackedJob): boolean {
   const lease = leases.current(account);
   return lease !== undefined && lease.standIn === undefined;
 }
 
 export class LentJobs {
-  /** These jobs count against the limits of this node's rules wherever they run. */
+  /** Offloaded jobs, which still count against this node's concurrency limits. */
   private readonly lent = new Map<string, TrackedJob>();
 
   constructor(private readonly deps: LentJobsDeps) {}
 
-  /** Stops counting the jobs that left with their account, which no event announces. */
+  /** Stops counting jobs whose account has moved away, since no event reports that. */
   uncountMoved(): void {
     for (const [job, item] of this.lent) if (this.deps.side.keeper.get(job) !== item) this.uncount(job);
   }
 
-  /** False: the job was not offered, because it no longer waits here. */
+  /** Offers the job to a lender. Returns false, without offering, if the job is no longer waiting on this node. */
   async send(
     item: TrackedJob,
     to: { peer: string; name: string },
@@ -85,16 +85,16 @@ export class LentJobs {
           signal,
         )
         .catch((error: unknown) => {
-          // The peer may have it all the same, and is asked after the next start.
+          // On shutdown, leave the job assigned: the peer may have accepted it, and is queried after the restart.
           signal.throwIfAborted();
           this.recall(to.peer, { account, job, attempt });
-          return { of: 'node', reason: `it did not answer the offer (${describeError(error)})` } as const;
+          return { of: 'node', reason: `it did not respond to the offer (${describeError(error)})` } as const;
         });
-      if (refusal === undefined) side.logger.info({ job, peer: to.peer, attempt }, 'a job was sent to another node');
+      if (refusal === undefined) side.logger.info({ job, peer: to.peer, attempt }, 'offloaded job to another node');
       else {
         this.deps.refusals.remember(to.peer, records.job, refusal);
-        await side.across.reclaim(account, [job], `${to.name} did not take it`);
-        item.lending = [`${to.name} did not take it: ${refusal.reason.replace(/\.$/, '')}.`];
+        await side.across.reclaim(account, [job], `${to.name} rejected the job`);
+        item.lending = [`${to.name} rejected the job: ${refusal.reason.replace(/\.$/, '')}.`];
       }
       return true;
     } finally {
@@ -103,7 +103,9 @@ export class LentJobs {
     }
   }
 
-  /** Moves it from the queue to the peer, durably. Gives the lease under which that was done; undefined when it was not. */
+  /**
+   * Dequeues the job and records its start on the peer. Returns the lease token, or undefined if nothing was recorded.
+   */
   private async recordStart(item: TrackedJob, to: { peer: string; name: string }): Promise<string | undefined> {
     const { log, queue, keeper, leases, clock } = this.deps.side;
     const before = item.note;
@@ -117,7 +119,7 @@ export class LentJobs {
         lease = leases.current(item.account)?.token;
         const startedAt = clock.now();
         const note: JobNote = { ...item.note, elsewhere: to.peer, elsewhereRun: { startedAt, wasSilent: false } };
-        // Before the write has ended, so that whoever looks at it meanwhile does not put it into the queue again.
+        // Update the job before the write completes, so that it is not queued again in the meantime.
         Object.assign(item, { note, attempt: item.attempt + 1 });
         this.count(item);
         const payload = { id: item.job, attempt: item.attempt, executor: to.peer, startedAt, lender: to.name };
@@ -127,7 +129,7 @@ export class LentJobs {
       return lease;
     } catch (error) {
       if (lease === undefined) throw error;
-      // The entry may be there after all, so the number of the attempt is not used again.
+      // The entry may have been written despite the error, so the attempt number is not reused.
       item.note = before;
       this.uncount(item.job);
       keeper.wake([item.job]);
@@ -147,7 +149,7 @@ export class LentJobs {
     keeper.dispatcher.pump();
   }
 
-  /** Counts a job that was sent before the node restarted. */
+  /** Counts a job that was offloaded before the node restarted against the concurrency limits. */
   async countAgain(item: TrackedJob | undefined): Promise<void> {
     if (item?.lender === undefined) return;
     const { log, keeper } = this.deps.side;
@@ -163,18 +165,18 @@ export class LentJobs {
     for (const { type, payload } of own ? entries : []) {
       const job = payload.id;
       if (type !== 'job.cancelled' || typeof job !== 'string') continue;
-      this.deps.background.run('looking where a cancelled job runs', async () => {
+      this.deps.background.run('finding the lender of a cancelled job', async () => {
         const lent = lentAttempt((await this.deps.side.log.view(account)).get('job', job));
         if (lent !== undefined) this.recall(lent.executor, { account, job, attempt: lent.attempt });
       });
     }
   }
 
-  /** Tried once: a lender that does not hear it finds out when it renews. */
+  /** Sends a single recall. A lender that misses it finds out at its next renewal. */
   private recall(peer: string, attempt: LentAttempt): void {
     this.deps.background.run('recalling a job', (signal) =>
       this.deps.line.recall(peer, attempt, signal).catch((error: unknown) => {
-        this.deps.side.logger.debug({ peer, job: attempt.job, err: error }, 'a job could not be recalled');
+        this.deps.side.logger.debug({ peer, job: attempt.job, err: error }, 'failed to recall an offloaded job');
       }),
     );
   }

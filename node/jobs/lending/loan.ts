@@ -1,24 +1,24 @@
 /**
- * What a lender has of another node's job: a few records in the job's note, read as if they were the whole account. It never
- * reads the account's log, of which it has nothing or an old copy.
+ * The lender's view of another node's job: a few records, stored in the job's queue record and presented as a whole
+ * account. The lender never reads the account log, of which it has at most a stale copy.
  */
 import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
 import type { LoanRecords } from '../../../protocol/calls/lending.js';
 import { CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
 
 export interface Loan {
-  /** PeerId of the node that offered it. */
+  /** PeerId of the node that offered the job. */
   home: string;
-  /** PeerId of the node that runs it. */
+  /** PeerId of the node that runs the job. */
   lender: string;
-  /** With the epoch of the note it is the fencing token: the one outcome that this node may report has both. */
+  /** The attempt number. Together with the queue record's epoch, it is the fencing token of the lender's outcome. */
   attempt: number;
-  /** ms since 1970. */
+  /** When the lender accepted the job, in Unix milliseconds. */
   acceptedAt: number;
   records: LoanRecords;
 }
 
-/** This outcome is enough for a conversion: conversions.ts reads only its id, its output and that it ended well. */
+/** Stub outcome for conversion jobs. conversions.ts reads only a conversion's id, output and state. */
 const CONVERTED: NonNullable<Records['job']['outcome']> = {
   ...{ state: 'ok', epoch: 0, attempt: 1, executor: '', exitCode: 0, startedAt: null, endedAt: 0 },
   ...{ commandLine: '', stdout: '', stderr: '', outputs: {} },
@@ -26,7 +26,7 @@ const CONVERTED: NonNullable<Records['job']['outcome']> = {
 
 const views = new WeakMap<Loan, AccountView>();
 
-/** Undefined: it is a job of this node's own. */
+/** Returns the account view for a job in a lent slot, or undefined for one of this node's own jobs. */
 export function viewOfLoan({ account, loan }: { account: string; loan?: Loan }): AccountView | undefined {
   if (loan === undefined) return undefined;
   const attempts = { [loan.attempt]: { executor: loan.lender, startedAt: loan.acceptedAt } };
@@ -40,9 +40,9 @@ export function viewOfRecords(
   { job, user, datasets, collections }: LoanRecords,
   attempts: Records['job']['attempts'] = {},
 ): AccountView {
-  const folded = { applied: 0, writtenAt: job.createdAt };
+  const recordFields = { applied: 0, writtenAt: job.createdAt };
   const owner = { id: account, passwordHash: '', createdAt: 0, preferences: {}, purged: false };
-  const own = { ...job, ...folded, attempts, cancelled: false };
+  const own = { ...job, ...recordFields, attempts, cancelled: false };
   const conversions = datasets.flatMap(({ id, conversion }) =>
     conversion === undefined
       ? []
@@ -50,9 +50,9 @@ export function viewOfRecords(
   );
   const kinds: { [K in RecordKind]?: Map<string, Records[K]> } = {
     job: byId([...conversions, own]),
-    account: byId(user === undefined ? [] : [{ ...owner, ...user, ...folded }]),
-    dataset: byId(datasets.map((dataset) => ({ ...dataset, ...folded, purged: false }))),
-    collection: byId(collections.map((collection) => ({ ...collection, ...folded }))),
+    account: byId(user === undefined ? [] : [{ ...owner, ...user, ...recordFields }]),
+    dataset: byId(datasets.map((dataset) => ({ ...dataset, ...recordFields, purged: false }))),
+    collection: byId(collections.map((collection) => ({ ...collection, ...recordFields }))),
   };
   const list = <K extends RecordKind>(kind: K): Records[K][] => [...(kinds[kind]?.values() ?? [])];
   return {
@@ -67,7 +67,7 @@ export function viewOfRecords(
       list(kind).flatMap((one) => (one.history === history && !('parent' in one && one.parent) ? [one.id] : [])),
     openJobs: () => [own],
     madeBy: (id) => (id === job.id ? Object.values(job.outputs) : []),
-    // Nothing is added to these histories here, and nobody is shown them.
+    // Stubs: the lender never changes or displays these histories.
     changedAt: () => 0,
     nextHid: () => 1,
     usage: () => ({ bytes: 0, tags: [] }),
@@ -75,7 +75,7 @@ export function viewOfRecords(
   };
 }
 
-/** The files of the job's inputs, each once. */
+/** Returns the distinct blobs of the job's inputs. */
 export function filesOfRecords({ datasets }: LoanRecords): { blob: string; size: number }[] {
   const files = datasets.flatMap(({ content }) => content?.files ?? []);
   return [...new Map(files.map(({ blob, size }) => [blob, { blob, size }])).values()];

@@ -1,9 +1,9 @@
 /**
- * The home's side of lending: chooses jobs for peers that have a free slot. These are the jobs whose tool or reference data this
- * node lacks, and those at the far end of the queue. lent-jobs.ts hands them over.
+ * The borrower's side of lending: selects jobs for peers with free slots. Candidates are jobs whose tool or reference
+ * data this node lacks, and jobs at the back of the queue. lent-jobs.ts sends them.
  *
- * It sleeps while nothing waits. While something does it also looks by the clock, ever more seldom, because the wait here grows
- * without any event when a run takes longer than was thought.
+ * The loop sleeps while no job is waiting. Otherwise it also polls with backoff, because the local wait grows without
+ * any event when a run takes longer than expected.
  */
 
 import { type Need, needsOfJob } from '../../../protocol/account/needs.js';
@@ -34,46 +34,48 @@ import { bytesOf, filesOfRecords } from './loan.js';
 import { kindOf, Refusals } from './refusals.js';
 
 export interface OffloaderDeps {
-  /** Why placement rules keep the account's jobs from the peer. */
+  /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
   whyNotPlaced?(account: string, peer: string): string | undefined;
   side: JobSide;
   line: LenderLine;
   peers: { list(): Peer[]; onChange(listener: () => void): () => void };
-  /** The members that advertise all of the needs. They are asked first. */
+  /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
   nodesWith?(needs: Need[], signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(): number | undefined;
-  /** A job more runs elsewhere. */
+  /** Called after a job has been offered to a lender. */
   onLent(): void;
 }
 
-/** A job that came back so often runs at its home. */
+/** Maximum number of times a job is offloaded before it must run on its home node. */
 export const OFFERS_MAX = 3;
-/** Peers that are asked about one job, and those that an explanation names without their being asked. */
-const ASKED_MAX = 4;
-const NAMED_MAX = 8;
-/** Jobs that one round weighs in vain, and those that it passes over to find them. */
+/** Maximum number of peers queried for one job. */
+const QUERIED_PEERS_MAX = 4;
+/** Maximum number of ineligible peers listed in an explanation. */
+const LISTED_PEERS_MAX = 8;
+/** Number of jobs that a round evaluates without offloading them before it stops. */
 const STAYING_MAX = 8;
-const LOOKED_MAX = 500;
+/** Maximum number of queued jobs scanned to find one candidate. */
+const SCANNED_JOBS_MAX = 500;
 const ROUND_PAUSE_MS = 250;
-const LOOK_PAUSE = { firstMs: 1000, mostMs: 30_000 };
-/** A job that only other nodes can run is never given up, but it pauses longer each time that it comes back. */
+const POLL_BACKOFF = { firstMs: 1000, mostMs: 30_000 };
+/** Backoff before offering a returned job again. A job that only other nodes can run is retried indefinitely. */
 const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 
 export class Offloader implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly releases: (() => void)[] = [];
-  /** Jobs that can never go. */
-  private readonly bound = new WeakSet<TrackedJob>();
+  /** Jobs that can never be offloaded. */
+  private readonly pinned = new WeakSet<TrackedJob>();
   private readonly packed = new WeakMap<TrackedJob, LoanRecords>();
   private readonly lent: LentJobs;
   private readonly refusals: Refusals;
-  /** When a job that this node cannot run may be offered again; monotonic. */
+  /** Monotonic time after which a job that this node cannot run may be offered again. */
   private readonly pausedUntil = new WeakMap<TrackedJob, number>();
 
   constructor(
     private readonly deps: OffloaderDeps,
-    /** While it `isOff` no job is offered; those that run elsewhere are still recalled when they are cancelled. */
+    /** While `isOff` is set, no jobs are offered, but offloaded jobs are still recalled when cancelled. */
     private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
     this.background = new Background({ log: deps.side.logger });
@@ -85,18 +87,18 @@ export class Offloader implements Part {
   async start(): Promise<void> {
     const { keeper, log } = this.deps.side;
     for (const { job } of keeper.jobsElsewhere()) await this.lent.countAgain(keeper.get(job));
-    const look = () => {
+    const wake = () => {
       if (!this.isIdle) this.wakeup.wake();
     };
     this.releases.push(
       keeper.onChange(({ job, state }) => {
         if (state !== 'running') this.lent.uncount(job);
-        look();
+        wake();
       }),
-      this.deps.peers.onChange(look),
+      this.deps.peers.onChange(wake),
       log.onApplied((applied) => this.lent.recallCancelled(applied)),
     );
-    this.background.run('finding other nodes for jobs', (signal) => this.watch(signal));
+    this.background.run('offloading jobs', (signal) => this.watch(signal));
   }
 
   async stop(): Promise<void> {
@@ -116,24 +118,24 @@ export class Offloader implements Part {
         if (!this.options.isOff && (await this.round(signal))) rounds = 0;
       } catch (error) {
         if (signal.aborted) return;
-        logger.warn({ reason: describeError(error) }, 'a job could not be sent to another node');
+        logger.warn({ reason: describeError(error) }, 'failed to offload a job');
       }
       await sleep(clock, ROUND_PAUSE_MS, signal);
-      await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(rounds, LOOK_PAUSE));
+      await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(rounds, POLL_BACKOFF));
     }
   }
 
-  /** Whether a job was offered. */
+  /** Runs one round of offloading, and returns whether any job was offered. */
   private async round(signal: AbortSignal): Promise<boolean> {
     const { queue, keeper } = this.deps.side;
     this.lent.uncountMoved();
     const staying = new Set<TrackedJob>();
-    const fits = (item: TrackedJob) => !this.bound.has(item) && !staying.has(item);
+    const fits = (item: TrackedJob) => !this.pinned.has(item) && !staying.has(item);
     let wasOffered = await this.offerLacking(signal);
     while (staying.size < STAYING_MAX && keeper.dispatcher.isTaking && !signal.aborted) {
-      const item = queue.last(['local'], fits, LOOKED_MAX);
+      const item = queue.last(['local'], fits, SCANNED_JOBS_MAX);
       if (item === undefined) break;
-      if (await this.weigh(item, signal)) wasOffered = true;
+      if (await this.tryOffload(item, signal)) wasOffered = true;
       else staying.add(item);
     }
     return wasOffered;
@@ -143,7 +145,7 @@ export class Offloader implements Part {
   private async offerLacking(signal: AbortSignal): Promise<boolean> {
     const { keeper, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
-    const slices = new Slices('finding nodes that have what jobs need');
+    const slices = new Slices('finding nodes with the tools and data that jobs need');
     let wasOffered = false;
     for (const item of [...keeper.needs.waiting.keys()]) {
       if (slices.isDue()) await slices.pause();
@@ -162,7 +164,7 @@ export class Offloader implements Part {
           this.pausedUntil.set(
             item,
             clock.monotonic() +
-              (result === 'offered' ? pauseAfter(lendersOf(job).length, RETURN_PAUSE) : LOOK_PAUSE.mostMs),
+              (result === 'offered' ? pauseAfter(lendersOf(job).length, RETURN_PAUSE) : POLL_BACKOFF.mostMs),
           );
         wasOffered ||= result === 'offered';
       }
@@ -181,15 +183,15 @@ export class Offloader implements Part {
     const route = router.route(view, job, item.note);
     const packed = route.is === 'placed' ? packUnchecked(side, view, job) : { why: route.reason };
     if ('why' in packed) {
-      item.lending = [`It stays: ${packed.why.replace(/\.$/, '')}.`];
+      item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
     }
     // Advertisements are only hints: the members that are asked give the binding answer.
     const advertising = await nodesWith?.(needsOfJob(job), signal).catch(() => []);
     const { open, closed } = this.sortPeers(item.account, job, [], advertising);
-    const question = this.questionOn(job, filesOfRecords(packed.records));
-    const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
-    const { to, reasons } = chooseAny([...asked, ...closed], lendersOf(job));
+    const query = this.buildSlotQuery(job, filesOfRecords(packed.records));
+    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
+    const { to, reasons } = chooseAny([...responses, ...closed], lendersOf(job));
     item.lending = reasons;
     if (to === undefined) return 'no lender';
     if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
@@ -197,45 +199,46 @@ export class Offloader implements Part {
     return (await this.lent.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
   }
 
-  private questionOn(job: JobRecord, files: SlotQuestion['files']): SlotQuestion {
+  private buildSlotQuery(job: JobRecord, files: SlotQuestion['files']): SlotQuestion {
     const { tool, toolVersion, toolCode, references } = job;
     return { tool, toolVersion, toolDigest: digestHere(this.deps.side, job), toolCode, references, files };
   }
 
-  private async weigh(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
+  private async tryOffload(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
     const { side, bytesPerSecond } = this.deps;
     const wait = this.waitOf(item);
     if (!mayLend(this.deps.side, item) || wait === undefined) return false;
     if (wait.ms <= HAND_OVER_MS) {
-      item.lending = ['It stays: it is expected to start here before it could at another node.'];
+      item.lending = ['The job stays on this node: it is expected to start sooner than it could on another node.'];
       return false;
     }
     const view = await side.log.view(item.account);
     const job = view.get('job', item.job);
     if (job === undefined) return false;
-    if (item.note.hasFailedAtLender) return this.bind(item, 'it has failed in a lent slot');
+    if (item.note.hasFailedAtLender) return this.pin(item, 'it has already failed on another node');
     const had = lendersOf(job);
-    const why = had.length >= OFFERS_MAX ? 'it has come back too often' : whyNotDestination(item.destination);
-    if (why !== undefined) return this.bind(item, why);
+    const why =
+      had.length >= OFFERS_MAX ? 'other nodes have returned it too often' : whyNotDestination(item.destination);
+    if (why !== undefined) return this.pin(item, why);
     const { open, closed } = this.sortPeers(item.account, job, had);
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
-      const made = await pack(side, view, job, side.keeper.dispatcher.router.provision(item));
-      if ('why' in made) return this.bind(item, made.why);
-      records = made.records;
+      const built = await pack(side, view, job, side.keeper.dispatcher.router.provision(item));
+      if ('why' in built) return this.pin(item, built.why);
+      records = built.records;
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : filesOfRecords(records);
-    const question = this.questionOn(job, files);
-    const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
-    // The queue has moved while they answered.
+    const query = this.buildSlotQuery(job, files);
+    const responses = await Promise.all(open.map((peer) => this.querySlot(peer, query, signal)));
+    // Estimate the wait again, because the queue may have advanced while the peers responded.
     const now = this.waitOf(item);
     if (now === undefined) return false;
-    const peers = [...asked, ...closed];
+    const peers = [...responses, ...closed];
     const { to, reasons } = choose({ wait: now, inputBytes: bytesOf(files), bytesPerSecond: bytesPerSecond(), peers });
     item.lending = reasons;
     if (to === undefined || records === undefined) return false;
-    // Names and metadata may have changed since it was packed.
+    // Rebuild the records, because names and metadata may have changed since they were cached.
     const fresh = await pack(
       side,
       await side.log.view(item.account),
@@ -243,28 +246,28 @@ export class Offloader implements Part {
       side.keeper.dispatcher.router.provision(item),
     );
     this.packed.delete(item);
-    return 'why' in fresh ? this.bind(item, fresh.why) : this.lent.send(item, to, fresh.records, signal);
+    return 'why' in fresh ? this.pin(item, fresh.why) : this.lent.send(item, to, fresh.records, signal);
   }
 
-  private bind(item: TrackedJob, why: string): false {
-    this.bound.add(item);
-    item.lending = [`It stays: ${why.replace(/\.$/, '')}.`];
+  private pin(item: TrackedJob, why: string): false {
+    this.pinned.add(item);
+    item.lending = [`The job stays on this node: ${why.replace(/\.$/, '')}.`];
     return false;
   }
 
-  /** Undefined: it waits for no slot. */
+  /** Estimates the job's local wait, or returns undefined if it is not waiting for a slot. */
   private waitOf(item: TrackedJob): Wait | undefined {
     const { keeper, queue, executor, clock } = this.deps.side;
     const ahead = queue.ahead(item.job);
     if (ahead === undefined || queue.heldBy(item.job) !== undefined) return undefined;
     const now = clock.now();
-    const here = keeper.dispatcher.running().filter(({ lane }) => lane !== 'batch');
-    const oldestRunMs = here.reduce((most, { takenAt = now }) => Math.max(most, now - takenAt), 0);
-    const facts = { costAhead: ahead.cost, slots: executor.slots(), oldestRunMs };
-    return waitHere(keeper.prospects.of(item)?.waitMs, facts);
+    const localRuns = keeper.dispatcher.running().filter(({ lane }) => lane !== 'batch');
+    const oldestRunMs = localRuns.reduce((most, { takenAt = now }) => Math.max(most, now - takenAt), 0);
+    const queueState = { costAhead: ahead.cost, slots: executor.slots(), oldestRunMs };
+    return waitHere(keeper.prospects.of(item)?.waitMs, queueState);
   }
 
-  /** Those to ask, the emptiest first, and some of the others with the reason. */
+  /** Splits the peers into those to query (most free slots first) and a sample of ineligible ones with reasons. */
   private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
     const open: Peer[] = [];
     const closed: ChoiceFacts['peers'][number][] = [];
@@ -276,31 +279,32 @@ export class Offloader implements Part {
         this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
         this.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);
-      else if (closed.length < NAMED_MAX) closed.push({ peer: peerId, name, whyNot });
+      else if (closed.length < LISTED_PEERS_MAX) closed.push({ peer: peerId, name, whyNot });
     }
     const rank = ({ peerId }: Peer) => Number(preferred.includes(peerId));
     open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
-    return { open: open.slice(0, ASKED_MAX), closed };
+    return { open: open.slice(0, QUERIED_PEERS_MAX), closed };
   }
 
-  private async ask({ peerId: peer, name }: Peer, question: SlotQuestion, signal: AbortSignal) {
-    let answer = await this.deps.line.slot(peer, question, signal).catch((error: unknown): SlotAnswer => {
+  private async querySlot({ peerId: peer, name }: Peer, query: SlotQuestion, signal: AbortSignal) {
+    let response = await this.deps.line.slot(peer, query, signal).catch((error: unknown): SlotAnswer => {
       signal.throwIfAborted();
-      this.deps.side.logger.debug({ peer, err: error }, 'a node could not be asked for a slot');
-      return { refusal: { of: 'node', reason: 'it lends no slots, or does not answer' } };
+      this.deps.side.logger.debug({ peer, err: error }, 'failed to query a peer for a free slot');
+      return { refusal: { of: 'node', reason: 'it does not lend slots or did not respond' } };
     });
-    // A lender of an earlier release ignores the digest and answers without one. A home without the tool has no digest.
+    // Reject a lender without a matching tool digest (earlier releases send none). If this node lacks the tool, any
+    // digest passes.
     if (
-      !('refusal' in answer) &&
-      (answer.toolDigest === undefined || answer.toolDigest !== (question.toolDigest ?? answer.toolDigest))
+      !('refusal' in response) &&
+      (response.toolDigest === undefined || response.toolDigest !== (query.toolDigest ?? response.toolDigest))
     ) {
-      answer = { refusal: { of: 'tool', reason: OTHER_TOOL } };
+      response = { refusal: { of: 'tool', reason: OTHER_TOOL } };
     }
-    if (!('refusal' in answer)) {
+    if (!('refusal' in response)) {
       this.refusals.forget(peer);
-      return { peer, name, lackingBytes: answer.lackingBytes };
+      return { peer, name, lackingBytes: response.lackingBytes };
     }
-    this.refusals.remember(peer, question, answer.refusal);
-    return { peer, name, whyNot: answer.refusal.reason };
+    this.refusals.remember(peer, query, response.refusal);
+    return { peer, name, whyNot: response.refusal.reason };
   }
 }

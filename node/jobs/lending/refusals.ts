@@ -1,15 +1,15 @@
-/** Remembers what lenders have refused, so that they are not asked the same again at once. */
+/** Caches lenders' rejections, so that the same request is not repeated immediately. */
 import type { Refusal, SlotQuestion } from '../../../protocol/calls/lending.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 
 type JobKind = Pick<SlotQuestion, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
 
-/** How long a refusal is believed. That of a node grows to this, because a node that has just started may not answer yet. */
+/** How long each kind of rejection is cached. `node` backs off up to this, as a starting node may soon respond. */
 const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
-/** Jobs of one kind need the same from a lender. */
+/** Returns a key that is equal for jobs that need the same tool and reference data. */
 export function kindOf({ tool, toolVersion, toolCode, references = [] }: JobKind): string {
   return JSON.stringify([
     tool,
@@ -20,7 +20,7 @@ export function kindOf({ tool, toolVersion, toolCode, references = [] }: JobKind
 }
 
 export class Refusals {
-  /** By peer, or by peer and kind of job. `until` is monotonic. */
+  /** Rejections keyed by peer, or by peer and job kind. `until` is monotonic. */
   private readonly known = new Map<string, { reason: string; until: number; times: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}

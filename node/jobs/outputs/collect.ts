@@ -1,7 +1,7 @@
 /**
- * What a finished run left, as output files that the node can take over. The tool is not trusted: it may have replaced
- * a file or a folder by a link to somewhere else, or left a pipe, a device or a second name of a file that it may still
- * write. Only plain files with one name inside the run's folder come out of here.
+ * Collects a finished run's output files. The tool is untrusted: it may have left symbolic links, pipes, devices, or
+ * hard links to files that it can still write. Only regular files with a single link inside the run's folder are
+ * returned.
  */
 
 import { writeFileSync } from 'node:fs';
@@ -24,7 +24,10 @@ import {
   TakenFiles,
 } from './work-files.js';
 
-/** Throws when the disk is full and `inRoom` does not wait: no output has failed then. */
+/**
+ * Collects and inspects the declared outputs. Throws, without failing any, if the disk is full and `inRoom` does not
+ * wait.
+ */
 export async function collectOutputs(
   deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
   folder: string,
@@ -36,15 +39,15 @@ export async function collectOutputs(
   let extraCount = 0;
   for (const output of outputs) {
     try {
-      const missing = await settle(folder, output, taken, inRoom);
-      const seen = await inspectOutput(deps, output, missing ?? '');
+      const missing = await secureOutputFile(folder, output, taken, inRoom);
+      const inspection = await inspectOutput(deps, output, missing ?? '');
       const extra = output.leavesFiles ? [] : await extraFiles(folder, output, EXTRA_FILES_MAX - extraCount, inRoom);
       extraCount += extra.length;
       results.push({
-        ...seen,
-        // A report whose page is empty is still its files.
-        ...(extra.length > 0 ? { extra, state: seen.state === 'empty' ? 'ok' : seen.state } : {}),
-        ...(output.metadata ? { metadata: { ...seen.metadata, ...output.metadata } } : {}),
+        ...inspection,
+        // An output with extra files is not empty, even if its main file is.
+        ...(extra.length > 0 ? { extra, state: inspection.state === 'empty' ? 'ok' : inspection.state } : {}),
+        ...(output.metadata ? { metadata: { ...inspection.metadata, ...output.metadata } } : {}),
       });
     } catch (error) {
       if (isNoRoom(error)) throw error;
@@ -54,7 +57,7 @@ export async function collectOutputs(
   return results;
 }
 
-/** Peek, counts and type of a file that is safe to read. */
+/** Determines the datatype, peek and metadata of an output file that is known to be safe to read. */
 export async function inspectOutput(
   deps: { datatypes: Datatypes },
   output: RunOutput,
@@ -62,8 +65,8 @@ export async function inspectOutput(
   limits?: InspectLimits,
 ): Promise<RunOutputResult & Pick<Inspection, 'fault'>> {
   try {
-    const seen = await deps.datatypes.inspect(output.file, output.extension, limits);
-    return { name: output.name, file: output.file, info, ...seen };
+    const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
+    return { name: output.name, file: output.file, info, ...inspection };
   } catch (error) {
     const extension = isUndecided(output.extension) ? 'data' : output.extension;
     return {
@@ -93,7 +96,7 @@ export function explain(error: unknown): string {
   return reasonText(error);
 }
 
-/** What the tool put into the folder beside its output: files that belong to it, as a page's pictures do. */
+/** Collects the files in an output's extra files folder, such as the images of an HTML report. */
 async function extraFiles(
   folder: string,
   output: RunOutput,
@@ -104,43 +107,45 @@ async function extraFiles(
   if (!lookAt(root)?.isDirectory()) return [];
   const found: NonNullable<RunOutputResult['extra']> = [];
   const { paths, notes } = await filesIn(root, { recurse: true, shown: 'the folder of extra files' });
-  // Part of a report is none.
+  // Fail the output rather than return an incomplete set of extra files.
   if (notes.length > 0) throw new Error(notes.join(' '));
   for (const path of paths) {
     const real = await plainFile(folder, join(root, path), path);
     if (real === undefined) continue;
-    if (found.length >= max)
-      throw new Error(`The jobs of a tool may leave ${EXTRA_FILES_MAX} extra files, and it left more.`);
+    if (found.length >= max) throw new Error(`The job produced more than the limit of ${EXTRA_FILES_MAX} extra files.`);
     const file = join(root, path);
-    // A link, or a second name: what is kept is a file that nothing else can write.
+    // Replace symbolic and hard links with a copy that nothing else can modify.
     if (real !== file || (await lstat(file)).nlink > 1) await replaceBy(folder, real, file, inRoom);
     found.push({ path, file });
   }
   return found;
 }
 
-/** As Galaxy's templates name it: `$output.files_path`. */
+/** Returns a dataset's extra files folder, which templates know as `$output.files_path`. */
 export function filesFolder(file: string): string {
   return `${file}_files`;
 }
 
-/** Makes `output.file` a plain file of one name. A sentence when the tool had not written it; throws when it must not be taken. */
-async function settle(
+/**
+ * Ensures that `output.file` is a regular file with a single link. Returns a message if the tool did not write it, and
+ * throws if it is unsafe.
+ */
+async function secureOutputFile(
   folder: string,
   output: RunOutput,
   taken: TakenFiles,
   inRoom: InRoom,
 ): Promise<string | undefined> {
   if (!(await isOwnFolder(folder, runPaths(folder).outputs))) {
-    throw new Error('The tool replaced its folder of outputs; nothing was taken from there.');
+    throw new Error('The tool replaced its output folder, so no outputs were collected.');
   }
   let missing: string | undefined;
   if (output.fromWorkDir !== undefined) {
     if (!staysInside(output.fromWorkDir)) {
-      throw new Error('The wrapper names a file outside the working folder; it was not taken.');
+      throw new Error('The output was not collected, because the tool wrapper points outside the working folder.');
     }
     const path = await globbed(folder, output.fromWorkDir, taken.paths());
-    // What the command wrote to the output itself stays where that file never appeared.
+    // If the `from_work_dir` file is missing, use whatever the command wrote directly to the output.
     if (path === undefined || !(await taken.take(path, output.file))) {
       missing = `The tool did not write ${output.fromWorkDir}.`;
     }
@@ -150,8 +155,9 @@ async function settle(
     await inRoom(() => makeEmpty(output.file));
     return missing ?? 'The tool did not write this output.';
   }
-  if (stat.isSymbolicLink()) throw new Error('The tool left a link in place of this output; it was not followed.');
-  if (!stat.isFile()) throw new Error('The tool left something that is not a plain file in place of this output.');
+  if (stat.isSymbolicLink())
+    throw new Error('The tool replaced this output with a symbolic link, which is not allowed.');
+  if (!stat.isFile()) throw new Error('The tool replaced this output with something that is not a regular file.');
   if (stat.nlink > 1) await replaceBy(folder, output.file, output.file, inRoom);
   return stat.size === 0 ? missing : undefined;
 }

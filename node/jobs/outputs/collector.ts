@@ -1,9 +1,9 @@
 /**
- * Makes a result of what an ended run has left, whichever runner ran it: logs, verdict, outputs.
+ * This folder turns the files of a finished run into blobs, datasets and the job's outcome.
  *
- * Collecting may be cut short and begun again by another process, and three days of work must not be done twice for that. So
- * each file is noted before it is moved, and put back the next time; and the result is kept, because the node takes the outputs
- * away.
+ * This file builds a run's result (logs, success or failure, outputs) for any runner. Collection can be interrupted and
+ * restarted by another process without rerunning the job: each move is journalled first and undone on restart. The
+ * result is saved too, because the node then moves the outputs away.
  */
 import { existsSync, lstatSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -53,9 +53,9 @@ import { judge, OUT_OF_MEMORY } from './verdict.js';
 
 const MOVES = 'moves';
 const RESULT = 'result.json';
-/** What a tool left may be what kills the process that reads it. */
-const COLLECTED_MAX = 3;
-/** How programs say that they were refused memory, where a limit of the process holds and nothing kills them. */
+/** Number of handler crashes during collection after which the job fails, since its outputs may be the cause. */
+const COLLECT_CRASHES_MAX = 3;
+/** Matches allocation errors in stderr. Under a per-process memory limit, programs fail instead of being killed. */
 const NO_MEMORY = /cannot allocate|out of memory|memory exhausted|MemoryError|bad_alloc/i;
 
 export interface CollectorDeps {
@@ -65,7 +65,7 @@ export interface CollectorDeps {
   freeBytes: (folder: string) => Promise<number>;
 }
 
-/** What the handler gives for one run. */
+/** The handler's helpers for collecting one run. */
 export interface Around {
   inRoom: InRoom;
   indexer: Indexer;
@@ -74,9 +74,9 @@ export interface Around {
 
 type Logs = Pick<RunResult, 'stdout' | 'stderr'>;
 
-type Made = Omit<RunResult, keyof Logs | 'exitCode' | 'startedAt' | 'endedAt'>;
+type CollectedOutputs = Omit<RunResult, keyof Logs | 'exitCode' | 'startedAt' | 'endedAt'>;
 
-interface Judged {
+interface RunAssessment {
   state: 'ok' | 'error';
   message?: string;
   failure?: Failure;
@@ -84,8 +84,8 @@ interface Judged {
 
 export class Collector {
   private readonly versions: ToolVersions;
-  /** By the folder of a run that is being collected: how often that has begun. */
-  private readonly begun = new Map<string, number>();
+  /** Run folder → number of the collection attempt in progress. */
+  private readonly attempts = new Map<string, number>();
   /** When a run was last found to have filled the disk. */
   private filledAt = 0;
 
@@ -96,17 +96,20 @@ export class Collector {
     this.versions = new ToolVersions(deps);
   }
 
-  /** No process of the run is left. Throws `RoomLacking` when it is to run again for want of room. */
+  /**
+   * Collects a run whose processes have all exited.
+   * @throws `RoomLacking` if the run must be repeated with more disk space
+   */
   async collect(
     run: KeptRun,
     work: CommandWork,
     gone: EndFacts['gone'],
-    around: Around,
+    context: Around,
   ): Promise<RunResult | { lost: string }> {
     try {
-      return await this.result(run, work, gone, around);
+      return await this.result(run, work, gone, context);
     } finally {
-      this.begun.delete(run.spec.folder);
+      this.attempts.delete(run.spec.folder);
     }
   }
 
@@ -114,12 +117,12 @@ export class Collector {
     run: KeptRun,
     work: CommandWork,
     gone: EndFacts['gone'],
-    around: Around,
+    context: Around,
   ): Promise<RunResult | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
-    const kept = parsed(readState(folder, RESULT), runResult);
-    if (kept !== undefined) return kept;
+    const saved = parsed(readState(folder, RESULT), runResult);
+    if (saved !== undefined) return saved;
     const marks = readMarks(folder);
     const paths = runPaths(folder);
     const logBytes = { stdout: sizeOf(paths.stdout), stderr: sizeOf(paths.stderr) };
@@ -129,7 +132,8 @@ export class Collector {
     const end = toolEnd(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
-      // The supervisor bounds a log to the block. Once it is cut, only the mark shows that it was too long.
+      // The supervisor limits logs only to a whole block. Write the marker first, as truncating hides that the log was
+      // too long.
       if (logBytes[log] <= spec.limits.logBytesMax) continue;
       markStopped(folder, log);
       truncateSync(paths[log], spec.limits.logBytesMax);
@@ -140,53 +144,53 @@ export class Collector {
     const base = { exitCode: end.exitCode, ...logs, startedAt, endedAt };
     let result: RunResult;
     try {
-      const judged = await this.judged(run, work, end, logs, around);
+      const judged = await this.assessAndCollect(run, work, end, logs, context);
       if ('lost' in judged) return judged;
       result = { ...base, ...judged };
     } catch (error) {
-      if (around.signal.aborted || isNoRoom(error)) throw error;
+      if (context.signal.aborted || isNoRoom(error)) throw error;
       this.deps.log.warn(
         { request: spec.request, job: spec.job, err: error },
-        'what a run left could not be collected',
+        'failed to collect the outputs of a run',
       );
-      result = { ...base, ...withoutOutputs(work, `What the job left could not be collected: ${explain(error)}`) };
+      result = { ...base, ...withoutOutputs(work, `The job's outputs could not be collected: ${explain(error)}`) };
     }
-    // Indexes were left out.
-    around.signal.throwIfAborted();
-    await around.inRoom(async () => writeFileSync(stateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }));
+    // Do not save the result after an abort, because indexes may have been skipped.
+    context.signal.throwIfAborted();
+    await context.inRoom(async () => writeFileSync(stateFile(folder, RESULT), JSON.stringify(result), { mode: 0o600 }));
     return result;
   }
 
-  /** Its handler ends in order, which says nothing against what the run has left. */
+  /** Records that collection was interrupted by a clean shutdown, so that it does not count as a crash. */
   leave({ folder }: RunSpec): void {
-    const times = this.begun.get(folder);
+    const times = this.attempts.get(folder);
     try {
       if (times !== undefined) mark(folder, `left.${times}`);
     } catch {
-      // It counts as a death of the handler then.
+      // Without the marker, the interruption counts as a handler crash.
     }
   }
 
-  private async judged(
+  private async assessAndCollect(
     run: KeptRun,
     work: CommandWork,
     end: ToolEnd,
     logs: Logs,
-    around: Around,
-  ): Promise<Made | { lost: string }> {
+    context: Around,
+  ): Promise<CollectedOutputs | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
     const prevented = end.stopped
       ? undefined
       : notStarted(spec, work, { ...end, lastWords: () => endOfLog(logs.stderr) });
-    // The next attempt plans its mounts again, without the path.
+    // A mounted path has disappeared. Retry, because the next attempt plans its mounts without that path.
     if (prevented !== undefined && hasPathVanished(prevented)) return { lost: prevented };
-    const verdict = await this.verdict(spec, work, end, logs, prevented);
-    const blame = verdict.state === 'error' ? await this.blame(run, end, logs) : undefined;
+    const assessment = await this.assess(spec, work, end, logs, prevented);
+    const blame = assessment.state === 'error' ? await this.blame(run, end, logs) : undefined;
     if (blame === 'nobody') throw new RoomLacking(0);
     if (blame === 'another') return { lost: 'another job filled the disk' };
     if (blame === 'itself') {
-      // The mark outlasts what shows that it was this run.
+      // Write the marker before removing the files, which are the only evidence that this run filled the disk.
       markStopped(folder, 'filled');
       this.filledAt = this.deps.clock.now();
       const { working, outputs, temporary, home } = runPaths(folder);
@@ -194,25 +198,25 @@ export class Collector {
       return withoutOutputs(work, FILLED);
     }
     const { collectedIn, left } = readMarks(folder);
-    const deaths = collectedIn.length - left;
-    if (deaths >= COLLECTED_MAX) throw new Error(`the process that read it ended ${deaths} times.`);
-    await around.inRoom(async () => mark(folder, `collect.${collectedIn.length + 1}.${machineBoot()}`));
-    this.begun.set(folder, collectedIn.length + 1);
-    if (collectedIn.length > 0) putBack(folder);
+    const crashes = collectedIn.length - left;
+    if (crashes >= COLLECT_CRASHES_MAX) throw new Error(`the process that reads them crashed ${crashes} times.`);
+    await context.inRoom(async () => mark(folder, `collect.${collectedIn.length + 1}.${machineBoot()}`));
+    this.attempts.set(folder, collectedIn.length + 1);
+    if (collectedIn.length > 0) undoMoves(folder);
     const toolVersion = await this.versionOf(spec, work, end);
-    const made = await this.made(spec, work, around, verdict);
-    // A job is ok only when all of its outputs are there to be had.
-    const refused = verdict.state === 'ok' ? made.outputs.find(({ state }) => state === 'error') : undefined;
+    const collected = await this.collectFiles(spec, work, context, assessment);
+    // A job succeeds only if all of its outputs could be collected.
+    const refused = assessment.state === 'ok' ? collected.outputs.find(({ state }) => state === 'error') : undefined;
     const failed = refused && { state: 'error' as const, message: refused.info, failure: 'unknown_error' as const };
-    return { ...(toolVersion ? { toolVersion } : {}), ...verdict, ...made, ...failed };
+    return { ...(toolVersion ? { toolVersion } : {}), ...assessment, ...collected, ...failed };
   }
 
-  /** What the tool made: its outputs, and if it succeeded what is to be found beside them. */
-  private async made(
+  /** Collects the declared outputs and, if the tool succeeded, the discovered datasets. */
+  private async collectFiles(
     spec: RunSpec,
     work: CommandWork,
     { inRoom, indexer }: Around,
-    verdict: Judged,
+    assessment: RunAssessment,
   ): Promise<
     Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<RunResult, 'state' | 'failure'>>
   > {
@@ -233,29 +237,29 @@ export class Collector {
       beforeMove,
     };
     let found: Discovered | undefined;
-    if (verdict.state === 'ok' && hasRules) {
+    if (assessment.state === 'ok' && hasRules) {
       found = await discover(deps, spec.folder, { outputs, collections }, provided);
     }
-    const decided = outputs.map((output) => decidedBy(output, provided, found));
+    const decided = outputs.map((output) => withProvidedDatatype(output, provided, found));
     const results: RunOutputResult[] = [];
     for (const result of await collectOutputs(deps, spec.folder, decided, found?.taken)) {
-      results.push(await inRoom(() => indexer.indexed(describedBy(result, provided, found))));
+      results.push(await inRoom(() => indexer.indexed(withProvidedMetadata(result, provided, found))));
     }
     const files: NonNullable<RunResult['found']> = [];
     for (const file of found?.files ?? []) files.push(await inRoom(() => indexer.indexed(file)));
-    const message = [verdict.message, ...unreadable, ...(found?.notes ?? []), ...indexer.notes]
+    const message = [assessment.message, ...unreadable, ...(found?.notes ?? []), ...indexer.notes]
       .filter(Boolean)
       .join('\n');
     return {
       outputs: results,
-      ...(unreadable.length > 0 && verdict.state === 'ok' ? { state: 'error', failure: 'unknown_error' } : {}),
+      ...(unreadable.length > 0 && assessment.state === 'ok' ? { state: 'error', failure: 'unknown_error' } : {}),
       ...(files.length > 0 ? { found: files } : {}),
       ...(found && collections.length > 0 ? { elements: found.elements } : {}),
       ...(message ? { message } : {}),
     };
   }
 
-  /** Who filled the disk, when that is why it failed: it has said so, and the disk is full indeed, or has just been. */
+  /** Returns which run filled the disk, if this run reported a full disk and the disk is or recently was full. */
   private async blame({ spec, givenAt }: KeptRun, { stopped }: ToolEnd, { stderr }: Logs): Promise<Filler | undefined> {
     if (stopped === undefined ? !saysDiskFull(endOfLog(stderr)) : stopped.by !== 'room') return undefined;
     if (readMarks(spec.folder).stopped === 'filled') return 'itself';
@@ -264,7 +268,7 @@ export class Collector {
     return this.filledAt >= givenAt && (!isFull || filler !== 'itself') ? 'another' : filler;
   }
 
-  /** A batch system's machines may have other programs than this one. */
+  /** Runs the tool's version command. Skipped for batch jobs, whose machines may have different programs. */
   private async versionOf(spec: RunSpec, work: CommandWork, end: ToolEnd): Promise<string | undefined> {
     const { folder } = spec;
     const script = work.command.versionScript;
@@ -278,31 +282,31 @@ export class Collector {
     });
   }
 
-  private async verdict(
+  private async assess(
     spec: RunSpec,
     work: CommandWork,
     { exitCode, signal, stopped }: ToolEnd,
     logs: Logs,
     prevented: string | undefined,
-  ): Promise<Judged> {
+  ): Promise<RunAssessment> {
     if (stopped !== undefined) return { state: 'error', message: stopped.message, failure: stopped.failure };
     // The tool's failure rules do not apply if it never started, or if an input changed while it ran.
-    const spoilt = prevented ?? (await changedWhileRead(work.links));
-    if (spoilt !== undefined) return { state: 'error', message: spoilt, failure: 'unknown_error' };
+    const problem = prevented ?? (await changedWhileRead(work.links));
+    if (problem !== undefined) return { state: 'error', message: problem, failure: 'unknown_error' };
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
     const read = (log: RunLog) => (needsText ? wholeLog(log) : '');
-    const verdict = judge(
+    const assessment = judge(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
     );
-    if (verdict.state === 'ok') return verdict;
-    if (verdict.message?.includes(OUT_OF_MEMORY)) return { ...verdict, failure: 'memory_limit_reached' };
+    if (assessment.state === 'ok') return assessment;
+    if (assessment.message?.includes(OUT_OF_MEMORY)) return { ...assessment, failure: 'memory_limit_reached' };
     const isHeld = spec.bounds?.by === 'prlimit' && spec.limits.memoryMbMax !== undefined;
     if (isHeld && NO_MEMORY.test(endOfLog(logs.stderr))) {
-      return { ...verdict, message: `${verdict.message}\n${OUT_OF_MEMORY}`, failure: 'memory_limit_reached' };
+      return { ...assessment, message: `${assessment.message}\n${OUT_OF_MEMORY}`, failure: 'memory_limit_reached' };
     }
-    return { ...verdict, failure: exitCode === null ? 'unknown_error' : 'tool_detected_failure' };
+    return { ...assessment, failure: exitCode === null ? 'unknown_error' : 'tool_detected_failure' };
   }
 }
 
@@ -319,7 +323,7 @@ function withoutOutputs({ outputs }: CommandWork, message: string) {
   return { state: 'error' as const, message, failure: 'unknown_error' as const, outputs: failed };
 }
 
-function putBack(folder: string): void {
+function undoMoves(folder: string): void {
   for (const [from, to] of readLines(folder, MOVES, z.tuple([z.string(), z.string()])).reverse()) {
     if (!existsSync(from) && lstatSync(to, { throwIfNoEntry: false })?.isFile()) renameSync(to, from);
   }
@@ -333,8 +337,8 @@ function sizeOf(file: string): number {
   }
 }
 
-/** An output as it is looked at, when the tool or what was found has the last word on its datatype. */
-function decidedBy(output: RunOutput, provided: Provided, found: Discovered | undefined): RunOutput {
+/** Applies the datatype from `galaxy.json` or from the discovered primary file to an output before it is inspected. */
+function withProvidedDatatype(output: RunOutput, provided: Provided, found: Discovered | undefined): RunOutput {
   const primary = found?.primaries.get(output.name);
   const extension = provided.get(output.name)?.extension ?? primary?.extension;
   if (primary === undefined) return extension === undefined ? output : { ...output, extension };
@@ -342,21 +346,25 @@ function decidedBy(output: RunOutput, provided: Provided, found: Discovered | un
   return { ...rest, extension: extension || (isUndecided(output.extension) ? 'auto' : output.extension) };
 }
 
-/** The words that the tool gave it. */
-function describedBy(result: RunOutputResult, provided: Provided, found: Discovered | undefined): RunOutputResult {
-  const said = provided.get(result.name);
+/** Applies the name, info, genome build and metadata that the tool provided for an output. */
+function withProvidedMetadata(
+  result: RunOutputResult,
+  provided: Provided,
+  found: Discovered | undefined,
+): RunOutputResult {
+  const reported = provided.get(result.name);
   const primary = found?.primaries.get(result.name);
-  const label = said?.name ?? primary?.name;
-  const genomeBuild = said?.genomeBuild ?? primary?.genomeBuild;
-  const info = said?.info ?? primary?.said?.info;
-  const createdFrom = said?.createdFrom ?? primary?.said?.createdFrom;
+  const label = reported?.name ?? primary?.name;
+  const genomeBuild = reported?.genomeBuild ?? primary?.genomeBuild;
+  const info = reported?.info ?? primary?.said?.info;
+  const createdFrom = reported?.createdFrom ?? primary?.said?.createdFrom;
   const own = primary?.extra ?? [];
   const others = (result.extra ?? []).filter(({ path }) => !own.some((one) => one.path === path));
   return {
     ...result,
     ...(own.length > 0 ? { extra: [...others, ...own], state: result.state === 'empty' ? 'ok' : result.state } : {}),
     ...(info && result.info === '' ? { info } : {}),
-    metadata: { ...result.metadata, ...primary?.said?.metadata, ...said?.metadata },
+    metadata: { ...result.metadata, ...primary?.said?.metadata, ...reported?.metadata },
     ...(createdFrom === undefined ? {} : { createdFrom }),
     ...(label === undefined ? {} : { label }),
     ...(genomeBuild === undefined ? {} : { genomeBuild }),

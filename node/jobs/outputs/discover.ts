@@ -1,6 +1,6 @@
 /**
- * Datasets that a tool made without having said so before: files of its working folder that fit a rule of the wrapper.
- * They are moved to the run's outputs, so that nothing can write them any more, and looked at like any output.
+ * Discovers datasets: files in the working folder that match the wrapper's `discover_datasets` rules. They are moved to
+ * the run's output folder, where nothing can modify them, and inspected like declared outputs.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,13 +16,13 @@ import { type BeforeMove, filesIn, isOwnFolder, leadsOutside, staysInside, Taken
 
 export interface Discovered {
   files: FoundFile[];
-  /** By collection. */
+  /** Discovered elements, by output collection name. */
   elements: Record<string, { identifiers: string[]; key: string }[]>;
-  /** Outputs whose own file is now the first that was found, with what was said of it. */
+  /** Outputs whose primary file was replaced by the first discovered file, with that file's details. */
   primaries: Map<string, Primary>;
-  /** What was left out, in sentences for the job's owner. */
+  /** Messages for the job's owner about files that were skipped. */
   notes: string[];
-  /** Files that outputs with `from_work_dir` may ask for as well. */
+  /** Files already moved out of the working folder, which `from_work_dir` outputs may also refer to. */
   taken: TakenFiles;
 }
 
@@ -31,7 +31,7 @@ interface Primary {
   name: string | undefined;
   genomeBuild: string | undefined;
   said?: DescribedFile | undefined;
-  /** Files that the tool says belong to it. */
+  /** Extra files that the tool declared for the dataset. */
   extra?: ExtraFiles;
 }
 
@@ -40,15 +40,16 @@ type ExtraFiles = NonNullable<RunOutputResult['extra']>;
 interface Match {
   path: string;
   groups: Record<string, string | undefined>;
-  /** By the tool, of this file. */
+  /** The tool's description of this file in `galaxy.json`. */
   said?: DescribedFile | undefined;
 }
 
-/** Names of things made by tools are shown, and end in URLs and files. */
+/** Maximum length of a discovered name, which is displayed and used in URLs and file names. */
 const NAME_MAX = 255;
 const NOTES_MAX = 20;
-/** Steps of matching: for one name, and for all names of a run, which is some seconds. */
+/** Maximum number of pattern matching steps for one file name. */
 const NAME_STEPS_MAX = 50_000;
+/** Maximum number of pattern matching steps for a whole run, which takes a few seconds. */
 const STEPS_MAX = 10_000_000;
 
 export async function discover(
@@ -57,17 +58,17 @@ export async function discover(
   work: { outputs: readonly RunOutput[]; collections: readonly RunCollection[] },
   provided: Provided,
 ): Promise<Discovered> {
-  const finder = new Finder(deps, folder, provided);
+  const finder = new DatasetFinder(deps, folder, provided);
   await finder.open();
   for (const output of work.outputs) await finder.data(output);
   for (const collection of work.collections) await finder.collection(collection);
   return finder.result;
 }
 
-class Finder {
+class DatasetFinder {
   readonly result: Discovered;
   private readonly keys = new Set<string>();
-  /** What was there at the end of the run, by folder. */
+  /** Cached folder listings, as of the end of the run. */
   private readonly listings = new Map<string, string[]>();
   private readonly effort = new Effort(STEPS_MAX);
   private count = 0;
@@ -82,11 +83,11 @@ class Finder {
     this.result = { files: [], elements: {}, primaries: new Map(), notes: [], taken };
   }
 
-  /** What is found goes to a folder that is made now, when no process of the tool is left to put a link in its place. */
+  /** Creates the folder for discovered files. This happens after the run, so the tool cannot replace it with a link. */
   async open(): Promise<void> {
     const { outputs, found } = runPaths(this.folder);
     if (!(await isOwnFolder(this.folder, outputs))) {
-      throw new Error('The tool replaced its folder of outputs; nothing was taken from there.');
+      throw new Error('The tool replaced its output folder, so no outputs were collected.');
     }
     await rm(found, { recursive: true, force: true });
     const { inRoom = atOnce } = this.deps;
@@ -115,7 +116,7 @@ class Finder {
         }
         const name = groups.name ?? `${output.label ?? output.name} (${designation})`;
         const visible = groups.visible === undefined ? rule.visible : /^(?:visible|true)$/i.test(groups.visible);
-        await this.found(match, `${output.name}/${designation}`, {
+        await this.addDataset(match, `${output.name}/${designation}`, {
           name,
           extension,
           visible,
@@ -138,18 +139,20 @@ class Finder {
         const identifiers = identifiersOf(match).map((one) => one.slice(0, NAME_MAX));
         const shown = match.path;
         if (identifiers.length !== depth || depth > DEPTH_MAX || identifiers.some((one) => one === '')) {
-          this.note(`${shown} was left out: ${collection.name} is a ${collection.collectionType}.`);
+          this.note(
+            `${shown} was skipped: its identifiers do not fit ${collection.name}, which is a ${collection.collectionType}.`,
+          );
           continue;
         }
         const place = JSON.stringify(identifiers);
         if (seen.has(place)) {
-          this.note(`${shown} was left out: there is another ${identifiers.join(', ')} in ${collection.name}.`);
+          this.note(`${shown} was skipped: ${collection.name} already has an element ${identifiers.join(', ')}.`);
           continue;
         }
         seen.add(place);
         const name = match.groups.name ?? match.groups.designation ?? identifiers.at(-1) ?? '';
         const extension = this.extensionOf(match, rule);
-        const key = await this.found(match, `${collection.name}/${identifiers.join('/')}`, {
+        const key = await this.addDataset(match, `${collection.name}/${identifiers.join('/')}`, {
           name,
           extension,
           visible: false,
@@ -160,39 +163,43 @@ class Finder {
     }
   }
 
-  private async found(
+  private async addDataset(
     match: Match,
     wanted: string,
-    said: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
+    details: { name: string; extension: string; visible: boolean; genomeBuild: string | undefined },
   ): Promise<string | undefined> {
     if (this.result.files.length >= FOUND_MAX) {
-      this.note(`More than ${FOUND_MAX} datasets were found; the rest was left out.`);
+      this.note(`The tool produced more than ${FOUND_MAX} datasets; the rest were skipped.`);
       return undefined;
     }
     const file = this.nextFile();
     if (!(await this.take(match, file))) return undefined;
     const key = this.freeKey(wanted.slice(0, 2000));
-    const seen = await inspectOutput(this.deps, { name: key, file, extension: said.extension }, '');
+    const inspection = await inspectOutput(this.deps, { name: key, file, extension: details.extension }, '');
     this.result.files.push({
-      ...seen,
-      ...(await this.described(match, file, seen)),
+      ...inspection,
+      ...(await this.described(match, file, inspection)),
       file,
       key,
-      name: said.name.slice(0, NAME_MAX),
-      visible: said.visible,
-      ...(said.genomeBuild ? { genomeBuild: said.genomeBuild.slice(0, NAME_MAX) } : {}),
+      name: details.name.slice(0, NAME_MAX),
+      visible: details.visible,
+      ...(details.genomeBuild ? { genomeBuild: details.genomeBuild.slice(0, NAME_MAX) } : {}),
     });
     return key;
   }
 
-  private async described({ said }: Match, file: string, seen: RunOutputResult): Promise<Partial<RunOutputResult>> {
+  private async described(
+    { said }: Match,
+    file: string,
+    inspection: RunOutputResult,
+  ): Promise<Partial<RunOutputResult>> {
     if (said === undefined) return {};
     const extra = await this.extraFilesOf({ said }, file);
     return {
-      metadata: { ...seen.metadata, ...said.metadata },
-      ...(seen.info === '' && said.info !== undefined ? { info: said.info } : {}),
+      metadata: { ...inspection.metadata, ...said.metadata },
+      ...(inspection.info === '' && said.info !== undefined ? { info: said.info } : {}),
       ...(said.createdFrom === undefined ? {} : { createdFrom: said.createdFrom }),
-      ...(extra.length > 0 ? { extra, state: seen.state === 'empty' ? 'ok' : seen.state } : {}),
+      ...(extra.length > 0 ? { extra, state: inspection.state === 'empty' ? 'ok' : inspection.state } : {}),
     };
   }
 
@@ -202,7 +209,7 @@ class Finder {
     return join(runPaths(this.folder).found, String(number));
   }
 
-  /** Files of a folder of the tool's, moved beside `file`. */
+  /** Moves the extra files that the tool declared for a dataset to the extra files folder of `file`. */
   private async extraFilesOf({ said }: Pick<Match, 'said'>, file: string): Promise<ExtraFiles> {
     const directory = said?.extraFiles === undefined ? undefined : this.insideWorking(said.extraFiles);
     if (directory === undefined) return [];
@@ -210,7 +217,7 @@ class Finder {
     const root = join(runPaths(this.folder).working, directory);
     for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
       if (this.extraCount >= EXTRA_FILES_MAX) {
-        this.note(`More than ${EXTRA_FILES_MAX} extra files were found; the rest was left out.`);
+        this.note(`The tool produced more than ${EXTRA_FILES_MAX} extra files; the rest were skipped.`);
         break;
       }
       const target = join(filesFolder(file), path);
@@ -221,7 +228,7 @@ class Finder {
     return extra;
   }
 
-  /** What the wrapper says stands; a file's ending is no promise: if no datatype is called so, the bytes decide. */
+  /** Chooses a discovered file's datatype. If its file extension is not a known datatype, the content is sniffed. */
   private extensionOf({ groups }: Match, rule: DiscoverRule): string {
     if (rule.fixedFormat !== undefined) return rule.fixedFormat;
     if (!groups.ext) return rule.format === '' ? 'auto' : rule.format;
@@ -270,8 +277,8 @@ class Finder {
   private match(path: string, groups: Match['groups'], output: string): Match {
     const all = [this.provided.get(output)?.described, this.provided.get(ANY_OUTPUT)?.described];
     const names = [path, path.split('/').at(-1) ?? ''];
-    const said = all.flatMap((described) => names.flatMap((name) => described?.get(name) ?? []))[0];
-    return said === undefined ? { path, groups } : { path, groups: { ...groups, ...said.groups }, said };
+    const details = all.flatMap((described) => names.flatMap((name) => described?.get(name) ?? []))[0];
+    return details === undefined ? { path, groups } : { path, groups: { ...groups, ...details.groups }, said: details };
   }
 
   private patternOf(source: string): BoundedPattern | undefined {
@@ -279,7 +286,7 @@ class Finder {
       return new BoundedPattern(source);
     } catch (error) {
       if (!(error instanceof PatternRefused)) throw error;
-      this.note(`Nothing was looked for by the pattern ${source}: ${error.message}.`);
+      this.note(`The pattern ${source} could not be used to discover datasets: ${error.message}.`);
       return undefined;
     }
   }
@@ -289,15 +296,15 @@ class Finder {
       return pattern.match(name, new Effort(NAME_STEPS_MAX, this.effort));
     } catch (error) {
       if (!(error instanceof PatternExhausted)) throw error;
-      this.note(`${path} was left out: to match it with ${pattern.source} takes too many steps.`);
+      this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);
       return undefined;
     }
   }
 
   private async listing(root: string, rule: DiscoverRule): Promise<readonly string[]> {
     const key = `${rule.recurse ? 'below' : 'in'} ${root}`;
-    const held = this.listings.get(key);
-    if (held !== undefined) return held;
+    const cached = this.listings.get(key);
+    if (cached !== undefined) return cached;
     const shown = rule.directory === '' ? 'the working folder' : rule.directory;
     const paths = await this.filesBelow(root, { recurse: rule.recurse, shown });
     this.listings.set(key, paths);
@@ -306,7 +313,7 @@ class Finder {
 
   private async filesBelow(root: string, options: { recurse: boolean; shown: string }): Promise<string[]> {
     if (await leadsOutside(this.folder, root)) {
-      this.note(`${options.shown} is a link out of the job's folder; it was not followed.`);
+      this.note(`${options.shown} was skipped: it links to a location outside the job's folder.`);
       return [];
     }
     const { paths, notes } = await filesIn(root, options);
@@ -314,12 +321,12 @@ class Finder {
     return paths;
   }
 
-  /** Tools write absolute paths there as well. */
+  /** Converts a relative or absolute file name to a path relative to the working folder. Undefined if it is outside. */
   private insideWorking(filename: string): string | undefined {
     const working = `${runPaths(this.folder).working}/`;
     const relative = filename.startsWith(working) ? filename.slice(working.length) : filename;
     if (staysInside(relative)) return relative;
-    this.note(`${filename} is outside the working folder; it was not taken.`);
+    this.note(`${filename} was skipped: it is outside the working folder.`);
     return undefined;
   }
 
@@ -328,7 +335,7 @@ class Finder {
   }
 }
 
-/** What stands for DATASET_ID in a pattern: files of several outputs are told apart by it. */
+/** Returns the value for DATASET_ID in a discovery pattern, which distinguishes the files of different outputs. */
 function datasetIdIn(file: string): string {
   return /dataset_([0-9a-f]+)\.dat$/.exec(file)?.[1] ?? '[0-9a-f]+';
 }
@@ -337,7 +344,9 @@ function genomeBuildOf({ groups }: Match, rule: DiscoverRule): string | undefine
   return groups.dbkey || rule.genomeBuild;
 }
 
-/** `identifier_0`, `identifier_1`, …; else the designation or the name is the only one. */
+/**
+ * Returns a file's element identifiers: the groups `identifier_0`, `identifier_1`, …, or else its designation or name.
+ */
 function identifiersOf({ groups, path }: Match): string[] {
   const identifiers: string[] = [];
   for (let level = 0; level < DEPTH_MAX; level++) {

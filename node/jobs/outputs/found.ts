@@ -1,12 +1,13 @@
 /**
- * What a run left beside its declared outputs: discovered datasets, the elements of collections, and more extra files
- * than an outcome has room for. The list is a blob that the outcome names, so that an outcome stays one small entry
- * however much was found and whoever is the account's home; the home makes entries of it in the commit of the outcome.
+ * The list of a run's discovered outputs: datasets, collection elements, and extra files that do not fit in the
+ * outcome. The list is a blob that the outcome refers to, which keeps the outcome small. The home node converts it to
+ * log entries in the outcome's commit.
  *
- * Ids follow from the job and the place of a thing, never from the attempt: an outcome that comes twice, or two runs of
- * one job, make each thing once, and the run whose outcome wins decides what it holds.
- * Rejected: everything in the outcome, which an entry's 64 KiB end at some two hundred datasets; datasets created by the
- * executor, which is not always the home and so must not write.
+ * Ids are derived from the job and the item's key, never from the attempt. A repeated outcome or a second run therefore
+ * creates no duplicates, and the winning run decides the content.
+ *
+ * A 64 KiB outcome would hold only about 200 datasets inline. The executing node cannot create the datasets itself,
+ * because it may not be the home node.
  */
 
 import { z } from 'zod';
@@ -23,34 +24,34 @@ import { uuidOf } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import { inputNameTags } from '../submit/name-tags.js';
 
-/** Datasets that one job may bring forth; what goes beyond is left out, and the job says so. */
+/** Maximum number of datasets that one job may discover. The rest are skipped with a message. */
 export const FOUND_MAX = 10_000;
-/** Extra files of all outputs of one job. */
+/** Maximum number of extra files across all outputs of one job. */
 export const EXTRA_FILES_MAX = 10_000;
-/** Files that one dataset may have: besides the extra ones the file itself and its index. */
+/** Maximum number of files in one dataset: its extra files, its primary file and its index. */
 const FILES_MAX = EXTRA_FILES_MAX + 2;
-/** Room for that many datasets with what is said of each. */
+/** Maximum size of the list of discovered outputs, including dataset descriptions. */
 export const LIST_BYTES_MAX = 64 * 2 ** 20;
-/** Nested lists as deep as Galaxy's tools make them. */
+/** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
 export const DEPTH_MAX = 4;
 
 const key = z.string().min(1).max(4096);
 
 export const foundDataset = z.object({
-  /** `output/designation`: what tells it from the others of the job. */
+  /** Identifies the dataset within its job, in the form `output/designation`. */
   key,
   name: z.string().max(1024),
   extension: z.string().max(255),
   genomeBuild: z.string().max(255).optional(),
   visible: z.boolean(),
-  /** Its own, besides those of the job's inputs. */
+  /** The dataset's own tags, in addition to those inherited from the job's inputs. */
   tags: z.array(z.string().max(255)).max(200).optional(),
-  /** More files than an entry's content has: they become entries of their own. */
+  /** The dataset's content. Files that do not fit in one log entry are written as separate entries. */
   content: content.extend({ files: z.array(contentFile).max(FILES_MAX) }),
 });
 
 export const foundElement = z.object({
-  /** From the outermost list to the innermost. */
+  /** Element identifiers from the outermost list to the innermost. */
   identifiers: z.array(z.string().max(1024)).min(1).max(DEPTH_MAX),
   /** The key of the dataset in the same list. */
   key,
@@ -59,11 +60,11 @@ export const foundElement = z.object({
 export const foundList = z.object({
   version: z.literal(1),
   datasets: z.array(foundDataset).max(FOUND_MAX),
-  /** By the name of the output. */
+  /** Collection elements, by output name. */
   collections: z.record(z.string(), z.array(foundElement).max(FOUND_MAX)),
-  /** Files of declared outputs, by name. */
+  /** Extra files of the declared outputs, by output name. */
   files: z.record(z.string(), z.array(contentFile).max(EXTRA_FILES_MAX)),
-  /** What the tool called its outputs. */
+  /** Dataset names and genome builds that the tool provided, by output name. */
   said: z.record(z.string(), z.object({ name: z.string().max(255), genomeBuild: z.string().max(255) }).partial()),
 });
 
@@ -76,7 +77,10 @@ export function isNothing(list: FoundList): boolean {
   return datasets.length === 0 && [collections, files, said].every((one) => Object.keys(one).length === 0);
 }
 
-/** The list that an outcome names, which must be here; undefined when it names none. Errors: `jobs/bad-outcome`. */
+/**
+ * Reads an outcome's list of discovered outputs, if it has one. The blob must be local.
+ * @throws `jobs/bad-outcome`
+ */
 export async function readFound(
   blobs: Pick<BlobStore, 'read'>,
   outcome: Pick<JobOutcome, 'found'>,
@@ -94,19 +98,22 @@ export async function readFound(
   try {
     read = JSON.parse(Buffer.concat(chunks).toString('utf8'));
   } catch {
-    throw jobErrors('bad-outcome', { reason: 'its list of files is not JSON' });
+    throw jobErrors('bad-outcome', { reason: 'its list of files is not valid JSON' });
   }
   const { data, problem } = check(foundList, read);
   if (problem !== undefined) throw jobErrors('bad-outcome', { reason: sentenceOf(problem, 'its list of files') });
   return data;
 }
 
-/** Every blob that the list names. */
-/** @deprecated Use `filesOfFound`. */
+/**
+ * Returns the ids of all blobs in the list.
+ * @deprecated Use `filesOfFound`.
+ */
 export function blobsOfFound(list: FoundList | undefined): string[] {
   return filesOfFound(list).map(({ blob }) => blob);
 }
 
+/** Returns all blobs that a list of discovered outputs refers to, with their sizes. */
 export function filesOfFound(list: FoundList | undefined): { blob: string; size: number }[] {
   if (list === undefined) return [];
   const contents = list.datasets.flatMap((dataset) => dataset.content.files);
@@ -117,12 +124,12 @@ export function foundId(job: string, datasetKey: string): string {
   return derivedId(job, foundName(datasetKey));
 }
 
-/** What tells it from everything else that its job makes. */
+/** Returns the name from which a discovered dataset's id is derived. It is unique among the job's outputs. */
 export function foundName(datasetKey: string): string {
   return `found/${datasetKey}`;
 }
 
-/** The entries that go with an outcome. Pure. */
+/** Builds the log entries that create an outcome's discovered datasets and collection elements. */
 export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundList | undefined): Draft[] {
   const job = view.get('job', outcome.id);
   if (job === undefined || list === undefined) return [];
@@ -133,8 +140,8 @@ export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundL
   for (const found of list.datasets) {
     const id = foundId(job.id, found.key);
     const known = view.get('dataset', id);
-    // What a user made of it since an earlier outcome stays: only what it holds is decided anew.
-    const said = known ?? { name: found.name, extension: found.extension, visible: found.visible };
+    // If an earlier outcome created the dataset, preserve the user's edits and replace only the content.
+    const attributes = known ?? { name: found.name, extension: found.extension, visible: found.visible };
     const created = draftOf('dataset.created', {
       id,
       history: job.history,
@@ -142,8 +149,8 @@ export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundL
       uuid: uuidOf(id),
       createdAt: known?.createdAt ?? outcome.endedAt,
       job: job.id,
-      name: said.name,
-      extension: said.extension,
+      name: attributes.name,
+      extension: attributes.extension,
       ...((known?.visible ?? found.visible) ? {} : { visible: false }),
       ...(found.genomeBuild === undefined || known ? {} : { genomeBuild: found.genomeBuild }),
       ...(known ? {} : tagged([...tags, ...(found.tags ?? [])])),
@@ -156,10 +163,10 @@ export function foundDrafts(view: AccountView, outcome: JobOutcome, list: FoundL
     const id = job.outputs[output];
     if (id !== undefined) drafts.push(...fileDrafts(id, files, made));
   }
-  for (const [output, said] of Object.entries(list.said)) {
+  for (const [output, attributes] of Object.entries(list.said)) {
     const id = job.outputs[output];
-    if (id !== undefined && Object.keys(said).length > 0) {
-      drafts.push(draftOf('dataset.updated', { id, ...said }));
+    if (id !== undefined && Object.keys(attributes).length > 0) {
+      drafts.push(draftOf('dataset.updated', { id, ...attributes }));
     }
   }
   for (const [output, elements] of Object.entries(list.collections)) {

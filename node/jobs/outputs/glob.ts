@@ -1,6 +1,6 @@
 /**
- * `*`, `?` and `[…]` of one name in a path, as a shell reads them. Not made into a regular expression: that of `*a*a*a*b`
- * would go through a name again for each way to divide it, where this goes back to the last star only.
+ * Matches one path segment against a shell glob (`*`, `?`, `[…]`). Backtracks only to the last star, whereas a regular
+ * expression for `*a*a*a*b` would try every way to split the name.
  */
 
 type Part = '*' | ((code: number) => boolean);
@@ -34,7 +34,7 @@ function fits(parts: readonly Part[], name: readonly number[]): boolean {
       at += 1;
     } else {
       if (last === undefined) return false;
-      // The star takes one character more.
+      // Backtrack: let the last star match one more character.
       last.at += 1;
       part = last.part + 1;
       at = last.at;
@@ -49,7 +49,7 @@ function parse(pattern: readonly number[]): Part[] {
   for (let at = 0; at < pattern.length; at++) {
     const code = pattern[at] as number;
     const from = pattern[at + 1] === NOT || pattern[at + 1] === CARET ? at + 2 : at + 1;
-    // A bracket that comes first is one of the set, and one that is never closed is itself.
+    // A `]` at the start of a set is a member of the set, and an unclosed `[` is a literal.
     const close = code === OPEN ? pattern.indexOf(CLOSE, from + 1) : -1;
     if (code === STAR) {
       if (parts.at(-1) !== '*') parts.push('*');

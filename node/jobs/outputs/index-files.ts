@@ -1,6 +1,6 @@
 /**
- * The index that belongs to a sorted or block compressed file, made by the format's own program when it is on PATH: tools
- * take it as `$input.metadata.bam_index`. Without the program the dataset has none, which is no error.
+ * Creates index files for sorted or block-compressed outputs, which tools read as `$input.metadata.bam_index` and
+ * similar. If the indexing program is not on PATH, the dataset gets no index, which is not an error.
  */
 import { chmod, lstat, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -20,7 +20,9 @@ const INDEXES: Readonly<Record<string, { name: string; program: string; line: st
   'juicer_medium_tabix.gz': tabixIndex(3, 4, 4),
 };
 
-/** Takes column numbers. tabix names the index after its input, so it reads a link, which the index then replaces. */
+/**
+ * Builds a tabix command from column numbers. tabix names the index after its input, so it is run on a temporary link.
+ */
 function tabixIndex(sequence: number, start: number, end: number) {
   const commands = [
     'rm -rf "$INDEX_TO.tbi"',
@@ -31,7 +33,7 @@ function tabixIndex(sequence: number, start: number, end: number) {
   return { name: 'tabix_index', program: 'tabix', line: commands.join(' && ') };
 }
 
-/** All indexes of a run together: a tool may leave thousands of files, and its slot is taken meanwhile. */
+/** Total time allowed for indexing one run's outputs. There may be thousands, and the run's slot stays occupied. */
 const INDEXES_MS_MAX = 60 * 60 * 1000;
 
 export interface IndexOptions {
@@ -39,17 +41,19 @@ export interface IndexOptions {
   folder: string;
   environment: Record<string, string>;
   killGraceMs: number;
-  /** Where a script runs, which reads what a tool made: as the tool did, where that was confined. */
+  /**
+   * Returns the command that runs an indexing script. If the tool was confined, the script is confined in the same way.
+   */
   start(script: string, environment: Record<string, string>): Start;
-  /** The run that it is for: what is started is followed, and nothing more is once it was cancelled. */
+  /** The run being indexed. It tracks the indexing processes, and cancelling it stops them. */
   run: { readonly signal: AbortSignal; follow(run: LocalRun): void };
 }
 
 export type Indexed = Pick<RunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
 
-/** Makes the indexes of one run, one after the other. */
+/** Creates the indexes for one run's outputs, one at a time. */
 export class Indexer {
-  /** On the clock that never goes back. */
+  /** Monotonic time at which indexing must stop. */
   private deadline: number | undefined;
   private tooLate = 0;
 
@@ -58,20 +62,20 @@ export class Indexer {
     private readonly options: IndexOptions,
   ) {}
 
-  /** What was left undone, in sentences for the job's owner. */
+  /** Messages for the job's owner about files that were not indexed. */
   get notes(): string[] {
     if (this.tooLate === 0) return [];
     const minutes = INDEXES_MS_MAX / 60_000;
-    return [`${this.tooLate} files have no index: all indexes of a job together may take ${minutes} minutes.`];
+    return [`Indexing stopped at its limit of ${minutes} minutes per job. Files without an index: ${this.tooLate}.`];
   }
 
-  /** The result with its index, or as it was. */
+  /** Returns the output with its index file added, or unchanged if no index was created. */
   async indexed<T extends Indexed>(result: T): Promise<T> {
     const index = INDEXES[result.extension];
     if (index === undefined || result.file === undefined || result.state !== 'ok') return result;
     if (this.options.run.signal.aborted) return result;
     const target = `${result.file}.${index.name}`;
-    const isMade = await this.make(index, result.file, target);
+    const isMade = await this.createIndex(index, result.file, target);
     if (!isMade) {
       await rm(target, { recursive: true, force: true });
       if (this.leftMs() <= 0) this.tooLate += 1;
@@ -81,12 +85,16 @@ export class Indexer {
     return { ...result, metadataFiles: [...(result.metadataFiles ?? []), { name: index.name, file: target }] };
   }
 
-  private async make({ program, line }: { program: string; line: string }, from: string, to: string): Promise<boolean> {
+  private async createIndex(
+    { program, line }: { program: string; line: string },
+    from: string,
+    to: string,
+  ): Promise<boolean> {
     const walltimeMs = this.leftMs();
     if (walltimeMs <= 0) return false;
     const { folder, killGraceMs, environment, start, run: whole } = this.options;
     const script = `${folder}/index.sh`;
-    // The tool may have left anything under these names.
+    // Remove anything that the tool left at these paths, such as links.
     for (const path of [to, script]) await rm(path, { recursive: true, force: true });
     await writeFile(script, `command -v ${program} >/dev/null 2>&1 || exit 3\n${line}\n`, { mode: 0o600 });
     const run = runLocal(this.deps, {
@@ -100,8 +108,8 @@ export class Indexer {
     });
     whole.follow(run);
     const { exitCode } = await run.ended;
-    const made = await lstat(to).catch(() => undefined);
-    return exitCode === 0 && made?.isFile() === true && made.size > 0;
+    const stats = await lstat(to).catch(() => undefined);
+    return exitCode === 0 && stats?.isFile() === true && stats.size > 0;
   }
 
   private leftMs(): number {

@@ -1,16 +1,16 @@
-/** Inputs that were linked and not copied: whoever may write there can change them under a tool that reads them. */
+/** Detects changes to linked (not copied) input files, which other programs can modify while a tool reads them. */
 import { lstat } from 'node:fs/promises';
 import { isSameStamp, stampOf } from '../../data/file-sources/linked-files.js';
 import type { RunLink } from '../run-spec.js';
 
-/** After a run: a sentence about the first that is another by then. */
+/** Returns a message about the first linked input that was changed or removed during the run, if any. */
 export async function changedWhileRead(links: readonly RunLink[] = []): Promise<string | undefined> {
   for (const { target, stays } of links) {
     if (stays === undefined) continue;
     const seen = await lstat(target).catch(() => undefined);
-    if (!seen?.isFile()) return `The file that "${stays.name}" is a link to was removed while the tool read it.`;
+    if (!seen?.isFile()) return `The linked file of dataset "${stays.name}" was removed while the tool was reading it.`;
     if (!isSameStamp(stampOf(seen), stays)) {
-      return `The file that "${stays.name}" is a link to was changed while the tool read it.`;
+      return `The linked file of dataset "${stays.name}" was changed while the tool was reading it.`;
     }
   }
   return undefined;

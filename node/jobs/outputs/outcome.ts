@@ -1,4 +1,4 @@
-/** The one entry that ends a job: made of what a run left, and made to fit into a log entry. Pure. */
+/** Builds `job.outcome`, the log entry that finishes a job, and trims it to the entry size limit. */
 import type { Content, ContentFile, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
@@ -7,7 +7,7 @@ import type { RunResult } from '../run-spec.js';
 import { isUndecided } from './collect.js';
 
 const LOG_CHARS_MAX = 8192;
-/** What an outcome takes besides its outputs: ids, times, a message. */
+/** Space reserved in an outcome for everything except the outputs: ids, times and a message. */
 const REST_BYTES = 4 * 1024;
 
 export interface OutcomeBase {
@@ -19,11 +19,11 @@ export interface OutcomeBase {
 }
 
 export interface AdoptedOutput {
-  /** Undefined: it is linked. */
+  /** The output's blob, or undefined for a linked file. */
   blob?: string;
   linked?: LinkedFile;
   size: number;
-  /** Its index and its extra files. */
+  /** The output's index and extra files. */
   more?: ContentFile[];
 }
 
@@ -34,26 +34,26 @@ export interface RunFacts {
   inputBlobs: Record<string, string>;
   programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
-  /** By output name: what the node took over. */
+  /** The outputs that were moved into the blob store, by output name. */
   adopted: ReadonlyMap<string, AdoptedOutput>;
   stdoutBlob: string | undefined;
   stderrBlob: string | undefined;
   /** Original names of uploads, by output name. */
   createdFrom: ReadonlyMap<string, string | undefined>;
-  /** The list of what was found beside the outputs. */
+  /** Reference to the list of discovered outputs. */
   found?: JobOutcome['found'];
-  /** The batch system that ran it. */
+  /** The batch system that ran the job. */
   runner?: string;
-  /** The administrator's name for where it went. */
+  /** The administrator's name for the job's destination. */
   environment?: string | undefined;
-  /** The name of the node that ran it. */
+  /** The name of the node that ran the job. */
   node?: string | undefined;
 }
 
-/** How a job ended that did not run; `unable`: only because this node lacks what it needs. */
+/** Final state of a job without a run result. `unable` means that this node lacks something that the job needs. */
 export type EndWithout = 'deleted' | 'error' | 'unable';
 
-/** How the outputs of a job look when it ended without making them. */
+/** Builds the outcome of a job that finished without producing its outputs. */
 export function withoutRun(
   view: AccountView,
   job: JobRecord,
@@ -88,15 +88,15 @@ export function withoutRun(
   });
 }
 
-export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): JobOutcome {
+export function fromRun(base: OutcomeBase, result: RunResult, details: RunFacts): JobOutcome {
   const isError = result.state !== 'ok';
   const outputs: Record<string, Content> = {};
   for (const output of result.outputs) {
-    const adopted = facts.adopted.get(output.name);
-    const createdFrom = facts.createdFrom.get(output.name) ?? output.createdFrom;
+    const adopted = details.adopted.get(output.name);
+    const createdFrom = details.createdFrom.get(output.name) ?? output.createdFrom;
     outputs[output.name] = {
-      // Each uploaded file is for itself, whatever became of the others.
-      state: isError && !facts.createdFrom.has(output.name) ? 'error' : output.state,
+      // Each uploaded file has its own state, regardless of whether the others failed.
+      state: isError && !details.createdFrom.has(output.name) ? 'error' : output.state,
       extension: output.extension,
       ...(adopted ? heldIn(adopted) : { files: [], size: 0 }),
       ...(output.origin ? { origin: output.origin } : {}),
@@ -104,20 +104,20 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
       ...(output.deferred ? { deferred: output.deferred } : {}),
       peek: clip(output.peek, 8192),
       blurb: clip(output.blurb, 1024),
-      info: clip(infoOf(output, result, facts), 4096),
+      info: clip(infoOf(output, result, details), 4096),
       metadata: output.metadata,
       ...(createdFrom === undefined ? {} : { createdFrom: clip(createdFrom, 1024) }),
     };
   }
   const metrics: JsonObject = {
-    galaxy_slots: facts.cores,
-    galaxy_memory_mb: facts.memoryMb,
+    galaxy_slots: details.cores,
+    galaxy_memory_mb: details.memoryMb,
     start_epoch: Math.floor(result.startedAt / 1000),
     end_epoch: Math.floor(result.endedAt / 1000),
     runtime_seconds: Math.max(0, result.endedAt - result.startedAt) / 1000,
-    ...(facts.node === undefined ? {} : { node: clip(facts.node, 255) }),
-    ...(facts.environment === undefined ? {} : { environment: clip(facts.environment, 255) }),
-    ...(facts.runner === undefined ? {} : { runner: facts.runner }),
+    ...(details.node === undefined ? {} : { node: clip(details.node, 255) }),
+    ...(details.environment === undefined ? {} : { environment: clip(details.environment, 255) }),
+    ...(details.runner === undefined ? {} : { runner: details.runner }),
     ...(result.externalId === undefined ? {} : { external_id: result.externalId }),
   };
   return fitOutcome({
@@ -125,35 +125,35 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
     state: isError ? 'error' : 'ok',
     exitCode: result.exitCode,
     ...(result.message ? { message: clip(result.message, 4096) } : {}),
-    ...logsOf(result, facts),
+    ...logsOf(result, details),
     endedAt: result.endedAt,
     outputs,
     ...(result.toolVersion ? { toolVersion: clip(result.toolVersion, 1024) } : {}),
-    ...(facts.found === undefined ? {} : { found: facts.found }),
-    inputBlobs: facts.inputBlobs,
-    ...(facts.programs && { programs: facts.programs }),
-    ...(facts.digests && { digests: facts.digests }),
+    ...(details.found === undefined ? {} : { found: details.found }),
+    inputBlobs: details.inputBlobs,
+    ...(details.programs && { programs: details.programs }),
+    ...(details.digests && { digests: details.digests }),
     metrics,
   });
 }
 
-/** What a run has said, however it ended. */
+/** The logs, exit code and start time of a run, which exist even if it failed. */
 export type Said = Pick<RunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
 
-type LogFacts = Pick<RunFacts, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
+type LogDetails = Pick<RunFacts, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
 
-/** An end without outputs, of a job that did run. */
-export function withLogs(outcome: JobOutcome, result: Said, facts: LogFacts): JobOutcome {
-  return fitOutcome({ ...outcome, exitCode: result.exitCode, ...logsOf(result, facts) });
+/** Adds a run's logs and exit code to an outcome that has no outputs. */
+export function withLogs(outcome: JobOutcome, result: Said, details: LogDetails): JobOutcome {
+  return fitOutcome({ ...outcome, exitCode: result.exitCode, ...logsOf(result, details) });
 }
 
-function logsOf(result: Said, facts: LogFacts) {
+function logsOf(result: Said, details: LogDetails) {
   return {
-    commandLine: clip(facts.commandLine, 16_384),
+    commandLine: clip(details.commandLine, 16_384),
     stdout: clip(result.stdout.head, LOG_CHARS_MAX),
     stderr: clip(result.stderr.head, LOG_CHARS_MAX),
-    ...(facts.stdoutBlob === undefined ? {} : { stdoutBlob: facts.stdoutBlob }),
-    ...(facts.stderrBlob === undefined ? {} : { stderrBlob: facts.stderrBlob }),
+    ...(details.stdoutBlob === undefined ? {} : { stdoutBlob: details.stdoutBlob }),
+    ...(details.stderrBlob === undefined ? {} : { stderrBlob: details.stderrBlob }),
     startedAt: result.startedAt,
   };
 }
@@ -163,7 +163,7 @@ export function heldIn({ blob, linked, size, more = [] }: AdoptedOutput): Pick<C
   return { files: [...primary, ...more], ...(linked ? { linked } : {}), size };
 }
 
-/** What is left of an outcome that gave up all it could: the file of each output. */
+/** Returns the size of a fully trimmed outcome, which lists only the primary file of each output. */
 export function leastOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
   return outputs.reduce(
     (bytes, { name, extension }) => bytes + jsonBytes([name, extension]) + LEAST_OUTPUT_BYTES,
@@ -179,7 +179,7 @@ const LEAST_OUTPUT_BYTES =
   jsonBytes('') -
   1;
 
-/** What is wrong with one uploaded file says nothing of those beside it. */
+/** Returns an output's info text. An uploaded file does not inherit the errors of other files in the upload. */
 function infoOf(output: RunResult['outputs'][number], result: RunResult, { createdFrom }: RunFacts): string {
   const hasOwn = createdFrom.has(output.name) && (output.state !== 'error' || output.info !== '');
   if (result.state !== 'ok' && !hasOwn) return failureInfo(result);

@@ -1,6 +1,6 @@
 /**
- * `galaxy.json`: what a tool says of its outputs itself. Two forms exist, one object by output name, and lines of one
- * object each; both are read into one. The tool is not trusted: what is not understood is left out.
+ * Parses `galaxy.json`, in which a tool describes its outputs. Supports both formats: one object keyed by output name,
+ * and one object per line. The tool is untrusted, so invalid parts are ignored.
  */
 
 import { lstat, readFile } from 'node:fs/promises';
@@ -13,7 +13,9 @@ import { notThere, plainFile, staysInside } from './work-files.js';
 
 export interface ProvidedFile {
   filename: string;
-  /** `name`, `ext`, `dbkey`, `designation`, `visible`, `identifier_0`, …, as the groups of a pattern would say them. */
+  /**
+   * The file's `name`, `ext`, `dbkey`, `designation`, `visible` and `identifier_N`, like a discovery pattern's groups.
+   */
   groups: Record<string, string>;
 }
 
@@ -25,9 +27,9 @@ export interface ProvidedOutput {
   metadata: JsonObject;
   /** Files for an output whose wrapper says `from_provided_metadata`. */
   files: ProvidedFile[];
-  /** What is said of files that a pattern finds, by their name. */
+  /** Descriptions of files that a discovery pattern may match, by file name. */
   described?: Map<string, DescribedFile>;
-  /** What the output itself was called where it comes from. */
+  /** The output's original file name. */
   createdFrom?: string | undefined;
 }
 
@@ -35,14 +37,14 @@ export interface DescribedFile {
   groups: Record<string, string>;
   info: string | undefined;
   metadata: JsonObject;
-  /** A folder whose files belong to it. */
+  /** Folder that contains the dataset's extra files. */
   extraFiles: string | undefined;
   createdFrom: string | undefined;
 }
 
 export type Provided = ReadonlyMap<string, ProvidedOutput>;
 
-/** What lines say without naming an output. */
+/** Key for `galaxy.json` lines that do not refer to a particular output. */
 export const ANY_OUTPUT = '';
 
 const BYTES_MAX = 16 * 2 ** 20;
@@ -51,7 +53,7 @@ const LINES_MAX = 5 * FILES_MAX;
 const DEPTH_MAX = 4;
 const TEXT_MAX = 1024;
 
-/** `outputOf`: the output whose dataset has that id, because the older form names datasets by their ids or paths. */
+/** Reads `galaxy.json`. `outputOf` maps a dataset id or path, as used in the legacy format, to an output name. */
 export async function readProvided(
   folder: string,
   file: string,
@@ -75,11 +77,11 @@ export async function readProvided(
 }
 
 function readObject(whole: JsonObject, into: Map<string, ProvidedOutput>): void {
-  for (const [output, said] of Object.entries(whole)) {
-    if (output.startsWith('__') || !isObject(said)) continue;
-    const one = described(said);
-    const elements = Array.isArray(said.elements) ? said.elements : [];
-    const datasets = Array.isArray(said.datasets) ? said.datasets : [];
+  for (const [output, entry] of Object.entries(whole)) {
+    if (output.startsWith('__') || !isObject(entry)) continue;
+    const one = parseOutput(entry);
+    const elements = Array.isArray(entry.elements) ? entry.elements : [];
+    const datasets = Array.isArray(entry.datasets) ? entry.datasets : [];
     one.files =
       datasets.length > 0
         ? datasets.slice(0, FILES_MAX).flatMap((each) => (isObject(each) ? fileOf(each, {}) : []))
@@ -90,7 +92,7 @@ function readObject(whole: JsonObject, into: Map<string, ProvidedOutput>): void 
   }
 }
 
-/** Lists within lists name the levels of a nested collection. */
+/** Flattens nested `elements` into files, using the name at each level as that level's identifier. */
 function filesOf(elements: readonly JsonValue[], outer: Record<string, string>, level: number): ProvidedFile[] {
   if (level >= DEPTH_MAX) return [];
   return elements.slice(0, FILES_MAX).flatMap((element) => {
@@ -122,11 +124,11 @@ function fileOf(element: JsonObject, outer: Record<string, string>): ProvidedFil
 
 function describedFiles(datasets: readonly JsonValue[]): Map<string, DescribedFile> {
   const files = new Map<string, DescribedFile>();
-  for (const said of datasets.slice(0, FILES_MAX)) {
-    if (!isObject(said)) continue;
-    const { info, metadata, createdFrom } = described(said);
-    const extraFiles = textOf(said.extra_files);
-    for (const { filename, groups } of fileOf(said, {})) {
+  for (const entry of datasets.slice(0, FILES_MAX)) {
+    if (!isObject(entry)) continue;
+    const { info, metadata, createdFrom } = parseOutput(entry);
+    const extraFiles = textOf(entry.extra_files);
+    for (const { filename, groups } of fileOf(entry, {})) {
       files.set(filename, { groups, info, metadata, extraFiles, createdFrom });
     }
   }
@@ -134,38 +136,38 @@ function describedFiles(datasets: readonly JsonValue[]): Map<string, DescribedFi
 }
 
 function readLine(
-  said: JsonValue | undefined,
+  entry: JsonValue | undefined,
   into: Map<string, ProvidedOutput>,
   outputOf: (named: string) => string | undefined,
 ): void {
-  if (!isObject(said)) return;
-  const named = textOf(said.dataset) ?? textOf(said.dataset_id) ?? textOf(said.base_dataset_id);
+  if (!isObject(entry)) return;
+  const named = textOf(entry.dataset) ?? textOf(entry.dataset_id) ?? textOf(entry.base_dataset_id);
   const output = named === undefined ? ANY_OUTPUT : (outputOf(named) ?? named);
-  if (said.type === 'dataset') {
-    // A line that names no dataset says nothing.
+  if (entry.type === 'dataset') {
+    // Ignore a line that does not identify a dataset.
     if (named === undefined) return;
-    into.set(output, { ...described(said), files: into.get(output)?.files ?? [] });
-  } else if (said.type === 'new_primary_dataset') {
-    const one = into.get(output) ?? described({});
-    if (one.files.length < FILES_MAX) one.files.push(...fileOf(said, {}));
+    into.set(output, { ...parseOutput(entry), files: into.get(output)?.files ?? [] });
+  } else if (entry.type === 'new_primary_dataset') {
+    const one = into.get(output) ?? parseOutput({});
+    if (one.files.length < FILES_MAX) one.files.push(...fileOf(entry, {}));
     into.set(output, one);
-    // A line speaks of a file that a pattern finds as well, whichever output that is for.
-    const any = into.get(ANY_OUTPUT) ?? described({});
+    // The line also describes the file if a discovery pattern of any output matches it.
+    const any = into.get(ANY_OUTPUT) ?? parseOutput({});
     any.described ??= new Map();
     if (any.described.size < FILES_MAX)
-      for (const [name, file] of describedFiles([said])) any.described.set(name, file);
+      for (const [name, file] of describedFiles([entry])) any.described.set(name, file);
     into.set(ANY_OUTPUT, any);
   }
 }
 
-function described(said: JsonObject): ProvidedOutput {
+function parseOutput(entry: JsonObject): ProvidedOutput {
   return {
-    name: textOf(said.name),
-    extension: textOf(said.ext),
-    genomeBuild: textOf(said.dbkey),
-    info: textOf(said.info),
-    metadata: isObject(said.metadata) && JSON.stringify(said.metadata).length <= 4096 ? said.metadata : {},
-    createdFrom: textOf(said.created_from_basename),
+    name: textOf(entry.name),
+    extension: textOf(entry.ext),
+    genomeBuild: textOf(entry.dbkey),
+    info: textOf(entry.info),
+    metadata: isObject(entry.metadata) && JSON.stringify(entry.metadata).length <= 4096 ? entry.metadata : {},
+    createdFrom: textOf(entry.created_from_basename),
     files: [],
   };
 }
@@ -175,7 +177,9 @@ function textOf(value: JsonValue | undefined): string | undefined {
   return typeof value === 'string' && value !== '' ? value.slice(0, TEXT_MAX) : undefined;
 }
 
-/** Ids are numbers at Galaxy, so that wrappers write them without quotes; here they are words. */
+/**
+ * Matches unquoted dataset ids. Wrappers omit the quotes because Galaxy's ids are numbers, but ours are hex strings.
+ */
 const BARE_ID = /("(?:base_)?dataset_id"\s*:\s*)([0-9a-f]+)(?=\s*[,}])/g;
 
 function parsed(text: string): JsonValue | undefined {

@@ -1,6 +1,6 @@
 /**
- * What is left to do when a job has ended on this node: its outputs are taken in, its outcome is made durable together
- * with the end of its note, and only then its files are removed.
+ * Finalises a job that finished on this node: stores its outputs, durably records the outcome together with the removal
+ * of its queue record, and only then removes its files.
  */
 
 import { rm } from 'node:fs/promises';
@@ -35,13 +35,13 @@ export interface RunEndDeps {
 }
 
 export interface RunEndOptions {
-  /** Absolute. Each attempt has a folder in it. */
+  /** Absolute path of the folder that contains one subfolder per attempt. */
   jobsFolder: string;
   /** PeerId of this node. */
   executor: string;
 }
 
-/** With the epoch under which its outcome counts. */
+/** A prepared run, with the epoch under which its outcome will be recorded. */
 export type ReadyRun = PreparedRun & { epoch: number };
 
 export interface Ran {
@@ -71,7 +71,7 @@ export class RunEnd {
       programs: spec.facts?.programs,
       digests: spec.facts?.digests,
       adopted,
-      ...(await takeLogs(ready, result, blobs)),
+      ...(await storeLogs(ready, result, blobs)),
       ...(spec.batch ? { runner: spec.batch.system } : {}),
       environment: spec.facts?.environment,
       node: this.deps.nodeName?.(),
@@ -103,7 +103,7 @@ export class RunEnd {
     await this.clean(item);
   }
 
-  /** The end of a job that did not run, or whose run made nothing. `ran`: what it said is kept all the same. */
+  /** Records an outcome without outputs. If the job did run, `ran` supplies the logs to save. */
   async recordWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     const view = await this.deps.log.view(item.account);
     const job = view.get('job', item.job);
@@ -114,24 +114,24 @@ export class RunEnd {
   }
 
   private async logsOf({ ready, result, blobs }: Ran) {
-    const { stdoutBlob, stderrBlob } = await takeLogs(ready, result, blobs).catch(() => NO_BLOBS);
+    const { stdoutBlob, stderrBlob } = await storeLogs(ready, result, blobs).catch(() => NO_BLOBS);
     return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
   }
 
-  /** The run's folder and an upload's source: needed no more once the outcome is durable. */
+  /** Removes the run's folder and any uploaded source files. Call only once the outcome is durable. */
   async clean(item: TrackedJob): Promise<void> {
     const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
     const warn = (err: unknown) =>
-      this.deps.logger.warn({ job: item.job, err }, 'what a job left could not be removed');
+      this.deps.logger.warn({ job: item.job, err }, "failed to remove a job's uploaded files");
     await this.discard(item);
     for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
   }
 
-  /** What cannot be removed is in nobody's way: the next attempt has another folder. */
+  /** Removes the current attempt's folder. A failure is only logged, since the next attempt uses another folder. */
   async discard(item: TrackedJob): Promise<void> {
     if (item.attempt === 0) return;
     await removeRun(this.folderOf(item)).catch((err: unknown) => {
-      this.deps.logger.warn({ job: item.job, err }, 'the folder of a run could not be removed');
+      this.deps.logger.warn({ job: item.job, err }, 'failed to remove a run folder');
     });
   }
 
@@ -149,8 +149,8 @@ export class RunEnd {
   }
 }
 
-/** Logs that are longer than what an outcome holds become blobs. */
-async function takeLogs({ spec }: ReadyRun, result: Said, blobs: Taking) {
+/** Stores logs that are too long for the outcome as blobs. */
+async function storeLogs({ spec }: ReadyRun, result: Said, blobs: Taking) {
   const paths = runPaths(spec.folder);
   const take = async (log: 'stdout' | 'stderr') =>
     result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;

@@ -1,6 +1,6 @@
 /**
- * What a handler says it has collected, taken into the blob store, and the list of what was found beside the outputs
- * (found.ts). A handler is ours, but it ran a tool: only files of the run's own folder of outputs are taken.
+ * Moves the outputs that a handler collected into the blob store, and stores the list of discovered outputs (found.ts).
+ * The handler has run an untrusted tool, so only files in the run's output folder are accepted.
  */
 import { sep } from 'node:path';
 import type { ContentFile, JobOutcome } from '../../../protocol/account/entries.js';
@@ -13,39 +13,41 @@ import { fittedList } from './fitted-list.js';
 import { type FoundDataset, type FoundList, foundList, isNothing } from './found.js';
 import { type AdoptedOutput, heldIn } from './outcome.js';
 
-/** Extra files of a whole job that its outcome tells; more of them go into the list. */
+/** Maximum number of extra files listed in the outcome itself. The rest go into the list of discovered outputs. */
 const INLINE_FILES_MAX = 40;
 const INLINE_FILES_BYTES = 16 * 1024;
-/** Files taken in at a time. */
-const AT_ONCE = 16;
+/** Number of files that are stored concurrently. */
+const CONCURRENCY = 16;
 
 export interface Taken {
   adopted: Map<string, AdoptedOutput>;
   found: JobOutcome['found'];
 }
 
-/** Throws a plain sentence when what was found cannot be told. */
+/**
+ * Moves a run's outputs into the blob store. Throws a user-facing error if the discovered outputs cannot be recorded.
+ */
 export async function takeOutputs(
   deps: { blobs: Pick<BlobStore, 'adopt' | 'put'> },
   spec: RunSpec,
   result: RunResult,
 ): Promise<Taken> {
-  const taker = new Taker(deps.blobs, runPaths(spec.folder).outputs, spec.work.kind === 'fetch');
+  const importer = new OutputImporter(deps.blobs, runPaths(spec.folder).outputs, spec.work.kind === 'fetch');
   const allowed = new Map(outputsOf(spec).map((output) => [output.name, output.file]));
   const list: FoundList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   const adopted = new Map<string, AdoptedOutput>();
   const inline: ContentFile[] = [];
   for (const output of result.outputs) {
     const { name, file } = output;
-    if (!taker.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
-    const taken = await taker.take(output);
-    const { more = [] } = taken;
+    if (!importer.isLinked(output) && (file === undefined || allowed.get(name) !== file)) continue;
+    const stored = await importer.take(output);
+    const { more = [] } = stored;
     const isMany =
       inline.length + more.length > INLINE_FILES_MAX || jsonBytes([...inline, ...more]) > INLINE_FILES_BYTES;
     const index = more.filter(({ role }) => role === 'metadata');
     if (isMany) list.files[name] = more.filter(({ role }) => role !== 'metadata');
     else inline.push(...more);
-    adopted.set(name, { ...taken, more: isMany ? index : more });
+    adopted.set(name, { ...stored, more: isMany ? index : more });
     if (output.label !== undefined || output.genomeBuild !== undefined) {
       list.said[name] = {
         ...(output.label === undefined ? {} : { name: clip(output.label, 255) }),
@@ -54,23 +56,25 @@ export async function takeOutputs(
     }
   }
   const found = result.found ?? [];
-  for (let first = 0; first < found.length; first += AT_ONCE) {
-    list.datasets.push(...(await Promise.all(found.slice(first, first + AT_ONCE).map((one) => taker.dataset(one)))));
+  for (let first = 0; first < found.length; first += CONCURRENCY) {
+    list.datasets.push(
+      ...(await Promise.all(found.slice(first, first + CONCURRENCY).map((one) => importer.dataset(one)))),
+    );
   }
   list.collections = result.elements ?? {};
   if (isNothing(list)) return { adopted, found: undefined };
   const { data, problem } = check(foundList, fittedList(list));
-  if (problem !== undefined) throw new Error(sentenceOf(problem, 'the list of the files that the tool left'));
+  if (problem !== undefined) throw new Error(sentenceOf(problem, "the list of the tool's output files"));
   const bytes = Buffer.from(JSON.stringify(data));
   const { blob, size } = await deps.blobs.put(once(bytes));
   return { adopted, found: { blob, size } };
 }
 
-class Taker {
+class OutputImporter {
   constructor(
     private readonly blobs: Pick<BlobStore, 'adopt'>,
     private readonly folder: string,
-    /** Only uploads may link: a tool could name files that its user may not read. */
+    /** Whether linked outputs are allowed. Only for uploads: a tool could link to files that its user may not read. */
     private readonly mayLink: boolean,
   ) {}
 
@@ -95,7 +99,7 @@ class Taker {
   }
 
   async dataset(found: FoundFile): Promise<FoundDataset> {
-    const taken = await this.take(found);
+    const stored = await this.take(found);
     return {
       key: found.key,
       name: clip(found.label ?? found.name, 1024),
@@ -106,7 +110,7 @@ class Taker {
       content: {
         state: found.state,
         extension: clip(found.extension, 255),
-        ...heldIn(taken),
+        ...heldIn(stored),
         ...(found.origin ? { origin: found.origin } : {}),
         ...(found.validation ? { validation: found.validation } : {}),
         ...(found.deferred ? { deferred: found.deferred } : {}),
@@ -121,7 +125,7 @@ class Taker {
 
   private adopt(file: string) {
     if (!file.startsWith(this.folder + sep) || file.split(sep).includes('..')) {
-      throw new Error('a handler named a file outside the outputs of its run');
+      throw new Error("the job handler reported a file outside the run's output folder");
     }
     return this.blobs.adopt(file);
   }

@@ -1,6 +1,6 @@
 /**
- * A file that was taken into the blob store is gone from its place. Taking a run's outputs may have to be tried again, for want
- * of room or by the next start of the node, so the blob of each is noted in the run's state before the file goes.
+ * Makes storing a run's outputs idempotent. Storing moves the file, and may be retried after a full disk or a restart,
+ * so each file's blob is first recorded in the run's state.
  */
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
@@ -14,24 +14,24 @@ const TAKEN = 'taken';
 const takenLine = z.tuple([z.string(), z.object({ blob: z.string(), size: z.number() })]);
 
 export function takingOnce(blobs: Taking & Pick<BlobStore, 'has'>, { folder, work }: RunSpec): Taking {
-  // An upload begins anew after a restart.
-  const isKept = work.kind === 'command';
-  const taken = new Map<string, BlobRef>(isKept ? readLines(folder, TAKEN, takenLine) : []);
+  // Uploads need no journal, because they start over after a restart.
+  const isJournalled = work.kind === 'command';
+  const stored = new Map<string, BlobRef>(isJournalled ? readLines(folder, TAKEN, takenLine) : []);
   const note = (file: string, ref: BlobRef) => {
     try {
-      if (isKept) appendLine(folder, TAKEN, [file, ref]);
+      if (isJournalled) appendLine(folder, TAKEN, [file, ref]);
     } catch (error) {
-      // Its executor keeps no state.
+      // The state folder is missing if the executor does not save run state.
       if (!isAbsent(error)) throw error;
     }
   };
   return {
     put: (...source) => blobs.put(...source),
     adopt: async (file) => {
-      const before = taken.get(file);
+      const before = stored.get(file);
       if (before !== undefined && blobs.has(before.blob) && !existsSync(file)) return before;
       const ref = await blobs.adopt(file, undefined, (named) => note(file, named));
-      taken.set(file, ref);
+      stored.set(file, ref);
       return ref;
     },
   };

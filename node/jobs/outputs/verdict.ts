@@ -1,8 +1,8 @@
 /**
- * Whether a run succeeded: its exit code and what it wrote, against the wrapper's rules. Pure.
+ * Decides whether a run succeeded, by applying the wrapper's rules to its exit code, stdout and stderr.
  *
- * Every rule that fits is told, in Galaxy's words, and the worst one decides. Patterns are Python's: searched without
- * regard to case, as Galaxy does. One that would take too many steps does not match, and the job says so.
+ * Every matching rule is reported in Galaxy's wording, and the most severe decides. Patterns use Python syntax and are
+ * case-insensitive, as in Galaxy. A pattern that exceeds its step budget does not match, and the job's message says so.
  */
 import { BoundedPattern, Effort, type Found, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import { Input } from '../../toolbox/cheetah/regex-machine.js';
@@ -10,7 +10,7 @@ import type { FailureRule } from '../../toolbox/tool.js';
 import { DISK_FULL, saysDiskFull } from '../room.js';
 
 export interface Ended {
-  /** null: ended by a signal. */
+  /** The exit code, or null if a signal killed the tool. */
   exitCode: number | null;
   signal: string | null;
   stdout: string;
@@ -19,46 +19,48 @@ export interface Ended {
 
 export interface Verdict {
   state: 'ok' | 'error';
-  /** Plain sentences, one a line; absent when there is nothing to say. */
+  /** Messages for the user, one per line, if there are any. */
   message?: string;
 }
 
 /**
- * A pattern that goes through the output once takes less than a third of a step for each character. A million steps are
- * some tenths of a second.
+ * Base step budget of a pattern: a few tenths of a second. A linear scan takes under a third of a step per character.
  */
 const STEPS_MAX = 1_000_000;
 const STEPS_OF_CHARACTER = 0.5;
-/** All patterns of a job together may take so many times that. */
+/** Step budget of all of a job's patterns, as a multiple of one pattern's budget. */
 const SHARE = 5;
-/** A message shows so much of what a pattern found. */
+/** Maximum length of the matched text quoted in a message. */
 const MATCH_CHARS_MAX = 256;
 
 export const OUT_OF_MEMORY = 'The tool ran out of memory.';
 
-/** @param baseSteps the part of a pattern's step budget that does not grow with the output. */
+/**
+ * Applies the wrapper's failure rules to a finished run.
+ * @param baseSteps the part of a pattern's step budget that does not grow with the output.
+ */
 export function judge(ended: Ended, rules: readonly FailureRule[], baseSteps = STEPS_MAX): Verdict {
   if (ended.exitCode === null) {
     const because = ended.signal === 'SIGKILL' ? ' It may have used too much memory.' : '';
     return { state: 'error', message: `The tool was ended by signal ${ended.signal ?? 'unknown'}.${because}` };
   }
-  const said = new Said(ended, baseSteps);
+  const matcher = new OutputMatcher(ended, baseSteps);
   const found: { level: FailureRule['level']; text: string }[] = [];
-  // Exit codes first, as Galaxy has it; once the memory was too little nothing more is asked.
+  // Check exit codes first, as Galaxy does, and stop at the first out-of-memory match.
   for (const rule of [...rules].sort((a, b) => Number(a.when === 'output') - Number(b.when === 'output'))) {
-    const text = rule.when === 'output' ? said.matched(rule) : ofExitCode(rule, ended.exitCode);
+    const text = rule.when === 'output' ? matcher.matched(rule) : ofExitCode(rule, ended.exitCode);
     if (text === undefined) continue;
     found.push({ level: rule.level, text: `${LEVELS[rule.level]}: ${text}` });
     if (rule.level === 'fatal_oom') break;
   }
   const worst = found.find(({ level }) => level === 'fatal_oom') ?? found.find(({ level }) => level === 'fatal');
-  const lines = [...new Set(found.map(({ text }) => text)), ...said.notes];
+  const lines = [...new Set(found.map(({ text }) => text)), ...matcher.notes];
   if (worst?.level === 'fatal_oom') lines.push(OUT_OF_MEMORY);
   if (worst && saysDiskFull(ended.stderr)) lines.push(DISK_FULL);
   return { state: worst ? 'error' : 'ok', ...(lines.length > 0 ? { message: lines.join('\n') } : {}) };
 }
 
-/** As Galaxy begins what it says of a rule: wrappers' tests look for these words. */
+/** Galaxy's message prefix for each error level. Wrapper tests match this text. */
 const LEVELS: Readonly<Record<FailureRule['level'], string>> = {
   log: 'Log',
   warning: 'Warning',
@@ -72,9 +74,9 @@ function ofExitCode(rule: Extract<FailureRule, { when: 'exit-code' }>, exitCode:
 
 type OutputRule = Extract<FailureRule, { when: 'output' }>;
 
-/** What the tool said, for one pattern after the other. */
-class Said {
-  /** Patterns that could not be tried, in sentences. */
+/** Matches failure rule patterns against a tool's stdout and stderr. */
+class OutputMatcher {
+  /** Messages about patterns that could not be evaluated. */
   readonly notes: string[] = [];
   private readonly effort: Effort;
   private readonly inputs = new Map<'stdout' | 'stderr', Input>();
@@ -86,7 +88,7 @@ class Said {
     this.effort = new Effort(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
   }
 
-  /** What there is to say of a pattern that is in what the tool wrote. */
+  /** Returns the rule's message if its pattern occurs in the tool's output. */
   matched({ pattern: source, source: where, description }: OutputRule): string | undefined {
     try {
       const pattern = new BoundedPattern(source, { ignoreCase: true });
@@ -98,13 +100,13 @@ class Said {
         const text = found.text.length > MATCH_CHARS_MAX ? `${found.text.slice(0, MATCH_CHARS_MAX)}...` : found.text;
         return `Matched on ${text}`;
       }
-      // `Not found: \\1` and `\\g<name>` stand for what the groups of the pattern hold.
+      // Expand group references in the description, such as `\\1` and `\\g<name>`.
       return description.replace(/\\(?:(\d{1,2})|g<(\w+)>)/g, (_, number?: string, name?: string) =>
         found.group(number ?? name ?? ''),
       );
     } catch (error) {
       if (!(error instanceof PatternExhausted || error instanceof PatternRefused)) throw error;
-      this.notes.push(`The pattern ${source} could not be looked for in what the tool wrote: ${error.message}.`);
+      this.notes.push(`The tool's output could not be checked for the pattern ${source}: ${error.message}.`);
       return undefined;
     }
   }

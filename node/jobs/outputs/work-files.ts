@@ -1,6 +1,6 @@
 /**
- * Files that a tool left in its folder, taken without trust: only plain files whose real place is inside the run's folder
- * come out of here, and a second name of a file that something may still write is copied.
+ * Safe access to the files that an untrusted tool left in its folder. Only regular files whose real path is inside the
+ * run's folder are accepted. Hard-linked files are copied, since they could still be modified.
  */
 import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
@@ -9,13 +9,15 @@ import { atOnce, type InRoom } from '../room.js';
 import { runPaths } from '../run-spec.js';
 import { glob } from './glob.js';
 
-/** Names looked at in one folder of a run; a tool may write more, and is told. */
+/** Maximum number of entries listed in one folder of a run. The job's message reports any excess. */
 const ENTRIES_MAX = 100_000;
 const DEPTH_MAX = 32;
-/** The log has room for so long a path. */
+/** Maximum path length that fits in an account log entry. */
 const PATH_CHARS_MAX = 4000;
 
-/** What is at a path, a link not followed. For the few looks that each run needs: a turn of another thread costs four of them. */
+/**
+ * Returns a path's `lstat`, or undefined if it is missing. Synchronous, as the thread pool costs four times as much.
+ */
 export function lookAt(path: string): Stats | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false });
@@ -24,15 +26,18 @@ export function lookAt(path: string): Stats | undefined {
   }
 }
 
-/** The real path; undefined when there is nothing. Throws a sentence when it must not be taken. */
+/**
+ * Resolves a path to a regular file inside the run's folder. Returns undefined if it is missing, and throws if it is
+ * unsafe.
+ */
 export async function plainFile(folder: string, path: string, shown: string): Promise<string | undefined> {
   if (lookAt(path) === undefined) return undefined;
   const real = await realpath(path).catch(notThere);
-  if (real === undefined) throw new Error(`${shown} is a link to nothing.`);
+  if (real === undefined) throw new Error(`${shown} is a broken symbolic link.`);
   if (!real.startsWith((await realpath(folder)) + sep)) {
-    throw new Error(`${shown} is a link out of the job's folder; it was not followed.`);
+    throw new Error(`${shown} was skipped: it links to a location outside the job's folder.`);
   }
-  if (!(await lstat(real)).isFile()) throw new Error(`${shown} is not a plain file.`);
+  if (!(await lstat(real)).isFile()) throw new Error(`${shown} is not a regular file.`);
   return real;
 }
 
@@ -42,32 +47,34 @@ export function replaceFile(path: string, text: string): void {
   writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
 }
 
-/** Whether links lead `path` out of the run's folder. The node lists no such folder, because its names would reach the user. */
+/**
+ * Whether `path` resolves to outside the run's folder. Listing such a folder would reveal its file names to the user.
+ */
 export async function leadsOutside(folder: string, path: string): Promise<boolean> {
   const real = await realpath(path).catch(notThere);
   return real !== undefined && !(real + sep).startsWith((await realpath(folder)) + sep);
 }
 
-/** Over what is at `target`. */
+/** Copies a file, replacing anything at `target`. */
 async function copyTo(target: string, source: string, inRoom: InRoom): Promise<void> {
   const { size } = await lstat(source);
   await inRoom(async () => {
-    await makeWay(target);
+    await clearTarget(target);
     await copyFile(source, target, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
   }, size);
 }
 
 /** Moves a plain file to `target`. */
 export async function takeFile(real: string, target: string, inRoom: InRoom = atOnce): Promise<void> {
-  // Whoever has another name of it could write it later.
+  // Copy a hard-linked file, because it could later be modified through the other link.
   if ((await lstat(real)).nlink > 1) return copyTo(target, real, inRoom);
   await inRoom(async () => {
-    await makeWay(target);
+    await clearTarget(target);
     await rename(real, target);
   });
 }
 
-async function makeWay(target: string): Promise<void> {
+async function clearTarget(target: string): Promise<void> {
   await mkdir(dirname(target), { recursive: true, mode: 0o700 });
   await rm(target, { recursive: true, force: true });
 }
@@ -75,23 +82,23 @@ async function makeWay(target: string): Promise<void> {
 export type BeforeMove = (from: string, to: string) => void;
 
 /**
- * Files of the working folder that went to outputs, by the place they had. Several outputs may ask for one file: the
- * first gets it, and later ones a copy of what the first got, which no tool can write any more.
+ * Tracks the files that were moved from the working folder to outputs. If several outputs refer to one file, the first
+ * gets the file and the others get copies of it.
  */
 export class TakenFiles {
-  private readonly places = new Map<string, string>();
+  private readonly targets = new Map<string, string>();
 
   constructor(
     private readonly folder: string,
     private readonly inRoom: InRoom = atOnce,
-    /** Told before a file leaves its place. */
+    /** Called before a file is moved. */
     private readonly beforeMove?: BeforeMove,
   ) {}
 
-  /** `relative`: to the working folder. False when there is no such file. Throws a sentence when it must not be taken. */
+  /** Moves a file of the working folder to `target`. Returns false if it is missing, and throws if it is unsafe. */
   async take(relative: string, target: string): Promise<boolean> {
     const path = join(runPaths(this.folder).working, relative);
-    const held = this.places.get(path);
+    const held = this.targets.get(path);
     if (held !== undefined) {
       await copyTo(target, held, this.inRoom);
       return true;
@@ -100,14 +107,14 @@ export class TakenFiles {
     if (real === undefined) return false;
     await this.inRoom(async () => this.beforeMove?.(real, target));
     await takeFile(real, target, this.inRoom);
-    this.places.set(path, target);
+    this.targets.set(path, target);
     return true;
   }
 
-  /** Relative paths of what was taken, in order. */
+  /** Returns the sorted original paths of the moved files, relative to the working folder. */
   paths(): string[] {
     const working = runPaths(this.folder).working;
-    return [...this.places.keys()].map((path) => path.slice(working.length + 1)).sort();
+    return [...this.targets.keys()].map((path) => path.slice(working.length + 1)).sort();
   }
 }
 
@@ -118,14 +125,11 @@ export function staysInside(relative: string): boolean {
 
 export interface Listing {
   paths: string[];
-  /** What was not looked at, in sentences: the list is not whole. */
+  /** Messages about skipped entries. If there are any, `paths` is incomplete. */
   notes: string[];
 }
 
-/**
- * Relative paths of what is in a folder and is no folder itself, sorted; links to folders are not followed. `shown`: what
- * the folder is called in the notes.
- */
+/** Lists a folder's files as sorted relative paths, without following links. `shown` names the folder in messages. */
 export async function filesIn(
   root: string,
   options: { recurse: boolean; shown: string; entriesMax?: number },
@@ -133,22 +137,21 @@ export async function filesIn(
   const { recurse, shown, entriesMax = ENTRIES_MAX } = options;
   const paths: string[] = [];
   const notes = new Set<string>();
-  let looked = 0;
+  let visited = 0;
   const visit = async (relative: string, depth: number): Promise<void> => {
     const entries = await readdir(join(root, relative), { withFileTypes: true }).catch(noFolder);
     for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
-      looked += 1;
-      if (looked > entriesMax) {
-        notes.add(`More than ${entriesMax} names are in ${shown}; the rest was not looked at.`);
+      visited += 1;
+      if (visited > entriesMax) {
+        notes.add(`There are more than ${entriesMax} files and folders in ${shown}; the rest were skipped.`);
         return;
       }
       const path = relative === '' ? entry.name : `${relative}/${entry.name}`;
       if (entry.isDirectory()) {
         if (recurse && depth < DEPTH_MAX) await visit(path, depth + 1);
-        else if (recurse)
-          notes.add(`Folders in ${shown} are more than ${DEPTH_MAX} deep; what is deeper was not looked at.`);
+        else if (recurse) notes.add(`Folders nested more than ${DEPTH_MAX} levels deep in ${shown} were skipped.`);
       } else if (path.length > PATH_CHARS_MAX) {
-        notes.add(`Paths in ${shown} are longer than ${PATH_CHARS_MAX} characters; those files were left out.`);
+        notes.add(`Files in ${shown} with paths longer than ${PATH_CHARS_MAX} characters were skipped.`);
       } else paths.push(path);
     }
   };
@@ -156,22 +159,22 @@ export async function filesIn(
   return { paths, notes: [...notes] };
 }
 
-/** Over what is at `file`, through a name that no tool can have put something under. */
+/** Replaces `file` with a copy of `source`, through a temporary path that is cleared first. */
 export async function replaceBy(folder: string, source: string, file: string, inRoom = atOnce): Promise<void> {
   const copy = join(folder, 'copy');
   await copyTo(copy, source, inRoom);
   await rename(copy, file);
 }
 
-/** The folder that a run's outputs are written to is its own, and not a link that a tool put there. */
+/** Whether `path` is a real subfolder of the run's folder, and not a link that the tool created. */
 export async function isOwnFolder(folder: string, path: string): Promise<boolean> {
   if (dirname(path) === folder && lookAt(path)?.isDirectory()) return true;
   return (await realpath(path).catch(notThere)) === join(await realpath(folder), basename(path));
 }
 
 /**
- * What a shell would make of `reads/*.fq` below `working/`: the first in order; undefined when nothing fits. `also`:
- * what was there and has been taken.
+ * Returns the first path under `working/` that matches a glob such as `reads/*.fq`, or undefined. `also` lists files
+ * that have already been moved away but may still match.
  */
 export async function globbed(
   folder: string,
@@ -211,7 +214,7 @@ export async function globbed(
     const names = path.split('/');
     return names.length === parts.length && names.every((name, index) => parts[index]?.(name));
   });
-  // Without another match the link itself is returned, so that taking it fails instead of leaving an empty output.
+  // Fall back to the link that leads outside, so that collecting it fails instead of producing an empty output.
   return [...paths, ...taken].sort()[0] ?? outside;
 }
 

@@ -1,7 +1,6 @@
 /**
- * When a queued job will start, judged by the runs that this node has seen. Where it has seen none there is no estimate.
- *
- * Rejected: a model of run time by input size. It needs many runs of each tool, and the words are coarse anyway.
+ * Estimates when a queued job will start, from the run times observed on this node. Input size is not modelled: that
+ * would need many runs of each tool, and the displayed estimate is coarse anyway.
  */
 import { counted } from '../../../protocol/runtime/text/amounts.js';
 
@@ -9,13 +8,13 @@ const TOOLS_MAX = 2000;
 const RUNS_OF_TOOL_MAX = 15;
 const RUNS_MAX = 200;
 
-/** The lengths of the latest runs, of each tool and of all together. */
+/** Durations of recent runs, per tool and overall. */
 export class RunTimes {
-  /** The tool that ran last is last. */
+  /** Recent durations by tool, with the most recently used tool last. */
   private readonly byTool = new Map<string, number[]>();
   private readonly latest: number[] = [];
 
-  /** A length that cannot be one, as after the clock was set back, is left out. */
+  /** Records a run's duration. Ignores invalid values, for example after the clock was set back. */
   record(tool: string, ms: number): void {
     if (!Number.isFinite(ms) || ms < 0) return;
     const runs = this.byTool.get(tool) ?? [];
@@ -26,19 +25,19 @@ export class RunTimes {
     if (this.byTool.size > TOOLS_MAX) this.byTool.delete(this.byTool.keys().next().value as string);
   }
 
-  /** The median of the tool's runs, so that one odd run does not move it. */
+  /** Returns the tool's median run time, which is robust to outliers. */
   expectedMs(tool: string): number | undefined {
     return median(this.byTool.get(tool) ?? []);
   }
 
-  /** The mean of all runs: many jobs together take the sum of their times, the rare long ones included. */
+  /** The mean duration of recent runs. Unlike the median, it predicts the total time of many jobs. */
   get usualMs(): number | undefined {
     return this.latest.length === 0 ? undefined : this.latest.reduce((sum, ms) => sum + ms, 0) / this.latest.length;
   }
 
   /**
-   * What is left of a run, by the runs that lasted longer than it has so far: those of its tool, or all for a new tool.
-   * One that has outlasted them all is given as long again, so a job that hangs is never said to be about to end.
+   * Estimates a run's remaining time from past runs that lasted longer (of the same tool, or of any tool if it is new).
+   * A run that has outlasted them all is assumed to be halfway, so a hung job is never predicted to finish soon.
    */
   remainingMs(tool: string, ranMs: number): number | undefined {
     const runs = this.byTool.get(tool) ?? this.latest;
@@ -55,18 +54,18 @@ function median(values: readonly number[]): number | undefined {
 }
 
 export interface WaitFacts {
-  /** As the queue says it. */
+  /** The number of jobs ahead in the queue, and their total cores. */
   ahead: { jobs: number; cost: number };
   running: readonly { tool: string; ranMs: number; cost: number }[];
-  /** The cores that these jobs share. */
+  /** Number of cores available to all jobs. */
   slots: number;
   /** The cores that the job asks for. */
   cost: number;
 }
 
 /**
- * Each core comes free when its job ends, and again after each usual run; the job starts when enough have come free for
- * those ahead and for itself. Undefined when that depends on runs and none was seen, or when the job can never fit.
+ * Estimates a job's wait. Each core is freed when its job finishes and again after every average run; the job starts
+ * once enough have been freed for it and the jobs ahead. Undefined without run history, or if the job can never fit.
  */
 export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTimes: RunTimes): number | undefined {
   if (!(slots > 0 && cost <= slots)) return undefined;
@@ -75,7 +74,7 @@ export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTi
   if (usualMs === undefined) return undefined;
   const roundMs = Math.max(1, usualMs);
 
-  // Where more runs than there are cores, the first to end free nothing, so the cores are dealt out from the last.
+  // If the cores are oversubscribed, the first runs to finish free none, so assign cores to the longest runs first.
   const ends = running.map((run) => ({ cores: run.cost, atMs: runTimes.remainingMs(run.tool, run.ranMs) ?? usualMs }));
   ends.sort((a, b) => b.atMs - a.atMs).push({ cores: slots, atMs: 0 });
   let left = slots;
@@ -93,7 +92,7 @@ export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTi
       freed += cores * (1 + Math.floor((ms - atMs) / roundMs));
       atOnce += cores;
     }
-    // Fractions of cores do not add up exactly.
+    // Allow for floating-point error in fractional cores.
     return freed >= needed - 1e-6 && atOnce >= cost - 1e-6;
   };
   let early = -1;
@@ -107,7 +106,7 @@ export function expectedWaitMs({ ahead, running, slots, cost }: WaitFacts, runTi
   return late;
 }
 
-/** Jobs of three cores leave one of four idle in each round. */
+/** Returns the cores lost to fragmentation. For example, three-core jobs leave one of four cores idle in each round. */
 function idleCores(ahead: WaitFacts['ahead'], slots: number): number {
   const width = Math.floor(ahead.cost / ahead.jobs);
   if (!(width > 1 && width <= slots)) return 0;
@@ -123,7 +122,7 @@ const ROUND_FIGURES = [
   ...[1, 2, 3, 4, 5, 7].map((count) => ({ ms: count * DAY_MS, words: counted(count, 'day') })),
 ];
 
-/** "in about 5 minutes": no finer than the estimate deserves. */
+/** Formats a wait as a rounded phrase, such as "in about 5 minutes". */
 export function describeWait(ms: number): string {
   if (ms < MINUTE_MS) return 'in less than a minute';
   if (ms > 7 * DAY_MS) return 'in more than a week';

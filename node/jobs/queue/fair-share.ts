@@ -1,9 +1,9 @@
 /**
- * Whose job is next: groups share by weight, the accounts of a group share by weight, and within an account the higher
- * priority goes first, then the older job. A job that a limit holds lets all others pass. It knows no clock and no disk.
+ * In-memory fair-share scheduling. Groups share by weight, as do the accounts in a group. Within an account, higher
+ * priority goes first, then the older job. A job blocked by a concurrency limit does not block others.
  *
- * Lanes that compete for the same machine are one contest with one set of shares, so what an account sends to a batch
- * system costs it no turn here. The reasons are in docs/decisions/013-queue-turns.md.
+ * Lanes (sub-queues) that compete for the same machine form one pool with one set of shares, so an account's batch jobs
+ * do not reduce its local share. See docs/decisions/013-queue-turns.md.
  */
 import type { Claim, JobLimit } from '../destination.js';
 import { Forecast } from './forecast.js';
@@ -12,27 +12,27 @@ import { byPriority, type Count, type Entry, type Group, isShut, type Line, type
 import { byTurn, Shares } from './shares.js';
 import { type Amount, SortedSet } from './sorted-set.js';
 
-/** Nothing of it changes while it is in the queue. */
+/** A job in the fair-share queue. Its fields must not change while it is queued. */
 export interface Queued {
   account: string;
   job: string;
   order: number;
   claim?: Claim | undefined;
-  /** What it waits for; 'local' unless said. 'local' and 'upload' compete, any other lane is by itself. */
+  /** The sub-queue, 'local' by default. 'local' and 'upload' compete for slots; any other lane is independent. */
   lane?: string | undefined;
-  /** Cores; 1 unless said. */
+  /** Number of cores that the job needs. Defaults to 1. */
   cost?: number | undefined;
 }
 
-interface Contest {
+interface Pool {
   groups: Shares<Group>;
   lanes: Map<string, Lane>;
   forecast?: Forecast | undefined;
 }
 
 export class FairShare<T extends Queued> {
-  private readonly contests = new Map<string, Contest>();
-  private readonly byJob = new Map<string, { item: T; entry: Entry; contest: Contest }>();
+  private readonly pools = new Map<string, Pool>();
+  private readonly byJob = new Map<string, { item: T; entry: Entry; contest: Pool }>();
   private readonly counts = new Map<string, Count>();
   private readonly occupied = new Map<string, Count[]>();
   private stamps = 0;
@@ -45,26 +45,26 @@ export class FairShare<T extends Queued> {
     return this.byJob.has(job);
   }
 
-  /** Puts a job where its priority and order belong in its account: a job that is started again is not sent to the end. */
+  /** Inserts a job by priority and acceptance order, so a restarted job regains its position within its account. */
   push(item: T): void {
     if (this.byJob.has(item.job)) return;
     const lane = item.lane ?? 'local';
-    const contest: Contest = this.contests.get(contestOf(lane)) ?? { groups: new Shares(), lanes: new Map() };
-    this.contests.set(contestOf(lane), contest);
+    const contest: Pool = this.pools.get(poolName(lane)) ?? { groups: new Shares(), lanes: new Map() };
+    this.pools.set(poolName(lane), contest);
     if (!contest.lanes.has(lane)) contest.lanes.set(lane, new Lane());
     const line = this.lineOf(this.memberOf(contest, item), lane, item.claim?.limits ?? []);
     const priority = item.claim?.priority || 0;
-    const entry = { job: item.job, order: item.order, priority, cost: inRange(item.cost), line };
+    const entry = { job: item.job, order: item.order, priority, cost: clamp(item.cost), line };
     this.byJob.set(item.job, { item, entry, contest });
     line.entries.add(entry);
     changed(contest, line);
   }
 
-  /** The job whose turn it is among these lanes and whose limits all have room. It stays in the queue. */
+  /** Returns the next job in these lanes that is not blocked by a limit, without removing it. */
   peek(lanes: readonly string[]): T | undefined {
-    const best = new Map<Contest, Entry>();
+    const best = new Map<Pool, Entry>();
     for (const lane of lanes) {
-      const contest = this.contests.get(contestOf(lane));
+      const contest = this.pools.get(poolName(lane));
       const entry = contest?.lanes.get(lane)?.first();
       if (contest === undefined || entry === undefined) continue;
       const rival = best.get(contest);
@@ -72,12 +72,12 @@ export class FairShare<T extends Queued> {
         best.set(contest, entry);
       }
     }
-    // Tags of different contests cannot be compared, so the group that has waited longer for a turn goes first.
+    // Virtual times of different pools are not comparable, so prefer the group that has waited longest.
     const [first] = [...best.values()].sort((a, b) => a.line.member.group.stamp - b.line.member.group.stamp);
     return first && this.itemOf(first);
   }
 
-  /** Removes a job that is to start, and charges its account and its group. False when it is not in the queue. */
+  /** Dequeues a job to start it, and charges its account's and group's share. Returns false if it is not queued. */
   takeOut(item: Pick<Queued, 'job'>): boolean {
     const known = this.byJob.get(item.job);
     if (known === undefined) return false;
@@ -88,9 +88,9 @@ export class FairShare<T extends Queued> {
     return this.remove(item.job);
   }
 
-  /** Takes out the next job of any lane; with `fits`, the next that fits, at the price of asking those before it. */
+  /** Removes and returns the next job of any lane that satisfies `fits`. Skipping jobs takes linear time. */
   take(fits: (item: T) => boolean = () => true): T | undefined {
-    const lanes = [...this.contests.values()].flatMap((contest) => [...contest.lanes.keys()]);
+    const lanes = [...this.pools.values()].flatMap((contest) => [...contest.lanes.keys()]);
     let item = this.peek(lanes);
     if (item && !fits(item)) {
       const members = this.membersIn(lanes).flatMap((some) => some.sort(byShare));
@@ -101,8 +101,8 @@ export class FairShare<T extends Queued> {
   }
 
   /**
-   * A job that fits from the far end of these lanes: from the account that will be done last, its last job first. At most
-   * `lookMax` jobs are asked, and none that a limit holds. It stays in the queue.
+   * Searches from the back of the lanes for a job that satisfies `fits`, starting with the account that will finish
+   * last. Examines at most `lookMax` jobs, skips those blocked by a limit, and removes nothing.
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
@@ -118,7 +118,7 @@ export class FairShare<T extends Queued> {
     return this.search(members, lanes, 'high', fits, lookMax);
   }
 
-  /** Removes a job without a charge. */
+  /** Removes a job without charging its account's share. */
   remove(job: string): boolean {
     const known = this.byJob.get(job);
     if (known === undefined) return false;
@@ -133,22 +133,22 @@ export class FairShare<T extends Queued> {
     for (const gate of line.gates) this.release(gate.count);
     if (member.lines.size === 0) member.group.members.leave(member);
     if (member.group.members.waiting.size === 0) contest.groups.leave(member.group);
-    // When nobody waits nobody is owed anything, and the tags begin anew.
-    if (contest.groups.waiting.size === 0) this.contests.delete(contestOf(line.lane));
+    // Reset the virtual times once the pool is empty, since no share is then owed anything.
+    if (contest.groups.waiting.size === 0) this.pools.delete(poolName(line.lane));
     return true;
   }
 
-  /** Counts a job against its limits until `vacate`, whether or not it was in the queue and whether or not they have room. */
+  /** Counts a job against its concurrency limits until `vacate`, even if it was not queued or exceeds them. */
   occupy(item: Pick<Queued, 'job' | 'claim'>): void {
     const keys = new Set(item.claim?.limits.map((limit) => limit.key));
     if (keys.size === 0 || this.occupied.has(item.job)) return;
     const counts = [...keys].map((key) => this.use(key));
     this.occupied.set(item.job, counts);
     for (const count of counts) count.running += 1;
-    for (const contest of this.contests.values()) contest.forecast = undefined;
+    for (const contest of this.pools.values()) contest.forecast = undefined;
   }
 
-  /** Gives back what `occupy` counted, even if the job has another claim by now. */
+  /** Releases the limits that `occupy` counted, even if the job's limits have changed since. */
   vacate(item: Pick<Queued, 'job'>): void {
     const counts = this.occupied.get(item.job);
     if (counts === undefined) return;
@@ -159,16 +159,16 @@ export class FairShare<T extends Queued> {
       count.onRoom.clear();
       this.release(count);
     }
-    for (const contest of this.contests.values()) contest.forecast = undefined;
+    for (const contest of this.pools.values()) contest.forecast = undefined;
   }
 
-  /** The first limit of a queued job that has no room. */
+  /** Returns the first concurrency limit that blocks a queued job, if any. */
   heldBy(job: string): JobLimit | undefined {
     const limits = this.byJob.get(job)?.item.claim?.limits;
     return limits?.find((limit) => (this.counts.get(limit.key)?.running ?? 0) >= limit.max);
   }
 
-  /** The competing jobs that are taken before this one, as forecast.ts counts them; undefined when it is not queued. */
+  /** Estimates the number and cores of the jobs that will start before this one. Undefined if it is not queued. */
   ahead(job: string): Amount | undefined {
     const known = this.byJob.get(job);
     if (known === undefined) return undefined;
@@ -176,13 +176,13 @@ export class FairShare<T extends Queued> {
     return known.contest.forecast.ahead(known.entry, known.contest.groups);
   }
 
-  /** How many jobs are taken before this one, plus one; undefined when it is not in the queue. */
+  /** Returns the job's 1-based queue position, or undefined if it is not queued. */
   position(job: string): number | undefined {
     const ahead = this.ahead(job);
     return ahead && ahead.jobs + 1;
   }
 
-  private memberOf(contest: Contest, item: T): Member {
+  private memberOf(contest: Pool, item: T): Member {
     const weights = weightsOf(item);
     const name = item.claim?.group ? `group ${item.claim.group.name}` : `account ${item.account}`;
     const stamp = ++this.stamps;
@@ -220,10 +220,10 @@ export class FairShare<T extends Queued> {
     if (count.users === 0) this.counts.delete(count.key);
   }
 
-  /** The members of each contest that these lanes belong to. */
+  /** Returns the accounts that have queued jobs, for each pool to which these lanes belong. */
   private membersIn(lanes: readonly string[]): Member[][] {
-    return [...new Set(lanes.map(contestOf))].map((name) => {
-      const groups = [...(this.contests.get(name)?.groups.waiting.values() ?? [])];
+    return [...new Set(lanes.map(poolName))].map((name) => {
+      const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];
       return groups.flatMap((group) => [...group.members.waiting.values()]);
     });
   }
@@ -235,10 +235,10 @@ export class FairShare<T extends Queued> {
     fits: (item: T) => boolean,
     lookMax: number,
   ): T | undefined {
-    let looks = 0;
+    let examined = 0;
     for (const member of members) {
       for (const entry of merged(freeLines(member, lanes), end)) {
-        if (++looks > lookMax) return undefined;
+        if (++examined > lookMax) return undefined;
         const item = this.itemOf(entry);
         if (fits(item)) return item;
       }
@@ -251,11 +251,11 @@ export class FairShare<T extends Queued> {
   }
 }
 
-function contestOf(lane: string): string {
+function poolName(lane: string): string {
   return lane === 'upload' ? 'local' : lane;
 }
 
-function changed(contest: Contest, line: Line): void {
+function changed(contest: Pool, line: Line): void {
   contest.lanes.get(line.lane)?.update(line);
   contest.forecast = undefined;
 }
@@ -273,10 +273,10 @@ function freeLines(member: Member, lanes: readonly string[]): Line[] {
 }
 
 function weightsOf({ claim }: Queued): { group: number; member: number } {
-  return { group: inRange(claim?.group?.weight ?? claim?.weight), member: inRange(claim?.weight) };
+  return { group: clamp(claim?.group?.weight ?? claim?.weight), member: clamp(claim?.weight) };
 }
 
-/** A weight or a cost. One turn that is free, or endless, would spoil the tags of everybody. */
-function inRange(figure: number | undefined): number {
-  return figure === undefined || Number.isNaN(figure) ? 1 : Math.min(1e6, Math.max(1e-3, figure));
+/** Clamps a weight or cost. A zero or infinite charge would corrupt the virtual times of all shares. */
+function clamp(value: number | undefined): number {
+  return value === undefined || Number.isNaN(value) ? 1 : Math.min(1e6, Math.max(1e-3, value));
 }

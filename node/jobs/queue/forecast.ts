@@ -1,25 +1,26 @@
 /**
- * How much is taken before a job if nothing else comes or goes. It is computed from the tags, not played through.
+ * Predicts how many jobs start before a given job if the queue does not change. The result is computed from virtual
+ * times instead of simulated.
  *
- * While a share has its turns 0, 1, 2, …, each other share has turns at a steady rate until its jobs are used up. One
- * pass over the shares adds these ramps up for a whole stretch of turns, so the other datasets of a page cost a look-up.
- * The answer is exact where weights and costs are equal. With other weights it is off by about a turn for each share
- * that waits, and the jobs of another share are taken to be of its mean cost.
+ * While one share takes its turns 0, 1, 2, …, every other share takes turns at a constant rate until it runs out of
+ * jobs. One pass sums these linear functions for a block of turns, so nearby jobs need only a lookup. The result is
+ * exact for equal weights and costs. Otherwise it is off by about one turn per waiting share, and other shares' jobs
+ * are assumed to have their mean cost.
  *
- * Jobs that a limit holds are not counted, since they let the job pass, unless it has that limit too.
+ * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
 import { type Entry, type Gate, type Group, isShut, type Line, type Member } from './lines.js';
 import { byTurn, type Share, type Shares } from './shares.js';
 import type { Amount } from './sorted-set.js';
 
-const STRETCH = 128;
-const STRETCHES_MAX = 256;
-/** Tags are sums of fractions: two that differ by less than this part of a turn are the same. */
+const BLOCK_TURNS = 128;
+const BLOCKS_MAX = 256;
+/** Floating-point tolerance for comparing virtual times, as a fraction of a turn. */
 const ROUNDING = 1e-6;
 
-/** It holds until the queue or the count of a limit changes. */
+/** Cached predictions of queue positions. Valid until the queue or a limit's running count changes. */
 export class Forecast {
-  private readonly stretches = new Map<string, Amount[]>();
+  private readonly blocks = new Map<string, Amount[]>();
 
   ahead(entry: Entry, groups: Shares<Group>): Amount {
     const { line } = entry;
@@ -50,29 +51,35 @@ export class Forecast {
     return sum;
   }
 
-  /** What the other shares of a level take before `own` has its turn number `turn`. */
-  private others<S extends Share>(name: string, level: Shares<S>, own: S, turn: number, tally: Tally<S>): Amount {
-    const from = turn - (turn % STRETCH);
+  /** Returns the jobs and cores that the other shares of a level start before `own` gets its turn number `turn`. */
+  private others<S extends Share>(
+    name: string,
+    level: Shares<S>,
+    own: S,
+    turn: number,
+    accumulate: Accumulator<S>,
+  ): Amount {
+    const from = turn - (turn % BLOCK_TURNS);
     const key = `${from}${name}`;
-    let stretch = this.stretches.get(key);
-    if (stretch === undefined) {
-      if (this.stretches.size >= STRETCHES_MAX) this.stretches.clear();
-      stretch = stretchOf(level, own, from, tally);
-      this.stretches.set(key, stretch);
+    let block = this.blocks.get(key);
+    if (block === undefined) {
+      if (this.blocks.size >= BLOCKS_MAX) this.blocks.clear();
+      block = computeBlock(level, own, from, accumulate);
+      this.blocks.set(key, block);
     }
-    return stretch[turn - from] as Amount;
+    return block[turn - from] as Amount;
   }
 }
 
-type Tally<S> = (share: S, sum: Amount) => void;
+type Accumulator<S> = (share: S, sum: Amount) => void;
 
-function stretchOf<S extends Share>(level: Shares<S>, own: S, from: number, tally: Tally<S>): Amount[] {
+function computeBlock<S extends Share>(level: Shares<S>, own: S, from: number, accumulate: Accumulator<S>): Amount[] {
   const mine = { jobs: 0, cost: 0 };
-  tally(own, mine);
+  accumulate(own, mine);
   const ownStart = Math.max(own.tag, level.now);
   const ownStep = mine.cost / mine.jobs / own.weight;
-  // From its index on, each of these adds to the sum a constant and a slope, in jobs and in cores.
-  const bends = Array.from({ length: STRETCH }, () => ({ jobs: 0, cost: 0, jobsSlope: 0, costSlope: 0 }));
+  // Breakpoints of a piecewise linear sum. Each adds a constant and a slope, in jobs and cores, from its index onwards.
+  const bends = Array.from({ length: BLOCK_TURNS }, () => ({ jobs: 0, cost: 0, jobsSlope: 0, costSlope: 0 }));
   const bend = (at: number, jobs: number, slope: number, meanCost: number) => {
     const one = bends[Math.max(0, Math.ceil(at))];
     if (one === undefined) return;
@@ -84,13 +91,13 @@ function stretchOf<S extends Share>(level: Shares<S>, own: S, from: number, tall
   for (const other of level.waiting.values()) {
     if (other === own) continue;
     const has = { jobs: 0, cost: 0 };
-    tally(other, has);
+    accumulate(other, has);
     if (has.jobs === 0) continue;
     const meanCost = has.cost / has.jobs;
     const step = meanCost / other.weight;
     const start = Math.max(other.tag, level.now);
     const turns = (ownStart - start + from * ownStep) / step;
-    // A tie goes to the one that reaches the tag first, and that is the one that has had fewer turns to get there.
+    // A tie goes to the share that reaches the virtual time first, which is the one that needs fewer turns to do so.
     const winsTie = start === ownStart ? byTurn(other, own) < 0 : start > ownStart;
     const taken = winsTie ? Math.floor(turns + ROUNDING) + 1 : Math.ceil(turns - ROUNDING);
     const rate = ownStep / step;

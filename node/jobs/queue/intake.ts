@@ -1,8 +1,11 @@
-/** Which jobs start on this node. Three say so, each for itself: the node's opening, a drain, an administrator. */
-type Which = 'all' | 'uploads' | 'none';
+/**
+ * Controls which jobs may start on this node. Node startup, a drain and the administrator's job lock each restrict
+ * this.
+ */
+type AllowedJobs = 'all' | 'uploads' | 'none';
 
 export class Intake {
-  private leftByDrain: Which = 'all';
+  private allowedByDrain: AllowedJobs = 'all';
   private locked = false;
 
   constructor(
@@ -10,36 +13,36 @@ export class Intake {
     private readonly onChange: () => void,
   ) {}
 
-  get takes(): Which {
+  get takes(): AllowedJobs {
     if (this.isClosed) return 'none';
-    return this.locked && this.leftByDrain === 'all' ? 'uploads' : this.leftByDrain;
+    return this.locked && this.allowedByDrain === 'all' ? 'uploads' : this.allowedByDrain;
   }
 
   get isLocked(): boolean {
     return this.locked;
   }
 
-  /** An administrator's word. */
+  /** Sets the administrator's job lock, under which only uploads start. */
   lock(active: boolean): void {
     this.locked = active;
     this.onChange();
   }
 
-  /** A drain that goes on after a restart still takes nothing when the node has opened. */
+  /** Lifts the startup restriction. A drain that resumed after a restart still blocks jobs. */
   open(): void {
     this.isClosed = false;
     this.onChange();
   }
 
-  /** A drain begins. With `keepUploads` uploads still start: their bytes are on this node and nowhere else. */
+  /** Blocks job starts for a drain. With `keepUploads`, uploads still start, as only this node has their files. */
   stop({ keepUploads = false }: { keepUploads?: boolean } = {}): void {
-    this.leftByDrain = keepUploads ? 'uploads' : 'none';
+    this.allowedByDrain = keepUploads ? 'uploads' : 'none';
     this.onChange();
   }
 
-  /** The drain was called off. */
+  /** Allows job starts again after a cancelled drain. */
   resume(): void {
-    this.leftByDrain = 'all';
+    this.allowedByDrain = 'all';
     this.onChange();
   }
 }

@@ -1,123 +1,128 @@
 /**
- * Finds the first job of a lane that no limit holds, without looking at the held ones again and again.
+ * Finds the first job in a lane that no concurrency limit blocks, without rescanning the blocked jobs.
  *
- * Each line sits in one room, ordered by group, member and first job. It begins in the hall. When its turn comes while a
- * limit holds it, it moves to the room of that limit, and the whole room sleeps until a job of that limit ends. An awake
- * room sends only its first line back to the hall, so a limit that a thousand accounts share opens and shuts in a few
- * steps. A line that a second limit holds moves on to the room of both, or it would go to and fro between the two.
- * Every look at a room takes a line out of it, so the looks cost no more than the moves that filled it.
+ * Each line (an account's jobs with the same limits) is in one bucket, ordered by group, account and first job. It
+ * starts in the ready bucket. If a limit blocks it when its turn comes, it moves to that limit's bucket, which sleeps
+ * until a job under the limit finishes. A woken bucket returns only its first line to the ready bucket, so a limit
+ * shared by a thousand accounts takes only a few steps. A line blocked by a second limit moves to the bucket for both,
+ * so that it does not bounce between them. Every inspection of a bucket removes a line, which amortises its cost.
  */
 import { byPriority, type Entry, type Gate, type Group, isShut, type Line, type Member } from './lines.js';
 import { byTurn, type Share, type Turn } from './shares.js';
 import { SortedSet } from './sorted-set.js';
 
-interface Seat<S, C> extends Turn {
+interface ShareEntry<S, C> extends Turn {
   share: S;
   content: C;
 }
 
-/** Shares in the order of their turns. Tags only grow, so a seat is brought up to date when it is first, not before. */
-class Seats<S extends Share, C> {
-  private readonly order = new SortedSet<Seat<S, C>>(byTurn);
-  private readonly seats = new Map<S, Seat<S, C>>();
+/**
+ * Shares ordered by their next turn. Virtual times only grow, so an entry is refreshed lazily when it reaches the
+ * front.
+ */
+class ShareOrder<S extends Share, C> {
+  private readonly order = new SortedSet<ShareEntry<S, C>>(byTurn);
+  private readonly entries = new Map<S, ShareEntry<S, C>>();
 
   constructor(private readonly make: () => C) {}
 
   get size(): number {
-    return this.seats.size;
+    return this.entries.size;
   }
 
   of(share: S): C {
-    let seat = this.seats.get(share);
-    if (seat === undefined) {
-      seat = { share, tag: share.tag, stamp: share.stamp, content: this.make() };
-      this.seats.set(share, seat);
-      this.order.add(seat);
+    let entry = this.entries.get(share);
+    if (entry === undefined) {
+      entry = { share, tag: share.tag, stamp: share.stamp, content: this.make() };
+      this.entries.set(share, entry);
+      this.order.add(entry);
     }
-    return seat.content;
+    return entry.content;
   }
 
   delete(share: S): void {
-    const seat = this.seats.get(share);
-    if (seat) this.order.delete(seat);
-    this.seats.delete(share);
+    const entry = this.entries.get(share);
+    if (entry) this.order.delete(entry);
+    this.entries.delete(share);
   }
 
   first(): C | undefined {
     for (;;) {
-      const seat = this.order.first();
-      if (seat === undefined || seat.stamp === seat.share.stamp) return seat?.content;
-      this.order.delete(seat);
-      seat.tag = seat.share.tag;
-      seat.stamp = seat.share.stamp;
-      this.order.add(seat);
+      const entry = this.order.first();
+      if (entry === undefined || entry.stamp === entry.share.stamp) return entry?.content;
+      this.order.delete(entry);
+      entry.tag = entry.share.tag;
+      entry.stamp = entry.share.stamp;
+      this.order.add(entry);
     }
   }
 }
 
-interface Room {
+interface Bucket {
   name: string;
-  /** Every line in the room has all of these. */
+  /** The concurrency limits that all jobs in this bucket have in common. */
   gates: readonly Gate[];
-  /** A line is there by its first job. */
-  groups: Seats<Group, Seats<Member, SortedSet<Entry>>>;
+  /** The first job of each line in this bucket, ordered by group and account. */
+  groups: ShareOrder<Group, ShareOrder<Member, SortedSet<Entry>>>;
   wake: () => void;
 }
 
 export class Lane {
-  private readonly hall = this.newRoom('', []);
-  private readonly rooms = new Map<string, Room>();
-  private readonly awake = new Set<Room>();
-  private readonly places = new Map<Line, { room: Room; head: Entry }>();
+  private readonly ready = this.newBucket('', []);
+  private readonly buckets = new Map<string, Bucket>();
+  private readonly awake = new Set<Bucket>();
+  private readonly places = new Map<Line, { room: Bucket; head: Entry }>();
 
-  /** To be called after a job has come into the line or gone from it. */
+  /** Updates the index after a job was added to the line or removed from it. */
   update(line: Line): void {
     const place = this.places.get(line);
-    if (place?.head !== line.entries.first()) this.move(line, place?.room ?? this.hall);
+    if (place?.head !== line.entries.first()) this.move(line, place?.room ?? this.ready);
   }
 
   first(): Entry | undefined {
-    for (const room of this.awake) {
-      const shut = room.gates.find(isShut);
-      if (shut) this.sleep(room, shut);
-      const head = shut ? headOf(room) : this.firstFree(room);
-      if (head) this.move(head.line, this.hall);
+    for (const bucket of this.awake) {
+      const blocking = bucket.gates.find(isShut);
+      if (blocking) this.sleep(bucket, blocking);
+      const head = blocking ? headOf(bucket) : this.firstFree(bucket);
+      if (head) this.move(head.line, this.ready);
     }
-    return this.firstFree(this.hall);
+    return this.firstFree(this.ready);
   }
 
-  private firstFree(room: Room): Entry | undefined {
+  private firstFree(bucket: Bucket): Entry | undefined {
     for (;;) {
-      const head = headOf(room);
-      const shut = head?.line.gates.find(isShut);
-      if (head === undefined || shut === undefined) return head;
-      const gates = head.line.gates.filter((gate) => gate === shut || room.gates.some((own) => own.name === gate.name));
+      const head = headOf(bucket);
+      const blocking = head?.line.gates.find(isShut);
+      if (head === undefined || blocking === undefined) return head;
+      const gates = head.line.gates.filter(
+        (gate) => gate === blocking || bucket.gates.some((own) => own.name === gate.name),
+      );
       const name = gates.map((gate) => gate.name).join();
-      const next = this.rooms.get(name) ?? this.newRoom(name, gates);
-      this.rooms.set(name, next);
-      this.sleep(next, shut);
+      const next = this.buckets.get(name) ?? this.newBucket(name, gates);
+      this.buckets.set(name, next);
+      this.sleep(next, blocking);
       this.move(head.line, next);
     }
   }
 
-  private sleep(room: Room, at: Gate): void {
-    this.detach(room);
-    at.count.onRoom.add(room.wake);
+  private sleep(bucket: Bucket, at: Gate): void {
+    this.detach(bucket);
+    at.count.onRoom.add(bucket.wake);
   }
 
-  private detach(room: Room): void {
-    this.awake.delete(room);
-    for (const gate of room.gates) gate.count.onRoom.delete(room.wake);
+  private detach(bucket: Bucket): void {
+    this.awake.delete(bucket);
+    for (const gate of bucket.gates) gate.count.onRoom.delete(bucket.wake);
   }
 
-  private move(line: Line, room: Room): void {
+  private move(line: Line, bucket: Bucket): void {
     const { member } = line;
     const old = this.places.get(line);
     const head = line.entries.first();
     if (head === undefined) this.places.delete(line);
     else {
-      room.groups.of(member.group).of(member).add(head);
-      this.places.set(line, { room, head });
+      bucket.groups.of(member.group).of(member).add(head);
+      this.places.set(line, { room: bucket, head });
     }
     if (old === undefined) return;
     const members = old.room.groups.of(member.group);
@@ -127,16 +132,16 @@ export class Lane {
     if (members.size === 0) old.room.groups.delete(member.group);
     if (old.room.groups.size > 0) return;
     this.detach(old.room);
-    this.rooms.delete(old.room.name);
+    this.buckets.delete(old.room.name);
   }
 
-  private newRoom(name: string, gates: readonly Gate[]): Room {
-    const groups: Room['groups'] = new Seats(() => new Seats(() => new SortedSet(byPriority)));
-    const room: Room = { name, gates, groups, wake: () => this.awake.add(room) };
-    return room;
+  private newBucket(name: string, gates: readonly Gate[]): Bucket {
+    const groups: Bucket['groups'] = new ShareOrder(() => new ShareOrder(() => new SortedSet(byPriority)));
+    const bucket: Bucket = { name, gates, groups, wake: () => this.awake.add(bucket) };
+    return bucket;
   }
 }
 
-function headOf(room: Room): Entry | undefined {
-  return room.groups.first()?.first()?.first();
+function headOf(bucket: Bucket): Entry | undefined {
+  return bucket.groups.first()?.first()?.first();
 }

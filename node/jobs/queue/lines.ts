@@ -1,4 +1,7 @@
-/** What the queue is made of: groups have members, members have lines, and the jobs of a line wait for the same things. */
+/**
+ * Data structures of the fair-share queue. Groups contain accounts, and each account has lines: sets of jobs with the
+ * same lane and limits.
+ */
 import type { Share, Shares } from './shares.js';
 import type { SortedSet } from './sorted-set.js';
 
@@ -14,13 +17,13 @@ export interface Group extends Share {
   members: Shares<Member>;
 }
 
-/** An account, as far as its jobs name this group. */
+/** An account's share within a group, covering the jobs that it queued under that group. */
 export interface Member extends Share {
   group: Group;
   lines: Map<string, Line>;
 }
 
-/** The jobs of one member with the same lane and limits: a limit holds all of them or none. */
+/** One account's queued jobs with the same lane and limits, so a limit blocks all of them or none. */
 export interface Line {
   name: string;
   member: Member;
@@ -29,7 +32,7 @@ export interface Line {
   entries: SortedSet<Entry>;
 }
 
-/** One limit of a line. Limits with the same key share their count, even where their `max` differs. */
+/** A concurrency limit on queued jobs. Limits with the same key share one counter, even if their `max` differs. */
 export interface Gate {
   name: string;
   max: number;
@@ -39,9 +42,9 @@ export interface Gate {
 export interface Count {
   key: string;
   running: number;
-  /** The lines and running jobs that refer to it; it is forgotten with the last. */
+  /** Reference count of the lines and running jobs that use this counter. The counter is removed at zero. */
   users: number;
-  /** Each is called once, when the next of these jobs ends. */
+  /** One-shot callbacks to run when the next job under this limit finishes. */
   onRoom: Set<() => void>;
 }
 
@@ -53,7 +56,7 @@ export function byPriority(a: Entry, b: Entry): number {
   return b.priority - a.priority || a.order - b.order || (a.job < b.job ? -1 : Number(a.job > b.job));
 }
 
-/** The jobs of several lines of one member as one sequence, from its front (`low`) or from its end. */
+/** Merges an account's lines into one sequence of jobs in priority order (`low`) or its reverse (`high`). */
 export function* merged(lines: readonly Line[], end: 'low' | 'high'): Generator<Entry, undefined> {
   const sign = end === 'low' ? 1 : -1;
   const cursors = lines.map((line) => {

@@ -1,4 +1,4 @@
-/** What a job's owner is told while it has no end: its place, why it waits, when it will start. */
+/** Describes an unfinished job to its owner: queue position, reason for waiting and estimated start. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LocalJobState } from '../../data/datasets/job-state.js';
 import type { Prospect } from '../job.js';
@@ -10,19 +10,21 @@ export interface ProspectsDeps {
   queue: Pick<JobQueue<TrackedJob>, 'position' | 'ahead' | 'heldBy'>;
   runTimes: RunTimes;
   clock: Pick<Clock, 'now'>;
-  /** What the dispatcher holds. */
+  /** Returns the jobs that the dispatcher is preparing, running or finishing. */
   running(): readonly TrackedJob[];
   slots(): number;
-  /** Why nothing in the queue starts, whatever its place. */
+  /** Returns the reason why no queued job can start, if there is one. */
   hindrance(): string | undefined;
 }
 
 export class Prospects {
   constructor(private readonly deps: ProspectsDeps) {}
 
-  /** Most callers want the state alone, so the reason of a queued job is worked out when it is read. */
+  /**
+   * Returns the job's state and reason. A queued job's reason is computed lazily, as most callers need only the state.
+   */
   describe(item: TrackedJob): LocalJobState {
-    const whole = () => this.inWords(item);
+    const whole = () => this.describeFully(item);
     if (item.phase !== 'queued' || item.isHindered) return whole();
     return {
       state: 'queued',
@@ -32,7 +34,7 @@ export class Prospects {
     };
   }
 
-  /** Undefined: it is not in the queue. */
+  /** Returns the job's queue position and estimated wait, or undefined if it is not queued. */
   of(item: TrackedJob): Prospect | undefined {
     const { queue, hindrance } = this.deps;
     const [position, ahead] = [queue.position(item.job), queue.ahead(item.job)];
@@ -44,7 +46,7 @@ export class Prospects {
   /** How long a job of `cost` slots would wait behind `ahead`. */
   waitMs(ahead: { jobs: number; cost: number }, cost: number): number | undefined {
     const now = this.deps.clock.now();
-    const running = this.here().map((one) => ({
+    const running = this.localRuns().map((one) => ({
       tool: one.tool,
       ranMs: now - (one.takenAt ?? now),
       cost: one.cost ?? 1,
@@ -52,22 +54,22 @@ export class Prospects {
     return expectedWaitMs({ ahead, running, slots: this.deps.slots(), cost }, this.deps.runTimes);
   }
 
-  /** What has a slot of this machine. */
-  private here(): TrackedJob[] {
+  /** Returns the jobs that occupy a slot on this machine. */
+  private localRuns(): TrackedJob[] {
     return this.deps.running().filter(({ lane, phase }) => lane !== 'batch' && phase !== 'ending');
   }
 
-  private inWords(item: TrackedJob): LocalJobState {
+  private describeFully(item: TrackedJob): LocalJobState {
     if (item.phase !== 'queued') return describeTracked(item, this.deps.queue, { running: 0, slots: 0 });
     const { queue, slots, hindrance } = this.deps;
     if (item.lane === 'batch' && hindrance() === undefined) {
       const why =
-        queue.heldBy(item.job)?.say ?? 'the batch system has as many jobs of this node as it may (jobs.batchSlots)';
+        queue.heldBy(item.job)?.say ?? 'this node has reached its limit of jobs in the batch system (jobs.batchSlots)';
       return { state: 'queued', reason: [why, item.reason].filter(Boolean).join('; ') };
     }
     const waitMs = this.of(item)?.waitMs;
     const start = waitMs === undefined || waitMs === 0 ? undefined : `expected to start ${describeWait(waitMs)}`;
     const more = hindrance() ?? queue.heldBy(item.job)?.say ?? start;
-    return describeTracked(item, queue, { running: this.here().length, slots: slots(), hindrance: more });
+    return describeTracked(item, queue, { running: this.localRuns().length, slots: slots(), hindrance: more });
   }
 }

@@ -1,9 +1,9 @@
 /**
- * The queue of jobs that could run now, and the durable note of each job that this node has not ended.
+ * This folder orders the jobs that are ready to run by fair share, and estimates their wait.
  *
- * Durable: `record` and `forget` give store operations, which the caller commits in one batch with the log entries they
- * go with. In memory: whose turn it is, which fair-share.ts decides; whoever pushes wakes the dispatcher, so nothing here
- * polls. The turn order is not saved: after a restart it starts anew, the order within an account stays.
+ * This file adds the durable queue record of each unfinished job. `record` and `forget` return store operations, which
+ * the caller commits together with the matching log entries. The fair-share order (fair-share.ts) is in memory only: a
+ * restart resets it, but preserves the order within each account. Callers wake the dispatcher after a push.
  */
 
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
@@ -15,31 +15,34 @@ import type { Resubmitted } from '../routing/routing.js';
 import type { FetchFile } from '../submit/spool.js';
 import { FairShare, type Queued } from './fair-share.js';
 
-/** What this node remembers of a job until its outcome is recorded. */
+/** This node's durable record of a job, stored until the job's outcome is recorded. */
 export interface JobNote {
   account: string;
   job: string;
   /** Order of acceptance on this node. */
   order: number;
-  /** The epoch of the lease under which this node accepted or adopted it. */
+  /** The epoch of the lease under which this node accepted or adopted the job. */
   epoch: number;
-  /** Starts that ended because the node was stopped, not because the job failed it. */
+  /** Number of attempts that do not count as crashes, for example because the node was stopped. */
   forgiven: number;
-  /** PeerId of the account's former home, where it runs on and which will report; `true` in notes of earlier versions. */
+  /** PeerId of the other node that is running the job and will report it. Earlier releases stored only `true`. */
   elsewhere?: string | true;
-  /** The boot of that node when this one took the job up, if known. It decides nothing; `AcrossHomes.elsewhere` tells it. */
+  /** The remote node's boot number when this node adopted the job, if known. Informational only. */
   elsewhereBoot?: number;
-  /** When it began there, ms since 1970, and whether that node was out of reach when this one took the job up. */
+  /**
+   * When the remote run started (Unix milliseconds), and whether its node was unreachable when this node adopted the
+   * job.
+   */
   elsewhereRun?: { startedAt: number; wasSilent: boolean };
-  /** The job has failed in a lent slot, so it is not lent again while this node can run it. */
+  /** Whether the job has failed in a lent slot. It is then not offloaded again while this node can run it. */
   hasFailedAtLender?: boolean;
-  /** The rules had it run again, after so many failures. */
+  /** Resubmission state, if the routing rules have retried the job after failures. */
   resubmitted?: Resubmitted;
-  /** An upload: every source is a file of this node. */
+  /** The items of an upload job, whose sources are stored on this node. */
   fetch?: FetchFile[];
-  /** It is another node's, and runs in a slot that this one lends. */
+  /** Set if the job belongs to another node and runs in a slot lent by this node. */
   loan?: Loan;
-  /** The id of the request that made it. It is for this node's log, and does not go to other nodes. */
+  /** Id of the request that created the job. Used only in this node's log output. */
   request?: string;
 }
 
@@ -56,7 +59,7 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
     super();
   }
 
-  /** Every job noted by an earlier start, in order of acceptance. */
+  /** Loads the stored queue records, in order of acceptance. */
   async load(): Promise<JobNote[]> {
     const notes: JobNote[] = [];
     for await (const [, bytes] of this.deps.store.iterate(JOB_NAMESPACES.queue)) {
@@ -69,8 +72,9 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
   }
 
   /**
-   * Makes room for `count` jobs or throws `jobs/queue-full`. Each is given back by `finished`, or by calling what this
-   * returns when they were not accepted after all.
+   * Reserves capacity for `count` jobs. Release it with `finished`, or with the returned function for jobs that were
+   * not accepted.
+   * @throws `jobs/queue-full`
    */
   reserve(count: number): (unused: number) => void {
     if (this.unfinished + count > this.options.queueMax) {
@@ -82,7 +86,7 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
     };
   }
 
-  /** Counts jobs that are there already: recovered or adopted ones are never refused. */
+  /** Counts recovered or adopted jobs against the queue's capacity, even if that exceeds it. */
   admit(count: number): void {
     this.unfinished += count;
   }
@@ -107,9 +111,9 @@ export class JobQueue<T extends Queued = Queued> extends FairShare<T> {
 
 const ORDINALS = ['first', 'second', 'third', 'fourth', 'fifth', 'sixth', 'seventh', 'eighth', 'ninth', 'tenth'];
 
-/** "second in the queue; 2 jobs run, 2 slots" */
+/** Formats a queue position, such as "second in the queue; 2 jobs running, 2 slots". */
 export function describePosition(position: number, running: number, slots: number): string {
   const place = ORDINALS[position - 1] ?? `number ${position}`;
-  const runs = `${counted(running, 'job')} ${running === 1 ? 'runs' : 'run'}`;
+  const runs = `${counted(running, 'job')} running`;
   return `${place} in the queue; ${runs}, ${counted(slots, 'slot')}`;
 }

@@ -1,20 +1,21 @@
 /**
- * One level of weighted turns: the groups of a queue, or the accounts of a group. It is start-time fair queueing.
+ * Start-time fair queueing for one level: the groups of a queue, or the accounts of a group.
  *
- * Each share has a tag, the virtual time of its next turn. The lowest goes first, and a turn moves the tag on by
- * cost / weight. A newcomer's tag is the `door`, one smallest turn after the present, and whoever has a turn goes behind
- * the door. So a newcomer waits for at most one turn of each other share, and equal shares simply go round.
+ * Each share has a tag, the virtual time of its next turn. The lowest tag goes first, and a turn advances it by cost /
+ * weight. A new share starts at `entryTag`, one minimal turn after the current time, and a share that takes a turn
+ * moves to at least that tag. A new share thus waits at most one turn of each other share, and equal shares go
+ * round-robin.
  */
 
 export interface Turn {
   tag: number;
-  /** When the tag was given, as a count: among equal tags the earlier goes first. */
+  /** Sequence number of the tag's last update. Among equal tags, the lower number goes first. */
   stamp: number;
 }
 
 export interface Share extends Turn {
   name: string;
-  /** That of its newest job. It serves forecasts only, since a turn is charged by the job that is taken. */
+  /** The weight of the share's newest job. Used only for forecasts; a turn is charged at the started job's weight. */
   weight: number;
 }
 
@@ -23,32 +24,34 @@ export function byTurn(a: Turn, b: Turn): number {
 }
 
 export class Shares<S extends Share> {
-  /** Those that have jobs in the queue. */
+  /** The shares that have queued jobs, by name. */
   readonly waiting = new Map<string, S>();
   /** The virtual time at which the last turn began. */
   now = 0;
-  private door = 0;
+  private entryTag = 0;
   private smallestTurn = 1;
-  /** The tags of those that have left, kept until the present has passed them: leaving must not cancel a charge. */
+  /**
+   * Tags of shares that have left, retained until virtual time passes them so that leaving does not cancel a charge.
+   */
   private readonly debts = new Map<string, number>();
   private sweepAt = 0;
 
-  /** The share of that name; `make` is asked for it when it has no job in the queue yet. */
+  /** Returns the named share, creating it with `make` if it has no queued jobs yet. */
   join(name: string, make: (tag: number) => S): S {
     const known = this.waiting.get(name);
     if (known) return known;
-    this.door = Math.max(this.door, this.now + this.smallestTurn);
-    const share = make(Math.max(this.door, this.debts.get(name) ?? 0));
+    this.entryTag = Math.max(this.entryTag, this.now + this.smallestTurn);
+    const share = make(Math.max(this.entryTag, this.debts.get(name) ?? 0));
     this.debts.delete(name);
     this.waiting.set(name, share);
     return share;
   }
 
   charge(share: S, amount: number, stamp: number): void {
-    // A share that could not use its turns starts from the present, so it has saved up nothing.
+    // Charge from the current virtual time, so that a blocked share does not accumulate credit.
     this.now = Math.max(this.now, share.tag);
     this.smallestTurn = Math.min(this.smallestTurn, amount);
-    share.tag = Math.max(this.now + amount, this.door);
+    share.tag = Math.max(this.now + amount, this.entryTag);
     share.stamp = stamp;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Which job of the queue may start: the one whose turn it is, when there is room for it. A job that needs several slots is not
- * passed by narrower ones, or it would never get them; but uploads, which are short, use what is free meanwhile. Jobs of a batch system take no slot of this machine.
+ * Allocates slots to the next job in the queue. Smaller jobs do not overtake one that needs several slots, or it would
+ * starve; only uploads, which are short, use the free slots meanwhile. Batch jobs use no local slot.
  */
 
 import type { Lane } from '../dispatch/router.js';
@@ -9,14 +9,14 @@ import type { TrackedJob } from '../tracked.js';
 import type { Intake } from './intake.js';
 import type { JobQueue } from './queue.js';
 
-const HERE: readonly Lane[] = ['local', 'upload'];
+const LOCAL: readonly Lane[] = ['local', 'upload'];
 const UPLOADS: readonly Lane[] = ['upload'];
 const BATCH: readonly Lane[] = ['batch'];
-/** Commands are rendered on the node's own thread, which answers users in between. */
+/** Maximum number of batch jobs prepared at a time. Commands are rendered on the thread that also serves requests. */
 const BATCH_PREPARED_MAX = 8;
 
 export class Slots {
-  /** Jobs that are on their way to a handler, which does not count them yet. */
+  /** Jobs that are being prepared, whose slots the executor does not count yet. */
   private readonly preparing = new Set<TrackedJob>();
   private readonly inBatch = new Set<TrackedJob>();
 
@@ -25,10 +25,11 @@ export class Slots {
     private readonly options: { batchSlots: number },
   ) {}
 
-  /** Takes it out of the queue. It has its slots until `prepared`, and counts against its limits until `release`. */
+  /** Dequeues the next job that fits. Its slots are reserved until `prepared`, and its limits until `release`. */
   take(takes: Intake['takes']): TrackedJob | undefined {
     if (takes === 'none' || this.deps.queue.size === 0) return undefined;
-    const item = this.nextHere(takes === 'all' ? HERE : UPLOADS) ?? (takes === 'all' ? this.nextInBatch() : undefined);
+    const item =
+      this.nextLocal(takes === 'all' ? LOCAL : UPLOADS) ?? (takes === 'all' ? this.nextInBatch() : undefined);
     if (item === undefined) return undefined;
     this.deps.queue.takeOut(item);
     this.preparing.add(item);
@@ -50,14 +51,14 @@ export class Slots {
     this.inBatch.delete(item);
   }
 
-  /** Slots of this machine that no job has, or is on its way to. */
+  /** Number of local slots that are neither in use nor reserved. */
   get free(): number {
     let free = this.deps.executor.free();
     for (const { lane, cost = 1 } of this.preparing) if (lane !== 'batch') free -= cost;
     return free;
   }
 
-  private nextHere(lanes: readonly Lane[]): TrackedJob | undefined {
+  private nextLocal(lanes: readonly Lane[]): TrackedJob | undefined {
     const { free } = this;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
     if (item === undefined) return undefined;

@@ -1,8 +1,6 @@
 /**
- * A set in order that knows how much comes before any value. Each operation takes O(log n) comparisons.
- *
- * It is a treap whose heights are scrambled counts, so the same calls build the same tree.
- * Rejected: a heap, which cannot say a place; a sorted array, which moves 20,000 values to take the first.
+ * An order-statistic set with O(log n) operations, implemented as a treap with deterministic priorities. A heap cannot
+ * report a value's rank, and a sorted array would shift 20,000 values to remove the first.
  */
 
 /** A number of jobs, and the cores that they ask for together. */
@@ -22,7 +20,7 @@ export class SortedSet<V> {
   private root: Branch<V> | undefined;
   private added = 0;
 
-  /** `compare` is zero only for a value and itself, and its answers stay the same while a value is in the set. */
+  /** `compare` must return zero only for identical values, and must not change while a value is in the set. */
   constructor(
     private readonly compare: (a: V, b: V) => number,
     private readonly costOf: (value: V) => number = () => 0,
@@ -52,7 +50,7 @@ export class SortedSet<V> {
     return branch?.value;
   }
 
-  /** What comes before `value`, which need not be in the set. */
+  /** Returns the count and total cost of the values before `value`, which need not be in the set. */
   before(value: V): Amount {
     const sum = { jobs: 0, cost: 0 };
     for (let branch = this.root; branch; ) {
@@ -66,7 +64,7 @@ export class SortedSet<V> {
     return sum;
   }
 
-  /** The values, beginning at that end. The set must not change meanwhile. */
+  /** Iterates over the values from the given end. The set must not change during iteration. */
   *from(end: 'low' | 'high'): Generator<V, undefined> {
     const path: Branch<V>[] = [];
     for (let branch = this.root; ; ) {
@@ -115,7 +113,7 @@ export class SortedSet<V> {
   }
 }
 
-/** Neighbouring counts get unrelated heights, which keeps the tree shallow when values come in order. */
+/** Hashes an insertion count to a treap priority, which keeps the tree shallow when values arrive in order. */
 function scramble(count: number): number {
   let bits = count;
   for (let round = 0; round < 3; round++) bits = Math.imul(bits ^ (bits >>> 15), 0x9e3779b1);

@@ -17,7 +17,7 @@ export class Waiters {
     }
   }
 
-  /** The job waits for nothing any more. */
+  /** Removes all of the job's registered waits. */
   leave(job: string): void {
     for (const key of this.targets.get(job) ?? []) {
       const waiting = this.byTarget.get(key);
@@ -27,7 +27,7 @@ export class Waiters {
     this.targets.delete(job);
   }
 
-  /** Those who wait for this; they say again what they wait for after looking. */
+  /** Returns the jobs that are waiting for the given job, blob or dataset. */
   of(kind: Kind, id: string): string[] {
     return [...(this.byTarget.get(`${kind}/${id}`) ?? [])];
   }
@@ -36,7 +36,7 @@ export class Waiters {
     return this.byTarget.has(`${kind}/${id}`);
   }
 
-  /** False when somebody fetches this blob already. */
+  /** Marks a blob as being fetched. Returns false if a fetch is already in progress. */
   begin(blob: string): boolean {
     if (this.fetching.has(blob)) return false;
     this.fetching.add(blob);

@@ -1,4 +1,4 @@
-/** The sections `limits` and `fairness` of job_conf: how a job stands in the queue, and what it may take. */
+/** Parses the `limits` and `fairness` sections of job_conf, which set a job's priority, share and limits. */
 import { z } from 'zod';
 import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
@@ -8,7 +8,7 @@ import { clockTimeMs } from './native-specification.js';
 import type { Place, Problems, RoutingProblem } from './problems.js';
 import { entries, issueText, type Source, scalar } from './source.js';
 
-/** `of`: what its `id` or `tag` names. `each`: it counts the jobs of each user apart. */
+/** Concurrency limit types. `of` is the kind of subject that the limit applies to, and `each` means per user. */
 const COUNTS = new Map<string, { of: 'registered' | 'anonymous' | 'environment' | 'tool' | 'group'; each: boolean }>([
   ['registered_user_concurrent_jobs', { of: 'registered', each: true }],
   ['anonymous_user_concurrent_jobs', { of: 'anonymous', each: true }],
@@ -23,34 +23,36 @@ const COUNTS = new Map<string, { of: 'registered' | 'anonymous' | 'environment' 
 ]);
 
 const limitShape = z.object({ type: z.string(), value: scalar, id: scalar.nullish(), tag: scalar.nullish() });
-const figure = scalar.transform(Number);
-const weight = figure.pipe(z.number().min(0.001).max(1_000_000)).optional();
-const priority = figure.pipe(z.number().int()).optional();
+const numeric = scalar.transform(Number);
+const weight = numeric.pipe(z.number().min(0.001).max(1_000_000)).optional();
+const priority = numeric.pipe(z.number().int()).optional();
 const fairnessShape = z.strictObject({
   users: z.record(z.string(), z.strictObject({ weight, priority })).nullish(),
   groups: z.record(z.string(), z.strictObject({ weight })).nullish(),
   tools: z.record(z.string(), z.strictObject({ priority })).nullish(),
 });
 
-/** As job_conf names a tool: by the id of its wrapper, or by an address with or without the version. Case does not count. */
+/**
+ * Normalises a tool reference in job_conf (a wrapper id, or a Tool Shed id with optional version) to a lower-case key.
+ */
 export function toolKey(id: string): string {
   return (/^[^/]+\/repos\/[^/]+\/[^/]+\/(.+)$/.exec(id)?.[1] ?? id).toLowerCase();
 }
 
-/** The most exact first. */
+/** Returns the job_conf keys that can match a tool, most specific first. */
 export function toolKeys({ id, version }: JobFacts['tool']): string[] {
   const short = shortToolId(id).toLowerCase();
   return [short === id.toLowerCase() ? `${short}/${version.toLowerCase()}` : toolKey(id), short];
 }
 
 export class Claims {
-  /** A limit or a weight that cannot be read may be meant for any job, so all wait. */
+  /** Set if a limit or weight is invalid. All jobs then wait, because it could apply to any of them. */
   broken: RoutingProblem | undefined;
   walltimeMs: number | null = null;
   outputBytesMax: number | null = null;
-  /** The environments and tags that limits name. */
+  /** The environments and tags that limits refer to, with their source locations. */
   readonly environments = new Map<string, Place>();
-  /** By what they are about, then by whether they count each user apart. */
+  /** Concurrency limits by subject, then by whether they apply per user. */
   private readonly counts = new Map<string, Map<boolean, Omit<JobLimit, 'key'>>>();
   private readonly users = new Map<string, { weight?: number | undefined; priority?: number | undefined }>();
   private readonly groups = new Map<string, { order: number; weight: number }>();
@@ -59,14 +61,14 @@ export class Claims {
   constructor(source: Source, problems: Problems) {
     for (const { key, value } of entries(source, 'limits')) {
       const parsed = limitShape.safeParse(value);
-      const place = source.place(`limit ${parsed.data?.type ?? key}`, 'limits', key);
-      const wrong = parsed.success ? this.readLimit(parsed.data, place, problems) : issueText(parsed.error);
-      if (wrong) this.broken = problems.add('error', place, wrong);
+      const location = source.place(`limit ${parsed.data?.type ?? key}`, 'limits', key);
+      const problem = parsed.success ? this.readLimit(parsed.data, location, problems) : issueText(parsed.error);
+      if (problem) this.broken = problems.add('error', location, problem);
     }
     const parsed = fairnessShape.safeParse(source.data.fairness ?? {});
     if (!parsed.success) {
-      const place = source.place('fairness', 'fairness', ...(parsed.error.issues[0]?.path.map(String) ?? []));
-      this.broken = problems.add('error', place, issueText(parsed.error));
+      const location = source.place('fairness', 'fairness', ...(parsed.error.issues[0]?.path.map(String) ?? []));
+      this.broken = problems.add('error', location, issueText(parsed.error));
       return;
     }
     const { users, groups, tools } = parsed.data;
@@ -77,7 +79,7 @@ export class Claims {
     for (const [id, tool] of Object.entries(tools ?? {})) this.priorities.set(toolKey(id), tool.priority);
   }
 
-  /** `environment`: its id and its tags. */
+  /** Returns a job's priority, weight and limits. `environment` lists the id and tags of the job's environment. */
   claimOf({ tool, user }: JobFacts, environment: readonly string[]): Claim {
     const tools = toolKeys(tool);
     const subjects = new Set([
@@ -107,39 +109,43 @@ export class Claims {
     };
   }
 
-  /** Answers what is wrong with it. */
-  private readLimit(limit: z.infer<typeof limitShape>, place: Place, problems: Problems): string | undefined {
+  /** Parses one limit, and returns an error message if it is invalid. */
+  private readLimit(limit: z.infer<typeof limitShape>, location: Place, problems: Problems): string | undefined {
     const { type, value } = limit;
     if (type === 'total_walltime') {
-      problems.add('note', place, 'Without effect here: the time of past jobs is not added up. Use fairness instead.');
+      problems.add(
+        'note',
+        location,
+        'This limit is ignored, because the run time of past jobs is not tracked. Use fairness instead.',
+      );
     } else if (type === 'walltime') {
       const ms = clockTimeMs(value);
-      if (ms === undefined) return `Its value is "${value}". Give it as HH:MM:SS.`;
+      if (ms === undefined) return `Invalid value "${value}". Use the format HH:MM:SS.`;
       this.walltimeMs = ms || null;
     } else if (type === 'output_size') {
       const parts = /^(\d{1,18}(?:\.\d+)?)\s*(?:([KMGTP])i?)?B?$/i.exec(value);
-      if (!parts) return `Its value is "${value}". Give bytes, or a size like 10GB.`;
+      if (!parts) return `Invalid value "${value}". Use a number of bytes, or a size such as 10GB.`;
       this.outputBytesMax =
         Math.round(Number(parts[1]) * 1024 ** ' KMGTP'.indexOf((parts[2] ?? ' ').toUpperCase())) || null;
-    } else return this.readCount(limit, place);
+    } else return this.readCount(limit, location);
     return undefined;
   }
 
-  private readCount({ type, value, id, tag }: z.infer<typeof limitShape>, place: Place): string | undefined {
+  private readCount({ type, value, id, tag }: z.infer<typeof limitShape>, location: Place): string | undefined {
     const kind = COUNTS.get(type);
-    if (!kind) return 'There is no limit of this type. Take one of those in docs/ROUTING.md.';
-    if (!/^\d{1,9}$/.test(value)) return `Its value is "${value}". Give a whole number of jobs.`;
+    if (!kind) return 'Unknown limit type. Use one of the types listed in docs/ROUTING.md.';
+    if (!/^\d{1,9}$/.test(value)) return `Invalid value "${value}". Use a whole number of jobs.`;
     const { of, each } = kind;
     const max = Number(value);
     const isOfUsers = of === 'registered' || of === 'anonymous';
-    // As in Galaxy, 0 lifts the limit of users, and closes an environment.
+    // As in Galaxy, 0 disables a limit on users, but blocks all jobs in an environment.
     if (isOfUsers && max === 0) return undefined;
     const name = isOfUsers ? '' : (tag ?? id);
-    if (name === null || name === undefined) return `It does not say which ${of} it is for. Add its id.`;
-    if (of === 'environment') this.environments.set(name, place);
+    if (name === null || name === undefined) return `The limit does not specify which ${of} it applies to. Add an id.`;
+    if (of === 'environment') this.environments.set(name, location);
     const jobs = counted(max, 'job');
     const what = of === 'tool' ? `${jobs} of ${name}` : of === 'environment' ? `${jobs} in ${name}` : jobs;
-    const who = of === 'group' ? `the group ${name}` : of === 'anonymous' ? 'a visitor' : 'each user';
+    const who = of === 'group' ? `the group ${name}` : of === 'anonymous' ? 'an anonymous user' : 'each user';
     const say = each || of === 'group' ? `${who} may run ${what} at a time` : `${what} may run at a time`;
     const subject = `${of}:${of === 'tool' ? toolKey(name) : name}`;
     this.counts.set(subject, (this.counts.get(subject) ?? new Map()).set(each, { max, say }));

@@ -1,7 +1,7 @@
 /**
- * One expression or f-string of the administrator's files. It runs on the interpreter of the tools' templates, which
- * knows Python's numbers and formats, counts its steps and reaches only the names that it is given. What that cannot do
- * is kept as a refusal, which holds a job only when its decision comes to this very piece.
+ * Evaluates a Python expression or f-string from the routing files. It uses the template interpreter, which has
+ * Python's numbers and formats, a step limit, and access to the given names only. Unsupported code blocks a job only if
+ * routing that job reaches it.
  */
 import { ParseContext } from '../../toolbox/cheetah/context.js';
 import { unsupported } from '../../toolbox/cheetah/errors.js';
@@ -13,7 +13,8 @@ import { type Place, type Problems, waitsFor } from './problems.js';
 import { isMapping } from './source.js';
 
 const LIMITS = { stepsMax: 20_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
-const MEND = 'Say it in one expression with the names of docs/ROUTING.md, or override it in a later file.';
+const HINT =
+  'Rewrite it as a single expression that uses the names listed in docs/ROUTING.md, or override it in a later file.';
 
 export type Lookup = (name: string) => Value | undefined;
 
@@ -25,7 +26,7 @@ interface NameRead {
   attribute?: string;
 }
 
-/** Works names out when they are read, and hides the interpreter's `os` and `sys`, which would answer about no machine. */
+/** Resolves names lazily, and hides the interpreter's stubs of `os` and `sys`, which do not describe a real machine. */
 class LazyNames extends Map<string, Value> {
   constructor(private readonly lookup: Lookup) {
     super();
@@ -33,12 +34,14 @@ class LazyNames extends Map<string, Value> {
 
   override get(name: string): Value | undefined {
     const found = this.lookup(name);
-    if (found === undefined && !isBuiltin(name)) throw unsupported(`it needs ${name}, which is not known here`);
+    if (found === undefined && !isBuiltin(name)) throw unsupported(`it uses ${name}, which is not available`);
     return found;
   }
 }
 
-/** Galaxy's object has more attributes, so a missing one is refused: `getattr` must not take its default instead. */
+/**
+ * A partial emulation of a Galaxy object. Missing attributes throw, so that `getattr` cannot silently use its default.
+ */
 export class Thing extends PyObject {
   constructor(
     readonly typeName: string,
@@ -49,12 +52,14 @@ export class Thing extends PyObject {
 
   attribute(name: string): Value {
     const found = this.lookup(name);
-    if (found === undefined) throw unsupported(`it needs ${this.typeName}.${name}, which is not known here`);
+    if (found === undefined) throw unsupported(`it uses ${this.typeName}.${name}, which is not available`);
     return found;
   }
 }
 
-/** A fresh copy each time, so that no expression changes what the next job sees. `whole`: 4 is an int, as in JSON. */
+/**
+ * Converts data to a fresh interpreter value, so that expressions cannot affect later jobs. With `whole`, 4 is an int.
+ */
 export function pythonValue(value: unknown, whole = false): Value {
   if (typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
@@ -69,7 +74,7 @@ export class Code {
 
   private constructor(
     readonly place: Place,
-    /** Its key in the file: `cores`, `if`, `env JAVA_OPTS`. */
+    /** The expression's key in the routing file, such as `cores`, `if` or `env JAVA_OPTS`. */
     readonly field: string,
     readonly source: string,
     private readonly body:
@@ -84,17 +89,17 @@ export class Code {
     return python === undefined ? Code.block(place, field, source) : Code.compiled(place, field, source, python);
   }
 
-  /** As TPV reads it: an f-string. */
+  /** Compiles a text value as an f-string, as TPV does. */
   static text(place: Place, field: string, source: string): Code {
     if (!/[{}\\]/.test(source)) return new Code(place, field, source, { value: source });
-    // The space keeps a quote at the end of the text apart from the closing ones.
+    // The extra space separates a trailing quote in the text from the closing quotes.
     return Code.compiled(place, field, source, `f'''${source} '''[:-1]`);
   }
 
   static block(place: Place, field: string, source: string): Code {
     return new Code(place, field, source, {
       level: 'waits',
-      refusal: `is a block of Python, which is not run. ${MEND}`,
+      refusal: `is a block of Python code, which is not supported. ${HINT}`,
     });
   }
 
@@ -106,12 +111,21 @@ export class Code {
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
       return error.fault === 'syntax'
-        ? new Code(place, field, source, { level: 'error', refusal: `is no expression: ${error.reason}. ${MEND}` })
-        : new Code(place, field, source, { level: 'waits', refusal: `needs Python: ${error.reason}. ${MEND}` });
+        ? new Code(place, field, source, {
+            level: 'error',
+            refusal: `is not a valid expression: ${error.reason}. ${HINT}`,
+          })
+        : new Code(place, field, source, {
+            level: 'waits',
+            refusal: `uses unsupported Python: ${error.reason}. ${HINT}`,
+          });
     }
   }
 
-  /** Throws Halt. */
+  /**
+   * Evaluates the expression.
+   * @throws `Halt`
+   */
   value(lookup: Lookup): Value {
     const { body } = this;
     if ('value' in body) return body.value;
@@ -120,23 +134,26 @@ export class Code {
       return body.run(lookup);
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
-      throw this.halt(`cannot be evaluated: ${error.reason}. ${MEND}`);
+      throw this.halt(`cannot be evaluated: ${error.reason}. ${HINT}`);
     }
   }
 
-  /** A number that is not negative, or None. Throws Halt. */
+  /**
+   * Evaluates the expression to a non-negative number or None.
+   * @throws `Halt`
+   */
   figure(lookup: Lookup): Value {
     const value = this.value(lookup);
     const number = Number(numeric(value));
     if (value === null || (number >= 0 && number < 2 ** 31)) return value;
-    throw this.halt('does not give a number between 0 and two thousand million. Mend it.');
+    throw this.halt('must evaluate to a number from 0 to 2,147,483,647.');
   }
 
   halt(clause: string) {
     return waitsFor(this.place, `\`${this.field}\` ${clause}`);
   }
 
-  /** Whether it names this figure of the entity, by itself or as an attribute. */
+  /** Whether the expression reads a resource field, either by name or as an attribute of the entity. */
   reads(figure: string): boolean {
     return this.namesRead().some(({ name, attribute }) =>
       name === 'entity' || name === 'self' ? attribute === figure : name === figure,
@@ -148,18 +165,19 @@ export class Code {
     return this.names;
   }
 
-  /** Says what can be known to be wrong without a job. */
+  /** Reports the problems that can be detected without evaluating the expression for a job. */
   check(vocabulary: Vocabulary, problems: Problems): void {
     const { body } = this;
     if ('refusal' in body) problems.add(body.level, this.place, `\`${this.field}\` ${body.refusal}`);
     const unknown = unknownNames(this.namesRead(), vocabulary).join(', ');
-    if (unknown) problems.add('waits', this.place, `\`${this.field}\` needs ${unknown}, not known here. ${MEND}`);
+    if (unknown)
+      problems.add('waits', this.place, `\`${this.field}\` uses names that are not available: ${unknown}. ${HINT}`);
   }
 }
 
 const PIECES = /'''[\s\S]*?'''|"""[\s\S]*?"""|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|#.*|\\\n|[\s\S]/g;
 
-/** Without its comments; undefined when it has several statements, which the interpreter would read as one line. */
+/** Strips comments from Python source. Returns undefined for multiple statements, which the interpreter would merge. */
 function oneStatement(source: string): string | undefined {
   let text = '';
   let depth = 0;

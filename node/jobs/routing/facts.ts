@@ -1,12 +1,14 @@
-/** What routing is told about a job, and what it answers. Plain data. */
+/** The input and result types of job routing. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Destination, Failure } from '../destination.js';
 
 export interface JobFacts {
   job: string;
-  /** `classes`: those of job_conf's `tools` that the id does not tell, such as `user_defined`. */
+  /**
+   * The job's tool. `classes` lists job_conf tool classes that cannot be derived from the id, such as `user_defined`.
+   */
   tool: { id: string; version: string; classes?: readonly string[] | undefined };
-  /** A visitor has an empty `email`. */
+  /** The job's owner. An anonymous user has an empty `email`. */
   user: { id: string; email: string; name: string; roles: readonly string[]; groups: readonly string[] };
   inputBytes: number;
   params: JsonObject;
@@ -15,12 +17,14 @@ export interface JobFacts {
 
 export type Ended = { failure: Failure; secondsRunning: number; secondsSinceQueued: number };
 
-/** Stored with the job. */
+/** A job's resubmission state, stored with the job. */
 export type Resubmitted = {
   count: number;
-  /** Where it goes instead of where its tool would send it. */
+  /** The environment to resubmit to, overriding the one that the tool is mapped to. */
   environment?: string;
-  /** The end about which a condition could not be evaluated: the job waits until the files are mended. */
+  /**
+   * The failure for which a resubmit condition could not be evaluated. The job waits until the routing files are fixed.
+   */
   undecided?: Ended;
 };
 

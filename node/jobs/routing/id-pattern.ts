@@ -1,7 +1,7 @@
 /**
- * The key of a TPV entity: a regular expression of Python's that must match from the beginning. Published rules name a
- * tool by its address in a tool shed, of which a tool here may know only the last two parts (tool-address.ts).
- * The rest is taken from the keys that spell out its address; only for a tool that has none is the repository guessed.
+ * Matches the keys of TPV entities, which are Python regular expressions anchored at the start. Published rules use
+ * full Tool Shed ids, but a local tool may have only its short id and version (tool-address.ts). The missing part is
+ * taken from keys that contain the tool's literal full id; if there are none, the repository is guessed.
  */
 import { BoundedPattern, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
@@ -10,22 +10,22 @@ const STEPS_MAX = 100_000;
 
 export class IdPattern {
   private readonly pattern: BoundedPattern;
-  /** What every match begins with: it spares the machine nearly all of thousands of patterns. */
+  /** The pattern's literal prefix, which rules out most of thousands of patterns without running them. */
   private readonly start: string;
 
-  /** Throws PatternRefused. */
+  /** @throws `PatternRefused` if the pattern is invalid or unsupported */
   constructor(source: string) {
     this.pattern = new BoundedPattern(source);
     this.start = source.includes('|') ? '' : (/^[\w/@-]*(?![?*{])/.exec(source)?.[0] ?? '');
   }
 
-  /** Throws PatternExhausted. */
+  /** @throws `PatternExhausted` if matching exceeds the step limit */
   matches(text: string): boolean {
     return text.startsWith(this.start) && this.pattern.match(text, new Effort(STEPS_MAX)) !== undefined;
   }
 }
 
-/** Where the files say that tools come from: by a wrapper's id, its addresses up to the version. */
+/** Maps each short tool id to the full Tool Shed ids (without version) that appear literally in the keys. */
 export function addressesIn(keys: Iterable<string>): ReadonlyMap<string, readonly string[]> {
   const addresses = new Map<string, string[]>();
   for (const key of keys) {
@@ -41,16 +41,19 @@ export function addressesIn(keys: Iterable<string>): ReadonlyMap<string, readonl
 
 export class ToolPattern {
   private readonly whole: IdPattern;
-  /** What `ID/VERSION` must match; undefined when the key is no address, or does not tell. */
+  /** Patterns for the short form `ID/VERSION`. Undefined if the key is not a Tool Shed id or cannot be shortened. */
   private readonly short: ShortPatterns | undefined;
-  /** The same for a key that begins at the owner, with anything before it. */
+  /** Patterns for the short form `ID/VERSION`, for a key of the form `.*OWNER/REPOSITORY/…`. */
   private readonly fromOwner: ShortPatterns | undefined;
-  /** An address that fits only tools whose own address is known. */
+  /** Whether the key can only match tools whose full Tool Shed id is known. */
   readonly needsAddress: boolean;
-  /** It takes every tool of a repository. */
+  /** Whether the key matches every tool of a repository. */
   readonly isForRepository: boolean;
 
-  /** Throws PatternRefused. `addresses`: by `addressesIn`. */
+  /**
+   * @param addresses the known Tool Shed ids, from `addressesIn`
+   * @throws `PatternRefused` if the pattern is invalid
+   */
   constructor(
     source: string,
     private readonly addresses: ReadonlyMap<string, readonly string[]> = new Map(),
@@ -64,7 +67,7 @@ export class ToolPattern {
     this.isForRepository = (this.short ?? this.fromOwner)?.named !== undefined;
   }
 
-  /** Throws PatternExhausted. */
+  /** @throws `PatternExhausted` if matching exceeds the step limit */
   matches({ id, version }: { id: string; version: string }): boolean {
     if (this.whole.matches(id)) return true;
     const address = toolAddress(id);
@@ -75,11 +78,11 @@ export class ToolPattern {
     const fits = ({ tool, named }: ShortPatterns) =>
       tool.matches(end) && (!named || (known.length === 0 && named.matches(end)));
     if (this.fromOwner && fits(this.fromOwner)) return true;
-    // The second is for keys like `.*/bowtie2/.*`.
+    // The placeholder id handles keys like `.*/bowtie2/.*`.
     return this.short ? fits(this.short) : this.whole.matches(`-/repos/-/-/${end}`);
   }
 
-  /** Whether a match rests on nothing but the likeness of the tool's name to the repository's. */
+  /** Whether a match is only a guess, based on the tool's name resembling the repository's. */
   guesses({ id }: { id: string }): boolean {
     return this.isForRepository && !this.addresses.has(id) && !toolAddress(id);
   }
@@ -87,20 +90,22 @@ export class ToolPattern {
 
 interface ShortPatterns {
   tool: IdPattern;
-  /** For a key that takes a whole repository, the tools named after it: `picard` for `picard_SortSam`. */
+  /**
+   * For a key that covers a whole repository, matches the tools named after it, such as `picard_SortSam` for `picard`.
+   */
   named?: IdPattern;
 }
 
 function shortPatterns(repository: string, rest: string): ShortPatterns | undefined {
-  // A pattern that takes a name which nobody has takes them all.
-  const takesAll = (pattern: IdPattern) => ['\0/', 'qzxjq/'].some((name) => pattern.matches(name));
+  // Treat a pattern that matches a nonsense name as matching every name.
+  const matchesAll = (pattern: IdPattern) => ['\0/', 'qzxjq/'].some((name) => pattern.matches(name));
   try {
     const tool = new IdPattern(rest);
-    if (!takesAll(new IdPattern(/^(?:\[[^\]]*\]|\([^)]*\)|[^/])*/.exec(rest)?.[0] ?? ''))) return { tool };
+    if (!matchesAll(new IdPattern(/^(?:\[[^\]]*\]|\([^)]*\)|[^/])*/.exec(rest)?.[0] ?? ''))) return { tool };
     const named = new IdPattern(`(?i)(?:${repository})[_/]`);
-    return takesAll(named) ? undefined : { tool, named };
+    return matchesAll(named) ? undefined : { tool, named };
   } catch (error) {
-    // A bracket that spans the parts of the address.
+    // The key cannot be split if a bracket spans several of its path segments.
     if (error instanceof PatternRefused) return undefined;
     throw error;
   }

@@ -1,4 +1,4 @@
-/** Galaxy's job_conf.yml: its runners, its environments, and which tool goes to which. `limits` and `fairness`: claims.ts. */
+/** Parses the runners, environments and tool mappings of Galaxy's job_conf.yml. See also limits-and-fairness.ts. */
 import { z } from 'zod';
 import { toolKey } from './claims.js';
 import { misspelling } from './keys.js';
@@ -9,12 +9,12 @@ import type { Runners, Target } from './target.js';
 
 export type Environment = { id: string; place: Place; tags: readonly string[] } & (
   | { is: 'plain'; target: Target }
-  /** `files`: paths and addresses as they are written, or rules that stand in job_conf itself. */
+  /** A TPV dispatcher. `files` holds paths and URLs as written, or rules that are inline in job_conf. */
   | { is: 'tpv'; files: (string | Source)[] }
   | { is: 'held'; problem: RoutingProblem }
 );
 
-/** An id or a tag, and who names it. */
+/** A reference to an environment by id or tag, with its source location. */
 export interface Sending {
   environment: string;
   place: Place;
@@ -23,11 +23,13 @@ export interface Sending {
 export interface JobConf {
   runners: Runners;
   environments: Environment[];
-  /** Undefined: the file does not say it. */
+  /** The default environment, if the file sets one. */
   fallback: Sending | undefined;
-  /** By `toolKey`, and by `class NAME`. A problem holds the tool's jobs. */
+  /**
+   * Tool mappings, keyed by `toolKey` or by `class NAME`. A problem in place of a mapping makes the tool's jobs wait.
+   */
   tools: ReadonlyMap<string, Sending | RoutingProblem>;
-  /** A mistake that may touch every tool. */
+  /** A configuration error that could affect any tool. */
   broken: RoutingProblem | undefined;
 }
 
@@ -67,8 +69,8 @@ export function readJobConf(source: Source, problems: Problems): JobConf {
   const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
   const runners = readRunners(source, problems);
   const { tools, broken } = readTools(source, problems);
-  const slip = misspelling(unused, SECTIONS) ?? misspelling(Object.keys(execution.data), EXECUTION_KEYS);
-  const misspelt = slip === undefined ? undefined : problems.add('error', source.place('the file'), slip);
+  const typo = misspelling(unused, SECTIONS) ?? misspelling(Object.keys(execution.data), EXECUTION_KEYS);
+  const misspelt = typo === undefined ? undefined : problems.add('error', source.place('the file'), typo);
   return { runners, environments, fallback, tools, broken: broken ?? misspelt };
 }
 
@@ -83,7 +85,7 @@ function readRunners(source: Source, problems: Problems): Runners {
     const parsed = runnerShape.safeParse(value);
     if (!parsed.success) {
       problems.add('error', place, issueText(parsed.error));
-      runners.set(String(key), { other: 'not readable' });
+      runners.set(String(key), { other: 'invalid' });
       continue;
     }
     const { id, load, drmaa_library_path: library } = parsed.data;
@@ -92,7 +94,7 @@ function readRunners(source: Source, problems: Problems): Runners {
     else if (kind === 'local' || kind === 'drmaa') runners.set(id, kind);
     else {
       runners.set(id, { other: load });
-      problems.add('note', place, `There is no ${load} here: jobs that are sent to it wait.`);
+      problems.add('note', place, `The runner ${load} is not supported. Jobs that are sent to it will wait.`);
     }
   }
   return runners;
@@ -102,15 +104,15 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
   const id = scalar.safeParse(source.data.id).data ?? String(key);
   const place = source.place(`environment ${id}`);
   const about = { id, place, tags: words.safeParse(source.data.tags).data ?? [] };
-  const held = (level: 'error' | 'waits', message: string): Environment => ({
+  const blocked = (level: 'error' | 'waits', message: string): Environment => ({
     ...about,
     is: 'held',
     problem: problems.add(level, place, message),
   });
   const parsed = environmentShape.safeParse(source.data);
-  if (!parsed.success) return held('error', issueText(parsed.error));
-  const slip = misspelling(Object.keys(source.data), ENVIRONMENT_KEYS);
-  if (slip) return held('error', slip);
+  if (!parsed.success) return blocked('error', issueText(parsed.error));
+  const typo = misspelling(Object.keys(source.data), ENVIRONMENT_KEYS);
+  if (typo) return blocked('error', typo);
   const { runner, env, resubmit, params } = parsed.data;
   const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
   const all = { ...Object.fromEntries(others), ...params };
@@ -118,16 +120,19 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
   if (runner === 'dynamic') {
     const listed = all.tpv_config_files === undefined ? 'tpv_configs' : 'tpv_config_files';
     if (all.function !== 'map_tool_to_destination' || all[listed] === undefined) {
-      const rule = scalar.safeParse(all.function ?? all.type).data ?? 'without a name';
-      return held('waits', `Its dynamic rule ${rule} is Python, which is not run. Say it in the rules of TPV.`);
+      const rule = scalar.safeParse(all.function ?? all.type).data ?? '(unnamed)';
+      return blocked(
+        'waits',
+        `The dynamic rule ${rule} is a Python function, which is not supported. Rewrite it as TPV rules.`,
+      );
     }
     const files = tpvFiles.safeParse(all[listed]);
-    if (!files.success) return held('error', `${listed} must be a list of paths. Mend it.`);
+    if (!files.success) return blocked('error', `${listed} must be a list of paths.`);
     const parts = files.data.map((one, index) => (typeof one === 'string' ? one : partOf(source, one, listed, index)));
     return { ...about, is: 'tpv', files: parts };
   }
   const read = paramsOf.safeParse(all);
-  if (!read.success) return held('error', issueText(read.error));
+  if (!read.success) return blocked('error', issueText(read.error));
   if (read.data.unused.length > 0) problems.add('note', place, unusedText(read.data.unused));
   const items = (resubmit ?? []).map((item, index) => ({
     ...item,
@@ -151,13 +156,14 @@ function readTools(source: Source, problems: Problems): Pick<JobConf, 'tools' | 
     const name = id ? toolKey(id) : kind && `class ${kind}`;
     const place = source.place(id ? `tool ${id}` : name || 'an entry of tools', 'tools', key);
     const parsed = toolShape.safeParse(value);
-    const slip = isMapping(value) && misspelling(Object.keys(value), TOOL_KEYS);
-    if (!name) broken = problems.add('error', place, 'It has neither id nor class. Give it one.');
+    const typo = isMapping(value) && misspelling(Object.keys(value), TOOL_KEYS);
+    if (!name) broken = problems.add('error', place, 'The entry has neither an id nor a class. Add one of them.');
     else if (!parsed.success) tools.set(name, problems.add('error', place, issueText(parsed.error)));
-    else if (slip) tools.set(name, problems.add('error', place, slip));
-    else if (parsed.data.params) problems.add('note', place, 'Without effect here: no job has such params.');
+    else if (typo) tools.set(name, problems.add('error', place, typo));
+    else if (parsed.data.params)
+      problems.add('note', place, 'This entry is ignored, because matching on params is not supported.');
     else {
-      // An entry may name only a handler.
+      // An entry may specify only a handler, and no environment.
       const environment = parsed.data.environment ?? parsed.data.destination;
       if (environment && !tools.has(name)) tools.set(name, { environment, place });
     }

@@ -1,4 +1,4 @@
-/** Reads the administrator's files. It is the only part of routing that touches the disk, and it fetches nothing. */
+/** Loads the routing files. This is the only part of routing that reads the disk, and it never downloads anything. */
 
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { isMapping, parseSource, type Source, section } from './source.js';
 
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 
-/** Throws for a file that cannot be used at all; all else that is wrong is in `problems`. */
+/** Loads job_conf and the TPV files. Throws if a file is unusable, and reports all other errors in `problems`. */
 export async function loadRouting(
   options: { jobConf: string | null; tpv: readonly string[] },
   defaults: RoutingDefaults,
@@ -27,7 +27,7 @@ export async function loadRouting(
     if (environment.is !== 'tpv' || environment.files.some(isAddress)) continue;
     const sources: Source[] = [];
     for (const file of environment.files)
-      sources.push(typeof file === 'string' ? await read(beside(source.file, file)) : file);
+      sources.push(typeof file === 'string' ? await read(resolveConfigPath(source.file, file)) : file);
     dispatchers.set(environment, sources);
   }
   const tpv: Source[] = [];
@@ -35,15 +35,15 @@ export async function loadRouting(
   return new Routing(planOf({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
 }
 
-/** Many a Galaxy has its job_conf within galaxy.yml. */
+/** Returns the job configuration, which may be embedded in a galaxy.yml. */
 function jobConfIn(source: Source): Source {
   if (!isMapping(source.data.galaxy)) return source;
   if (isMapping(source.data.galaxy.job_config)) return section(section(source, 'galaxy'), 'job_config');
   throw routingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
 }
 
-/** Galaxy's relative paths begin at its root, which as a rule is the folder above that of job_conf. */
-function beside(jobConf: string, file: string): string {
+/** Resolves a path relative to job_conf's folder or else its parent, which is usually Galaxy's root folder. */
+function resolveConfigPath(jobConf: string, file: string): string {
   const [near, above] = [resolve(dirname(jobConf), file), resolve(dirname(jobConf), '..', file)];
   return !existsSync(near) && existsSync(above) ? above : near;
 }
@@ -53,12 +53,12 @@ async function read(file: string): Promise<Source> {
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
   };
-  if (isAddress(file)) throw refuse('addresses are not fetched, so download it and name the copy');
+  if (isAddress(file)) throw refuse('URLs are not supported, so download the file and use its local path');
   const found = await stat(file).catch(failed);
-  // A pipe would be waited on without end.
-  if (!found.isFile()) throw refuse('it is not a plain file');
+  // Reading a pipe could block forever.
+  if (!found.isFile()) throw refuse('it is not a regular file');
   if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
   const decoded = decodeText(await readFile(file).catch(failed));
-  if (decoded === undefined) throw refuse('it is no text in UTF-8, UTF-16 or Windows-1252');
+  if (decoded === undefined) throw refuse('it is not text in UTF-8, UTF-16 or Windows-1252');
   return parseSource(file, decoded.text);
 }

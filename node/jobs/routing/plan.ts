@@ -1,4 +1,4 @@
-/** Everything that the administrator's files say, put together and checked as far as that can be done without a job. */
+/** Combines all routing files into one plan, and validates it as far as possible without a job. */
 import { Claims } from './claims.js';
 import type { RoutingDefaults } from './facts.js';
 import type { Environment, JobConf, Sending } from './job-conf.js';
@@ -8,13 +8,13 @@ import type { Source } from './source.js';
 import { noSuchEnvironment, provisionOf, runnerOf } from './target.js';
 import { TpvRules } from './tpv-rules.js';
 
-/** An environment whose files have been read. */
+/** A job_conf environment with its TPV files loaded. */
 export type Stop =
   | Exclude<Environment, { is: 'tpv' }>
   | (Pick<Environment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
 
 export interface Plan extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
-  /** By id and by tag. */
+  /** Environments, by id and by tag. */
   stops: ReadonlyMap<string, readonly Stop[]>;
   fallback: Sending | RoutingProblem;
   claims: Claims;
@@ -26,11 +26,11 @@ export interface Files {
   conf: JobConf;
   /** The files of each TPV dispatcher. */
   dispatchers: ReadonlyMap<Environment, readonly Source[]>;
-  /** Those of the option `jobs.tpv`. */
+  /** The TPV files from the option `jobs.tpv`. */
   tpv: readonly Source[];
 }
 
-/** The environment that `jobs.tpv` makes where job_conf has no dispatcher. */
+/** Id of the environment that is created for `jobs.tpv` if job_conf has no TPV dispatcher. */
 const OWN_DISPATCHER = 'tpv_dispatcher';
 
 export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: RoutingDefaults, problems: Problems): Plan {
@@ -45,7 +45,8 @@ export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: Rout
   if (first && !conf.environments.some(({ is }) => is === 'tpv')) {
     const place = first.place('the option jobs.tpv');
     all.push({ id: OWN_DISPATCHER, place, tags: [], is: 'tpv', rules: new TpvRules(place, tpv, problems) });
-    if (conf.fallback) problems.add('note', conf.fallback.place, 'The files of jobs.tpv decide in its place.');
+    if (conf.fallback)
+      problems.add('note', conf.fallback.place, 'This default is overridden by the files in jobs.tpv.');
     fallback = { environment: OWN_DISPATCHER, place };
   }
   const place = source.place('execution', 'execution');
@@ -60,13 +61,13 @@ export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: Rout
   fallback ??=
     all.length === 1 && all[0]
       ? { environment: all[0].id, place }
-      : problems.add('error', place, 'It has several environments and no default. Add `default`.');
+      : problems.add('error', place, 'There are several environments but no default. Add `default`.');
 
   const stops = new Map<string, Stop[]>();
-  for (const stop of all) {
-    for (const tag of stop.tags) stops.set(tag, [...(stops.get(tag) ?? []), stop]);
+  for (const loaded of all) {
+    for (const tag of loaded.tags) stops.set(tag, [...(stops.get(tag) ?? []), loaded]);
   }
-  for (const stop of all) stops.set(stop.id, [stop]);
+  for (const loaded of all) stops.set(loaded.id, [loaded]);
   const claims = new Claims(source, problems);
   const plan = { ...conf, stops, fallback, claims, broken: conf.broken ?? claims.broken };
   check(plan, all, defaults, problems);
@@ -78,12 +79,12 @@ export function isAddress(file: string | Source): file is string {
 }
 
 function notFetched(address: string, place: Place, problems: Problems): RoutingProblem {
-  // The reason is shown to users, and an address may carry a password or a token.
+  // Strip credentials and the query from the URL, because the message is shown to users.
   const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
   return problems.add(
     'waits',
     place,
-    `${shown} is not fetched. Download it, and write the path of the copy in its place.`,
+    `Rules cannot be loaded from a URL. Download ${shown}, and replace the URL with the local path.`,
   );
 }
 
@@ -101,28 +102,28 @@ function check(
     if ('environment' in one) expect(one.environment, one.place);
   }
   const known = new Set(plan.stops.keys());
-  for (const stop of all) {
-    if (stop.is === 'plain') {
-      const provision = provisionOf(stop.target, plan.runners, defaults);
-      if ('level' in provision) problems.add(provision.level, stop.place, provision.message);
-      for (const item of stop.target.resubmit()) {
+  for (const loaded of all) {
+    if (loaded.is === 'plain') {
+      const provision = provisionOf(loaded.target, plan.runners, defaults);
+      if ('level' in provision) problems.add(provision.level, loaded.place, provision.message);
+      for (const item of loaded.target.resubmit()) {
         checkResubmit(item, item.place, problems);
         expect(item.environment, item.place);
       }
     }
-    if (stop.is !== 'tpv') continue;
-    for (const { id, place, broken, runner, params, limitTags } of stop.rules.destinations) {
+    if (loaded.is !== 'tpv') continue;
+    for (const { id, place, broken, runner, params, limitTags } of loaded.rules.destinations) {
       for (const name of [id, ...(limitTags ?? [])]) known.add(name);
       const kind = runnerOf(runner, params.get('native_specification')?.source ?? '', plan.runners);
       if (!broken && typeof kind !== 'string') problems.add(kind.level, place, kind.message);
     }
-    for (const item of new Set(stop.rules.reachable.flatMap(({ resubmit }) => [...resubmit.values()]))) {
-      // What an f-string gives is known only with a job.
+    for (const item of new Set(loaded.rules.reachable.flatMap(({ resubmit }) => [...resubmit.values()]))) {
+      // Skip f-strings, which can only be evaluated for a job.
       const [condition, environment, delay] = [item.condition, item.environment, item.delay].map((code) =>
         code?.source.includes('{') ? undefined : code?.source,
       );
       checkResubmit({ condition, environment, delay }, item.place, problems);
-      expect(environment, item.place, stop.rules);
+      expect(environment, item.place, loaded.rules);
     }
   }
   for (const [name, place] of plan.claims.environments) {

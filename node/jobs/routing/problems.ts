@@ -1,16 +1,16 @@
-/** What can be wrong with the administrator's files, and how a decision about one job is given up. */
+/** Errors in the routing files, and the exception that aborts routing for one job. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const routingErrors = defineErrors('routing', {
   unreadable: {
     kind: 'bad-request',
-    say: '{file}, which says where jobs go, cannot be read: {reason}.',
+    say: 'The job routing file {file} cannot be read: {reason}.',
     mend: 'Check the path in jobs.conf, jobs.tpv or tpv_config_files, and that the node may read the file.',
   },
   malformed: {
     kind: 'bad-request',
-    say: '{file}, which says where jobs go, cannot be used: {reason}.',
-    mend: 'Mend the file; it is YAML, as job_conf.yml or the rules of TPV are in Galaxy.',
+    say: 'The job routing file {file} is invalid: {reason}.',
+    mend: "Correct the file. It must be YAML, in the format of Galaxy's job_conf.yml or of TPV rules.",
   },
 });
 
@@ -22,7 +22,9 @@ export interface Place {
 
 export interface RoutingProblem extends Place {
   message: string;
-  /** `error`: a mistake. `waits`: right for Galaxy, and not done here. Both hold the jobs that they touch; a `note` holds none. */
+  /**
+   * `error`: invalid. `waits`: valid in Galaxy but unsupported. Both make the affected jobs wait; a `note` does not.
+   */
   level: 'error' | 'waits' | 'note';
 }
 
@@ -35,8 +37,8 @@ export function problemText(problem: Place & { message: string }): string {
 }
 
 /**
- * Thrown wherever a decision cannot go on, and caught in routing.ts. It is no `Error`, because a stack trace for each
- * of 100,000 waiting jobs would cost more than deciding about them.
+ * Aborts routing for a job; caught in routing.ts. Not an `Error`, because capturing a stack trace for each of 100,000
+ * waiting jobs would cost more than routing them.
  */
 export class Halt {
   constructor(
@@ -52,7 +54,7 @@ export function waitsFor(place: Place, message: string): Halt {
 export class Problems {
   private readonly found = new Map<string, RoutingProblem>();
 
-  /** What many entities inherit is said once. */
+  /** Records a problem. Duplicates, such as one inherited by many entities, are reported once. */
   add(level: RoutingProblem['level'], place: Place, message: string): RoutingProblem {
     const problem = { ...place, message, level };
     this.found.set(problemText(problem), problem);

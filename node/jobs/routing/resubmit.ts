@@ -1,4 +1,4 @@
-/** Whether a job that ended badly runs again, by the `resubmit` list of where it ran: the first condition that holds decides. */
+/** Decides whether to resubmit a failed job. The first matching entry in its environment's `resubmit` list applies. */
 import { Float, truth, type Value } from '../../toolbox/cheetah/values.js';
 import type { Failure } from '../destination.js';
 import { Code, type Vocabulary } from './code.js';
@@ -8,7 +8,7 @@ import type { ResubmitItem } from './settings.js';
 import type { Target } from './target.js';
 import { numberOf } from './tpv-names.js';
 
-/** Galaxy has no bound, and a condition without `attempt` runs a job for ever there. */
+/** Maximum number of resubmissions per job. Galaxy has no limit, so a condition without `attempt` loops forever. */
 export const RESUBMITS_MAX = 10;
 const DELAY_MAX_MS = 24 * 3_600_000;
 
@@ -50,7 +50,10 @@ export interface Again {
   reason: string;
 }
 
-/** `attempt`: of the run that has ended, from 1. Throws Halt. */
+/**
+ * Returns the resubmission for a failed run, if a rule matches. `attempt` is that run's 1-based number.
+ * @throws `Halt`
+ */
 export function again(target: Target, ended: Ended, attempt: number): Again | undefined {
   const names = namesOf(ended, attempt);
   const lookup = (name: string) => names.get(name);
@@ -60,7 +63,7 @@ export function again(target: Target, ended: Ended, attempt: number): Again | un
     return {
       environment,
       delayMs: Math.min(DELAY_MAX_MS, Math.round((seconds ?? 0) * 1000)),
-      reason: `It runs again${environment ? ` in ${environment}` : ''} because ${WHY[ended.failure]}, as ${placeText(place)} says.`,
+      reason: `The job was resubmitted${environment ? ` to ${environment}` : ''} because ${WHY[ended.failure]}, as configured in ${placeText(place)}.`,
     };
   }
   return undefined;

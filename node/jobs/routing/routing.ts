@@ -1,7 +1,9 @@
 /**
- * Where a job goes, by the administrator's job_conf.yml and TPV files (docs/ROUTING.md). The same facts always give the
- * same answer, with the steps that led to it, so nothing but the count of resubmissions is stored with a job.
- * Rejected: running the Python that such files may hold, and passing over it; a job that it would decide waits.
+ * This folder decides where a job runs and with which resources, from the administrator's job_conf.yml and TPV files
+ * (docs/ROUTING.md).
+ *
+ * `Routing` is deterministic and explains its steps, so only the resubmission state is stored with a job. Python code
+ * blocks in the files are neither run nor ignored: a job that depends on one waits.
  */
 import { counted, inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { Destination } from '../destination.js';
@@ -19,18 +21,18 @@ export type { RoutingProblem } from './problems.js';
 export interface Resubmission {
   resubmitted: Resubmitted;
   reason: string;
-  /** How long it is to be left alone first: the `delay` of the entry. */
+  /** Delay before the job runs again, from the resubmit entry's `delay`. */
   delayMs: number;
 }
 
 export class Routing {
-  /** No files: every job gets the same, whatever its facts. */
+  /** Whether there are no routing files, so that every job gets the same destination. */
   readonly isEmpty: boolean;
   readonly problems: readonly RoutingProblem[];
-  /** What every job gets when `isEmpty`. It is one object for all of them. */
+  /** The destination that all jobs share when there are no routing files. */
   readonly withoutRules: Destination;
 
-  /** By `loadRouting`, or `none`. */
+  /** Use `loadRouting` or `none` to create an instance. */
   constructor(
     private readonly plan: Plan | undefined,
     private readonly defaults: RoutingDefaults,
@@ -55,106 +57,128 @@ export class Routing {
     return new Routing(undefined, defaults);
   }
 
-  route(facts: JobFacts): Route {
+  route(input: JobFacts): Route {
     const { plan } = this;
     if (!plan)
-      return { is: 'placed', destination: this.withoutRules, steps: ['There are no rules: it runs on this machine.'] };
+      return {
+        is: 'placed',
+        destination: this.withoutRules,
+        steps: ['No routing rules are configured, so the job runs on this machine.'],
+      };
     const steps: string[] = [];
     try {
-      const target = this.targetOf(plan, this.decided(plan, facts), steps);
-      return { is: 'placed', destination: this.destinationOf(plan, facts, target, steps), steps };
+      const target = this.targetOf(plan, this.resolveUndecided(plan, input), steps);
+      return { is: 'placed', destination: this.destinationOf(plan, input, target, steps), steps };
     } catch (error) {
       if (!(error instanceof Halt)) throw error;
-      steps.push(`It ${error.is}: ${error.reason}`);
+      steps.push(`The job ${error.is}: ${error.reason}`);
       return { is: error.is, reason: error.reason, steps };
     }
   }
 
-  /** `facts`: those by which the run that has ended was routed. Undefined: the job has failed for good. */
-  resubmit(facts: JobFacts, ended: Ended): Resubmission | undefined {
+  /**
+   * Decides whether to resubmit a failed run, given the input that it was routed with. Undefined if the failure is
+   * final.
+   */
+  resubmit(input: JobFacts, ended: Ended): Resubmission | undefined {
     const { plan } = this;
-    const { count = 0 } = facts.resubmitted ?? {};
+    const { count = 0 } = input.resubmitted ?? {};
     if (!plan || count >= RESUBMITS_MAX) return undefined;
-    let ran = facts;
+    let ran = input;
     try {
-      ran = this.decided(plan, facts);
-      return next(ran, this.targetOf(plan, ran, []), ended);
+      ran = this.resolveUndecided(plan, input);
+      return nextResubmission(ran, this.targetOf(plan, ran, []), ended);
     } catch (error) {
       if (!(error instanceof Halt)) throw error;
       if (error.is === 'fails') return undefined;
       const resubmitted = { ...ran.resubmitted, count: count + 1, undecided: ended };
-      return { resubmitted, reason: `Whether it runs again cannot be decided. ${error.reason}`, delayMs: 0 };
+      return { resubmitted, reason: `Cannot decide whether to resubmit the job. ${error.reason}`, delayMs: 0 };
     }
   }
 
-  /** Makes up for a decision about resubmitting that could not be made when the run ended. Throws Halt. */
-  private decided(plan: Plan, facts: JobFacts): JobFacts {
-    if (!facts.resubmitted?.undecided) return facts;
-    const { undecided, count, ...rest } = facts.resubmitted;
-    const before = { ...facts, resubmitted: { ...rest, count: count - 1 } };
-    const found = next(before, this.targetOf(plan, before, []), undecided);
-    if (!found) throw new Halt('fails', `Its run ended with ${undecided.failure}, and no rule has it run again.`);
-    return { ...facts, resubmitted: found.resubmitted };
+  /**
+   * Retries a resubmission decision that could not be made when the run failed.
+   * @throws `Halt`
+   */
+  private resolveUndecided(plan: Plan, input: JobFacts): JobFacts {
+    if (!input.resubmitted?.undecided) return input;
+    const { undecided, count, ...rest } = input.resubmitted;
+    const before = { ...input, resubmitted: { ...rest, count: count - 1 } };
+    const found = nextResubmission(before, this.targetOf(plan, before, []), undecided);
+    if (!found) throw new Halt('fails', `The job failed with ${undecided.failure}, and no rule resubmits it.`);
+    return { ...input, resubmitted: found.resubmitted };
   }
 
-  /** Throws Halt. */
-  private targetOf(plan: Plan, facts: JobFacts, steps: string[]): Target {
+  /**
+   * Selects the job's environment or TPV destination, and explains the choice in `steps`.
+   * @throws `Halt`
+   */
+  private targetOf(plan: Plan, input: JobFacts, steps: string[]): Target {
     if (plan.broken) throw waitsFor(plan.broken, plan.broken.message);
-    const { count = 0, environment } = facts.resubmitted ?? {};
+    const { count = 0, environment } = input.resubmitted ?? {};
     if (count > 0) steps.push(`This is attempt ${count + 1}${environment ? `, resubmitted to ${environment}` : ''}.`);
-    const stop = (environment && stopOf(plan, environment, facts)) || firstStop(plan, facts, steps);
-    if (stop.is === 'held') throw waitsFor(stop.problem, stop.problem.message);
+    const selected =
+      (environment && pickEnvironment(plan, environment, input)) || mappedEnvironment(plan, input, steps);
+    if (selected.is === 'held') throw waitsFor(selected.problem, selected.problem.message);
     // A resubmission may also name a destination of the dispatcher that the job came through.
     const only = environment && !plan.stops.has(environment) ? environment : undefined;
-    if (only && !(stop.is === 'tpv' && stop.rules.destinations.some(({ id }) => id === only))) {
-      throw new Halt('waits', `It was resubmitted to ${only}. ${noSuchEnvironment(only)}`);
+    if (only && !(selected.is === 'tpv' && selected.rules.destinations.some(({ id }) => id === only))) {
+      throw new Halt('waits', `The job was resubmitted to ${only}. ${noSuchEnvironment(only)}`);
     }
-    if (stop.is === 'tpv') return chooseByTpv(stop.rules, facts, this.defaults.cores, steps, only);
-    steps.push(`It goes to ${placeText(stop.place)}.`);
-    return stop.target;
+    if (selected.is === 'tpv') return chooseByTpv(selected.rules, input, this.defaults.cores, steps, only);
+    steps.push(`The job is routed to ${placeText(selected.place)}.`);
+    return selected.target;
   }
 
-  private destinationOf(plan: Plan, facts: JobFacts, target: Target, steps: string[]): Destination {
+  private destinationOf(plan: Plan, input: JobFacts, target: Target, steps: string[]): Destination {
     const provision = provisionOf(target, plan.runners, this.defaults);
     if ('level' in provision) throw waitsFor(target.place, provision.message);
     const { claims } = plan;
     const times = [provision.walltimeMs, claims.walltimeMs].filter((ms) => ms !== null);
     const walltimeMs = times.length > 0 ? Math.min(...times) : null;
-    const claim = claims.claimOf(facts, [target.id, ...target.tags]);
+    const claim = claims.claimOf(input, [target.id, ...target.tags]);
     const { cores, memoryMb, gpus, runner } = provision;
     const gets = [counted(cores, 'core'), memoryMb && `${memoryMb} MB`, gpus && counted(gpus, 'GPU')];
     const group = claim.group ? ` in the group ${claim.group.name}, whose weight is ${claim.group.weight}` : '';
     steps.push(
-      `It runs ${runner === 'local' ? 'on this machine' : 'by Slurm'} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${inTime(walltimeMs)}` : ''}.`,
-      `Its priority is ${claim.priority}, and its owner has the weight ${claim.weight}${group}.`,
-      ...claim.limits.map(({ say }) => `A limit holds for it: ${say}.`),
+      `The job runs ${runner === 'local' ? 'on this machine' : 'in Slurm'} with ${gets.filter(Boolean).join(', ')}${walltimeMs ? `, for at most ${inTime(walltimeMs)}` : ''}.`,
+      `The job's priority is ${claim.priority}, and its owner's weight is ${claim.weight}${group}.`,
+      ...claim.limits.map(({ say }) => `A limit applies: ${say}.`),
     );
     return { ...provision, walltimeMs, outputBytesMax: claims.outputBytesMax, claim };
   }
 }
 
-/** Without an environment of its own, an entry leaves the job on the way that it took last. Throws Halt. */
-function next(facts: JobFacts, target: Target, ended: Ended): Resubmission | undefined {
-  const count = (facts.resubmitted?.count ?? 0) + 1;
+/**
+ * Computes the next resubmission. An entry without an environment reuses the job's previous one.
+ * @throws `Halt`
+ */
+function nextResubmission(input: JobFacts, target: Target, ended: Ended): Resubmission | undefined {
+  const count = (input.resubmitted?.count ?? 0) + 1;
   const found = again(target, ended, count);
   if (!found) return undefined;
-  const environment = found.environment || facts.resubmitted?.environment;
+  const environment = found.environment || input.resubmitted?.environment;
   return { resubmitted: { count, ...(environment && { environment }) }, reason: found.reason, delayMs: found.delayMs };
 }
 
-/** Throws Halt. */
-function firstStop(plan: Plan, facts: JobFacts, steps: string[]): Stop {
-  const keys = [...toolKeys(facts.tool), ...classesOf(facts.tool).map((name) => `class ${name}`)];
-  const sending = keys.map((key) => plan.tools.get(key)).find((one) => one !== undefined) ?? plan.fallback;
-  if ('level' in sending) throw waitsFor(sending, sending.message);
-  const stop = stopOf(plan, sending.environment, facts);
-  if (!stop) throw waitsFor(sending.place, noSuchEnvironment(sending.environment));
-  steps.push(`It is sent to ${sending.environment} by ${placeText(sending.place)}.`);
-  return stop;
+/**
+ * Returns the environment that job_conf maps the tool to, or the default.
+ * @throws `Halt`
+ */
+function mappedEnvironment(plan: Plan, input: JobFacts, steps: string[]): Stop {
+  const keys = [...toolKeys(input.tool), ...classesOf(input.tool).map((name) => `class ${name}`)];
+  const mapping = keys.map((key) => plan.tools.get(key)).find((one) => one !== undefined) ?? plan.fallback;
+  if ('level' in mapping) throw waitsFor(mapping, mapping.message);
+  const selected = pickEnvironment(plan, mapping.environment, input);
+  if (!selected) throw waitsFor(mapping.place, noSuchEnvironment(mapping.environment));
+  steps.push(`The job is mapped to ${mapping.environment} by ${placeText(mapping.place)}.`);
+  return selected;
 }
 
-/** Galaxy draws lots among the environments of a tag. Here the job's id is the lot, so that the answer stays the same. */
-function stopOf(plan: Plan, name: string, { job }: JobFacts): Stop | undefined {
+/**
+ * Picks an environment by id or tag. Galaxy picks at random within a tag; hashing the job id keeps the choice stable.
+ */
+function pickEnvironment(plan: Plan, name: string, { job }: JobFacts): Stop | undefined {
   const stops = plan.stops.get(name) ?? [];
   if (stops.length < 2) return stops[0];
   let hash = 0x811c9dc5;
@@ -162,7 +186,7 @@ function stopOf(plan: Plan, name: string, { job }: JobFacts): Stop | undefined {
   return stops[(hash >>> 8) % stops.length];
 }
 
-/** Galaxy's classes: `local` is for tools that need the server itself, as uploads and its own `__…__` tools do. */
+/** Returns a tool's job_conf classes. `local` covers tools that need the server: uploads and Galaxy's `__…__` tools. */
 function classesOf({ id, classes = [] }: JobFacts['tool']): readonly string[] {
   return id === 'upload1' || /^__\w+__$/.test(id) ? [...classes, 'local', 'requires_galaxy'] : classes;
 }

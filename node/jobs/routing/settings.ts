@@ -1,4 +1,4 @@
-/** The parts that an environment of job_conf and an entity of TPV have in common. `T`: a text, or an f-string that gives one. */
+/** Settings shared by job_conf environments and TPV entities. `T` is a plain string or a compiled f-string. */
 import { z } from 'zod';
 import { isRemark, misspelling } from './keys.js';
 import { flag, isMapping, scalar } from './source.js';
@@ -13,7 +13,7 @@ export interface ResubmitItem<T = string> {
   delay: T | undefined;
 }
 
-/** The parameters of an environment that mean something here. */
+/** The environment parameters that are supported. */
 export const USED_PARAMS: ReadonlySet<string> = new Set([
   'native_specification',
   'nativeSpecification',
@@ -22,7 +22,7 @@ export const USED_PARAMS: ReadonlySet<string> = new Set([
   'walltime',
 ]);
 
-/** Takes these keys and remarks, and no others. */
+/** Returns an object schema that accepts only these keys, plus ignorable ones such as comments. */
 function withOnly<Shape extends z.ZodRawShape>(shape: Shape) {
   const isKept = ([key]: [string, unknown]) => Object.hasOwn(shape, key) || !isRemark(key);
   return z.preprocess(
@@ -34,7 +34,7 @@ function withOnly<Shape extends z.ZodRawShape>(shape: Shape) {
 const envItem = withOnly({
   name: z
     .string()
-    .regex(/^[A-Za-z_]\w*$/, 'is no name of a variable')
+    .regex(/^[A-Za-z_]\w*$/, 'is not a valid variable name')
     .nullish(),
   value: scalar.nullish(),
   raw: flag.nullish(),
@@ -48,7 +48,7 @@ const envItem = withOnly({
     return { kind: 'variable', name: name ?? '', text: value ?? '', raw: raw ?? false };
   });
 
-/** A list, or a mapping of names to values. */
+/** Schema of `env`: a list of items, or a mapping of names to values. */
 export const envList = z.preprocess(
   (env) => (isMapping(env) ? Object.entries(env).map(([name, value]) => ({ name, value })) : (env ?? [])),
   z.array(envItem),
@@ -68,7 +68,7 @@ export const resubmitItem = withOnly({
   }),
 );
 
-/** The parameters that are used, and the names of the others. */
+/** Schema of `params`. Produces the supported parameters and the names of the ignored ones. */
 export const paramsOf = z
   .preprocess(
     (params) =>
@@ -88,5 +88,5 @@ export const paramsOf = z
   });
 
 export function unusedText(names: readonly string[]): string {
-  return `Without effect here: ${names.join(', ')}.`;
+  return `Not supported and ignored: ${names.join(', ')}.`;
 }

@@ -1,4 +1,4 @@
-/** A YAML file of the administrator: its values, and the line on which each stands. */
+/** A parsed YAML routing file, with the line number of each value. */
 
 import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
 import { z } from 'zod';
@@ -9,12 +9,12 @@ type Path = readonly (string | number)[];
 
 export interface Source {
   file: string;
-  /** Whole numbers are bigints, because Python prints 4 and 4.0 differently. */
+  /** The parsed values. Integers are bigints, because Python prints 4 and 4.0 differently. */
   data: Record<string, unknown>;
   place(entity: string, ...path: Path): Place;
 }
 
-/** Real files use an anchor hundreds of times; the bound is against anchors that multiply each other. */
+/** Maximum number of YAML aliases. Real files use hundreds; the limit prevents exponential expansion. */
 const ALIASES_MAX = 10_000;
 
 export function isMapping(value: unknown): value is Record<string, unknown> {
@@ -23,7 +23,7 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
 
 export function parseSource(file: string, text: string): Source {
   const refuse = (reason: string) => routingErrors('malformed', { file, reason });
-  if (text.trimStart().startsWith('<')) throw refuse('it is XML');
+  if (text.trimStart().startsWith('<')) throw refuse('it is XML, and only YAML is supported');
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, merge: true, uniqueKeys: false, intAsBigInt: true });
   const [error] = document.errors;
@@ -34,7 +34,7 @@ export function parseSource(file: string, text: string): Source {
   } catch (cause) {
     throw refuse(reasonText(cause));
   }
-  if (!isMapping(data)) throw refuse('it is not a mapping of sections');
+  if (!isMapping(data)) throw refuse('its top level is not a YAML mapping');
 
   // Without an index, finding the lines of thousands of tools would be quadratic.
   const indexes = new Map<object, Map<string, Pair>>();
@@ -59,19 +59,19 @@ export function parseSource(file: string, text: string): Source {
   return { file, data, place };
 }
 
-/** The mapping `data`, which stands at `path` of a file, as a source of its own. */
+/** Wraps the mapping at `path` as its own source, preserving line numbers. */
 export function partOf(source: Source, data: Record<string, unknown>, ...path: Path): Source {
   return { file: source.file, data, place: (entity, ...rest) => source.place(entity, ...path, ...rest) };
 }
 
-/** A section that is a mapping. Throws when it is something else. */
+/** Returns the named section. Throws if it is not a mapping. */
 export function section(source: Source, name: string): Source {
   const data = source.data[name] ?? {};
   if (isMapping(data)) return partOf(source, data, name);
   throw routingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
 }
 
-/** A section that is a list, or a mapping whose keys are the ids of its entries. */
+/** Returns the entries of a section, which is either a list or a mapping keyed by id. */
 export function entries(source: Source, name: string): { key: string | number; value: unknown }[] {
   const data = source.data[name];
   if (Array.isArray(data)) return data.map((value: unknown, key) => ({ key, value }));
@@ -81,9 +81,9 @@ export function entries(source: Source, name: string): { key: string | number; v
   }));
 }
 
-/** A single value, in the words that Python has for it. */
+/** Schema that converts a YAML scalar to a string as Python would. */
 export const scalar = z
-  .union([z.string(), z.bigint(), z.number(), z.boolean()], { error: 'must be a text or a number' })
+  .union([z.string(), z.bigint(), z.number(), z.boolean()], { error: 'must be a string or a number' })
   .transform((value) => {
     if (typeof value === 'boolean') return value ? 'True' : 'False';
     return typeof value === 'number' && Number.isInteger(value) ? value.toFixed(1) : String(value);
@@ -101,5 +101,5 @@ export function issueText(error: z.ZodError): string {
   const [issue] = error.issues;
   const where = issue?.path.join('.');
   const text = `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}`;
-  return text.endsWith('.') ? text : `${text}. Mend it.`;
+  return text.endsWith('.') ? text : `${text}.`;
 }

@@ -1,4 +1,6 @@
-/** An environment of job_conf, or a destination of TPV evaluated for one job; and what a job gets there. */
+/**
+ * A routing target (a job_conf environment, or a TPV destination evaluated for one job) and the resources it provides.
+ */
 import type { Destination } from '../destination.js';
 import type { RoutingDefaults } from './facts.js';
 import { clockTimeMs, count, readSpecification } from './native-specification.js';
@@ -15,36 +17,43 @@ export interface Target {
   gpus?: number | undefined;
   params: ReadonlyMap<string, string>;
   env: readonly EnvItem[];
-  /** Throws Halt. */
+  /**
+   * Evaluates the target's resubmit rules.
+   * @throws `Halt`
+   */
   resubmit(): (ResubmitItem & { place: Place })[];
 }
 
-/** By their names in job_conf. `drmaa`: of a batch system that is not known. `other`: what it loads. */
+/**
+ * Runner kinds by job_conf name. `drmaa` is an unidentified batch system; `other` holds an unsupported `load` value.
+ */
 export type Runners = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
 
 export type Provision = Omit<Destination, 'claim' | 'outputBytesMax'>;
 export type Refusal = Pick<RoutingProblem, 'level' | 'message'>;
 
-const mistake = (message: string): Refusal => ({ level: 'error', message });
+const invalid = (message: string): Refusal => ({ level: 'error', message });
 
 export function noSuchEnvironment(name: string): string {
-  return `There is no environment with the id or tag ${name}. Add it, or name another.`;
+  return `There is no environment with the id or tag ${name}. Add it, or use an existing one.`;
 }
 
-/** `specification`: DRMAA is taken for Slurm when it has long options, which no other batch system has. */
+/** Resolves a runner name. DRMAA counts as Slurm if `specification` has long options, which only Slurm uses. */
 export function runnerOf(
   name: string | undefined,
   specification: string,
   runners: Runners,
 ): 'local' | 'slurm' | Refusal {
-  if (name === undefined) return mistake('It names no runner. Add `runner: local` or `runner: slurm`.');
+  if (name === undefined) return invalid('No runner is specified. Add `runner: local` or `runner: slurm`.');
   const kind = runners.get(name);
   if (kind === 'local' || kind === 'slurm') return kind;
   if (kind === 'drmaa' && /(^|\s)--[a-z]/.test(specification)) return 'slurm';
-  if (kind === undefined)
-    return mistake(`Its runner ${name} is not among the runners of job_conf. Use local or slurm.`);
-  const what = kind === 'drmaa' ? 'DRMAA, and nothing shows that Slurm is behind it' : kind.other;
-  return { level: 'waits', message: `Its runner ${name} is ${what}. Jobs run locally or by Slurm: use one of these.` };
+  if (kind === undefined) return invalid(`The runner ${name} is not defined in job_conf. Use local or slurm.`);
+  const what = kind === 'drmaa' ? 'DRMAA, and does not appear to use Slurm' : kind.other;
+  return {
+    level: 'waits',
+    message: `The runner ${name} is ${what}. Only local and Slurm runners are supported; use one of these.`,
+  };
 }
 
 export function provisionOf(target: Target, runners: Runners, defaults: RoutingDefaults): Provision | Refusal {
@@ -67,12 +76,12 @@ export function provisionOf(target: Target, runners: Runners, defaults: RoutingD
 function locally(provision: Provision, params: Target['params']): Provision | Refusal {
   const [slots, mem, walltime] = [params.get('local_slots'), params.get('mem'), params.get('walltime')];
   const cores = slots === undefined ? provision.cores : count(slots);
-  if (cores === undefined) return mistake(`local_slots is "${slots}". Give a whole number from 1.`);
+  if (cores === undefined) return invalid(`Invalid local_slots "${slots}". Use a whole number of at least 1.`);
   if (mem !== undefined && !(Number(mem) > 0 && Number(mem) < 2 ** 31)) {
-    return mistake(`mem is "${mem}". Give a number of gigabytes.`);
+    return invalid(`Invalid mem "${mem}". Use a number of gigabytes.`);
   }
   const walltimeMs = walltime === undefined ? provision.walltimeMs : clockTimeMs(walltime);
-  if (walltimeMs === undefined) return mistake(`walltime is "${walltime}". Give it as HH:MM:SS.`);
+  if (walltimeMs === undefined) return invalid(`Invalid walltime "${walltime}". Use the format HH:MM:SS.`);
   const memoryMb = mem === undefined ? provision.memoryMb : Math.ceil(Number(mem) * 1024);
   return { ...provision, cores, memoryMb, walltimeMs: walltimeMs || null };
 }
@@ -81,23 +90,23 @@ function bySlurm(provision: Provision, specification: string): Provision | Refus
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }
-  const said = readSpecification(specification);
-  if (typeof said === 'string') return mistake(`Its native_specification ${said}. Mend it.`);
-  const cores = said.cores ?? provision.cores;
-  const otherwiseMb = said.memoryPerCoreMb === undefined ? provision.memoryMb : said.memoryPerCoreMb * cores;
+  const parsed = readSpecification(specification);
+  if (typeof parsed === 'string') return invalid(`The native_specification ${parsed}.`);
+  const cores = parsed.cores ?? provision.cores;
+  const otherwiseMb = parsed.memoryPerCoreMb === undefined ? provision.memoryMb : parsed.memoryPerCoreMb * cores;
   return {
     ...provision,
     cores,
-    memoryMb: said.memoryMb === undefined ? otherwiseMb : said.memoryMb,
-    walltimeMs: said.walltimeMs === undefined ? provision.walltimeMs : said.walltimeMs,
-    gpus: said.gpus ?? provision.gpus,
-    submitArguments: said.rest,
+    memoryMb: parsed.memoryMb === undefined ? otherwiseMb : parsed.memoryMb,
+    walltimeMs: parsed.walltimeMs === undefined ? provision.walltimeMs : parsed.walltimeMs,
+    gpus: parsed.gpus ?? provision.gpus,
+    submitArguments: parsed.rest,
   };
 }
 
 /**
- * Galaxy writes each item as a line of the job's script, values in double quotes. So a value that needs the shell
- * becomes such a line, and so does every one after the first line, to keep their order.
+ * Splits `env` items into plain variables and shell code. Galaxy writes each item as a script line in double quotes, so
+ * a value that needs expansion becomes shell code, and so do all later items, to preserve their order.
  */
 function variablesOf(items: readonly EnvItem[]): Pick<Destination, 'env' | 'setUp'> {
   const plain = new Map<string, string>();

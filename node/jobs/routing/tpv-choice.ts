@@ -1,6 +1,6 @@
 /**
- * TPV's way from a job to a destination: combine the entities of tool, roles and user; apply their rules; keep the
- * destinations that accept the result; rank them; lay the first over the job, and only then evaluate its texts.
+ * TPV's algorithm for choosing a destination: merge the tool, role and user entities, apply their rules, filter and
+ * rank the destinations, merge the best one into the job, and only then evaluate its f-strings.
  */
 import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
@@ -16,26 +16,29 @@ import { combinedTags, tagMismatch, tagScore } from './tpv-tags.js';
 
 type ScopeOf = (entity: Entity, before?: Scope) => Scope;
 
-/** These keys decide which jobs a destination takes, so a slip in one of them may touch every job. */
+/** Keys that decide which jobs a destination accepts, so a typo in one of them could affect any job. */
 const ADMITTING = ['abstract', 'inherits', 'scheduling', ...FIGURES.filter((name) => name.includes('_accepted_'))];
 
-/** Throws Halt. `cores`: of a job of which no entity says it. `only`: the destination that a resubmission has named. */
+/**
+ * Chooses a job's TPV destination. `cores` is the default core count, and `only` a resubmission's destination.
+ * @throws `Halt`
+ */
 export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, steps: string[], only?: string): Target {
   if (rules.broken) throw waitsFor(rules.broken, rules.broken.message);
   const about = { facts, cores, context: rules.context };
   const scopeOf: ScopeOf = (entity, before) => new Scope(about, entity, before);
   let combined = emptyEntity(facts.tool.id, rules.place);
   for (const { entity, from } of rules.matching(facts)) {
-    steps.push(`It is described by ${from}.`);
-    combined = { ...over(combined, sound(entity)), tags: combinedTags(combined.tags, entity.tags) };
+    steps.push(`The job matches ${from}.`);
+    combined = { ...over(combined, requireValid(entity)), tags: combinedTags(combined.tags, entity.tags) };
   }
   const job = scopeOf(withRules(combined, scopeOf, steps));
 
   const candidates = rules.destinations.filter((destination) => {
     if (only !== undefined) return destination.id === only;
-    const { tags } = sound(destination, (stray) => nearMiss(stray, ADMITTING) !== undefined);
+    const { tags } = requireValid(destination, (stray) => nearMiss(stray, ADMITTING) !== undefined);
     const why = tagMismatch(job.entity.tags, tags) ?? sizeMismatch(job, scopeOf(destination));
-    if (why) steps.push(`${placeText(destination.place)} does not take it: ${why}.`);
+    if (why) steps.push(`${placeText(destination.place)} does not accept the job: ${why}.`);
     return why === undefined;
   });
   const chosen = candidates.length > 1 ? ranked(job, candidates, scopeOf, steps) : candidates[0];
@@ -44,40 +47,40 @@ export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, ste
       (name) => `${name} ${str(job.figure(name))}`,
     );
     const tags = [...job.entity.tags].map(([tag, kind]) => `${kind} ${tag}`);
-    throw new Halt('fails', `No destination takes this job (${[...wants, ...tags].join(', ')}).`);
+    throw new Halt('fails', `No destination accepts this job (${[...wants, ...tags].join(', ')}).`);
   }
-  steps.push(`It goes to ${placeText(chosen.place)}.`);
-  const there = withRules(over(job.entity, sound(chosen)), (entity) => scopeOf(entity, job), steps);
+  steps.push(`The job is routed to ${placeText(chosen.place)}.`);
+  const merged = withRules(over(job.entity, requireValid(chosen)), (entity) => scopeOf(entity, job), steps);
   for (const name of RESOURCES.map((resource) => `max_${resource}`)) {
-    const [own, now] = [job.entity.code.get(name), there.code.get(name)];
+    const [own, now] = [job.entity.code.get(name), merged.code.get(name)];
     if (!own || !now || own.source === now.source) continue;
     steps.push(
-      `There ${name} is ${now.source.trim()}, in place of the ${own.source.trim()} of ${placeText(own.place)}.`,
+      `The destination sets ${name} to ${now.source.trim()}, overriding ${own.source.trim()} from ${placeText(own.place)}.`,
     );
   }
-  return targetOf(scopeOf(there, job), chosen);
+  return targetOf(scopeOf(merged, job), chosen);
 }
 
-/** `matters`: whether a key that nothing reads may be meant for what is being decided. */
-function sound(entity: Entity, matters: (stray: string) => boolean = () => true): Entity {
+/** Throws if the entity is invalid or has an unknown key. `matters` selects the unknown keys that are relevant. */
+function requireValid(entity: Entity, matters: (stray: string) => boolean = () => true): Entity {
   const problem = entity.broken ?? [...entity.strays].find(([key, one]) => one !== undefined && matters(key))?.[1];
   if (problem) throw waitsFor(problem, problem.message);
   return entity;
 }
 
-/** The entity with every rule that holds laid over it, and without rules. */
+/** Merges every matching rule into the entity, and removes the rules from the result. */
 function withRules(entity: Entity, scopeOf: ScopeOf, steps: string[]): Entity {
   let result = entity;
   for (const rule of entity.rules.values()) {
     const condition = rule.code.get('if');
     const { lookupForRule: lookup } = scopeOf(result);
     if (condition && !rule.broken && !truth(condition.value(lookup))) continue;
-    sound(rule);
+    requireValid(rule);
     if (!condition) throw waitsFor(rule.place, NO_CONDITION);
     steps.push(`${placeText(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
     if (fail) throw new Halt('fails', str(fail.value(lookup)).trim());
-    // It is always a block of Python, so this holds the job.
+    // `execute` is always an unsupported Python block, so evaluating it makes the job wait.
     rule.code.get('execute')?.value(lookup);
     result = { ...over(result, rule), id: entity.id, place: entity.place };
   }
@@ -101,22 +104,22 @@ function ranked(job: Scope, candidates: Entity[], scopeOf: ScopeOf, steps: strin
   const rank = job.entity.code.get('rank');
   if (!rank) {
     const best = candidates.toSorted((a, b) => score(b) - score(a));
-    steps.push(`By their tags the destinations rank: ${best.map((one) => `${one.id} (${score(one)})`).join(', ')}.`);
+    steps.push(`Destinations ranked by tags: ${best.map((one) => `${one.id} (${score(one)})`).join(', ')}.`);
     return best[0];
   }
-  const things = new Map<Value, Entity>();
+  const byObject = new Map<Value, Entity>();
   for (const one of candidates) {
     const scope = scopeOf(one);
     const scored = new Callable('score', () => score(one));
     const attribute = (key: string) => (key === 'weight' ? scope.figure(key) : scope.attribute(key));
-    things.set(new Thing('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
+    byObject.set(new Thing('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
   }
-  const order = rank.value((name) => (name === 'candidate_destinations' ? [...things.keys()] : job.lookup(name)));
-  if (!isSequence(order) || !itemsOf(order).every((item) => things.has(item))) {
-    throw rank.halt('does not give a list of candidate_destinations. Mend it.');
+  const order = rank.value((name) => (name === 'candidate_destinations' ? [...byObject.keys()] : job.lookup(name)));
+  if (!isSequence(order) || !itemsOf(order).every((item) => byObject.has(item))) {
+    throw rank.halt('must evaluate to a list of candidate_destinations.');
   }
-  const best = itemsOf(order).map((item) => things.get(item));
-  steps.push(`By ${placeText(rank.place)} the destinations rank: ${best.map((one) => one?.id).join(', ')}.`);
+  const best = itemsOf(order).map((item) => byObject.get(item));
+  steps.push(`Destinations ranked by ${placeText(rank.place)}: ${best.map((one) => one?.id).join(', ')}.`);
   return best[0];
 }
 
@@ -134,7 +137,7 @@ function targetOf(scope: Scope, destination: Entity): Target {
     gpus: numberOf(scope.figure('gpus')),
     params: new Map([...entity.params].map(([key, code]) => [key, text(code)])),
     env: [...entity.env.values()].map((item) => ({ ...item, text: text(item.text) })),
-    // Only a job that has failed is touched by these.
+    // Evaluate resubmit rules lazily, so that errors in them affect only failed jobs.
     resubmit: () =>
       [...entity.resubmit.values()].map(({ place, condition, environment, delay }) => ({
         place,

@@ -1,4 +1,4 @@
-/** A tool, user, role, destination or rule of TPV: how it is read, and how one is laid over another. */
+/** Parses and merges TPV entities: tools, users, roles, destinations and rules. */
 import { z } from 'zod';
 import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { Code } from './code.js';
@@ -12,7 +12,7 @@ export const FIGURES = ['', 'min_', 'max_', 'min_accepted_', 'max_accepted_'].fl
   RESOURCES.map((resource) => bound + resource),
 );
 
-/** Weakest first: where one entity names a tag twice, the later kind holds. */
+/** Kinds of scheduling tags, weakest first. If an entity lists a tag twice, the stronger kind wins. */
 export const TAG_KINDS = ['accept', 'prefer', 'require', 'reject'] as const;
 export type Tags = ReadonlyMap<string, (typeof TAG_KINDS)[number]>;
 
@@ -21,14 +21,17 @@ export interface Entity {
   place: Place;
   abstract: boolean;
   inherits: string | undefined;
-  /** Whatever rests on an entity that could not be read waits. */
+  /** Set if the entity is invalid. Jobs that depend on it wait. */
   broken: RoutingProblem | undefined;
-  /** Keys that nothing reads, which hold jobs too. A later file takes one back by setting it to null. */
+  /** Unknown keys, which make matching jobs wait. A later file can remove one by setting it to null. */
   strays: ReadonlyMap<string, RoutingProblem | undefined>;
   runner: string | undefined;
-  /** A destination's `tags`, by which limits name it. */
+  /** A destination's `tags`, by which limits refer to it. */
   limitTags: readonly string[] | undefined;
-  /** Figures, `rank`, `destination_name_override`, a destination's `weight`, and a rule's `if`, `fail` and `execute`. */
+  /**
+   * Expressions by key: resources, `rank`, `destination_name_override`, `weight`, and a rule's `if`, `fail` and
+   * `execute`.
+   */
   code: ReadonlyMap<string, Code>;
   env: ReadonlyMap<string, EnvItem<Code>>;
   params: ReadonlyMap<string, Code>;
@@ -60,7 +63,7 @@ const EVERYWHERE = ['id', 'abstract', 'env', 'params', 'resubmit', 'context', 'd
   FIGURES.filter((name) => !name.includes('accepted')),
 );
 const IN_RULES = ['if', 'match', 'fail', 'execute'];
-/** The keys that have an effect. `job`: a tool, a role or a user. A destination's rules come after the choice. */
+/** Valid keys by entity kind (`job` is a tool, role or user). Destination rules run too late to affect scheduling. */
 const KEYS = {
   job: [...EVERYWHERE, 'inherits', 'rules', 'scheduling', 'rank'],
   'job rule': [...EVERYWHERE, ...IN_RULES, 'scheduling', 'rank'],
@@ -73,16 +76,16 @@ const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
 export function emptyEntity(id: string, place: Place, broken?: RoutingProblem): Entity {
   const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
-  const unsaid = { inherits: undefined, runner: undefined, limitTags: undefined };
-  return { id, place, broken, abstract: false, ...unsaid, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
+  const unset = { inherits: undefined, runner: undefined, limitTags: undefined };
+  return { id, place, broken, abstract: false, ...unset, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
 }
 
-/** The entity under `key` of a section. `name`: what messages call it. */
+/** Parses the entity at `key` in a section. `name` identifies it in messages. */
 export function readEntity(within: Source, key: string, name: string, kind: Kind, problems: Problems): Entity {
   const data = within.data[key] ?? {};
   if (isMapping(data)) return read(partOf(within, data, key), key, name, kind, problems);
   const place = within.place(name, key);
-  return emptyEntity(key, place, problems.add('error', place, 'It is not a mapping. Mend it.'));
+  return emptyEntity(key, place, problems.add('error', place, 'The entry must be a YAML mapping.'));
 }
 
 function read(source: Source, id: string, name: string, kind: Kind, problems: Problems): Entity {
@@ -91,11 +94,11 @@ function read(source: Source, id: string, name: string, kind: Kind, problems: Pr
   const [parsed, written] = [shape.safeParse(source.data), codeShape.safeParse(source.data)];
   if (!parsed.success) return refuse(issueText(parsed.error));
   if (!written.success) return refuse(issueText(written.error));
-  const said = parsed.data;
-  if (kind.endsWith('rule') && said.rules?.length)
-    return refuse('A rule has no rules of its own. Join the conditions by and.');
+  const fields = parsed.data;
+  if (kind.endsWith('rule') && fields.rules?.length)
+    return refuse('Rules cannot be nested. Combine the conditions with `and`.');
   const weight = kind === 'destination' && isMapping(source.data.params) ? source.data.params.weight : undefined;
-  const unused = (said.params?.unused ?? []).filter((key) => key !== 'weight' || weight === undefined);
+  const unused = (fields.params?.unused ?? []).filter((key) => key !== 'weight' || weight === undefined);
   if (unused.length > 0) problems.add('note', place, unusedText(unused));
 
   const code = new Map<string, Code>();
@@ -109,17 +112,17 @@ function read(source: Source, id: string, name: string, kind: Kind, problems: Pr
   }
   const text = (section: string, key: string, value: string) =>
     Code.text(source.place(name, section, key), `${section} ${key}`, value);
-  const env = (said.env ?? []).map((item): [string, EnvItem<Code>] =>
+  const env = (fields.env ?? []).map((item): [string, EnvItem<Code>] =>
     item.kind === 'variable'
       ? [item.name, { ...item, text: text('env', item.name, item.text) }]
       : [`${item.kind} ${item.text}`, { ...item, text: text('env', item.kind, item.text) }],
   );
-  const resubmit = Object.entries(said.resubmit ?? {}).map(([key, item]) => {
+  const resubmit = Object.entries(fields.resubmit ?? {}).map(([key, item]) => {
     const part = (value: string | undefined) => (value === undefined ? undefined : text('resubmit', key, value));
     const parts = { condition: part(item.condition), environment: part(item.environment), delay: part(item.delay) };
     return [key, { ...parts, place: source.place(name, 'resubmit', key) }] as const;
   });
-  const rules = (said.rules ?? []).map((data, index): [string, Entity] => {
+  const rules = (fields.rules ?? []).map((data, index): [string, Entity] => {
     const own = scalar.safeParse(data.id).data;
     // Only a rule with an id can be overridden.
     const key = own ?? `${place.file}:${place.line} ${name} ${index}`;
@@ -132,28 +135,28 @@ function read(source: Source, id: string, name: string, kind: Kind, problems: Pr
   return {
     id,
     place,
-    abstract: said.abstract ?? false,
-    inherits: said.inherits ?? undefined,
+    abstract: fields.abstract ?? false,
+    inherits: fields.inherits ?? undefined,
     broken: undefined,
-    strays: straysOf(source, name, kind, problems),
-    runner: said.runner ?? undefined,
-    limitTags: said.tags ?? undefined,
+    strays: findUnknownKeys(source, name, kind, problems),
+    runner: fields.runner ?? undefined,
+    limitTags: fields.tags ?? undefined,
     code,
     env: new Map(env),
-    params: new Map([...(said.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
+    params: new Map([...(fields.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
     resubmit: new Map(resubmit),
-    context: new Map(Object.entries(said.context ?? {})),
-    tags: new Map(TAG_KINDS.flatMap((kind) => (said.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const))),
+    context: new Map(Object.entries(fields.context ?? {})),
+    tags: new Map(TAG_KINDS.flatMap((kind) => (fields.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const))),
     rules: new Map(rules),
   };
 }
 
-function straysOf(source: Source, name: string, kind: Kind, problems: Problems): Entity['strays'] {
+function findUnknownKeys(source: Source, name: string, kind: Kind, problems: Problems): Entity['strays'] {
   const strays = new Map<string, RoutingProblem | undefined>();
   for (const [key, value] of Object.entries(source.data)) {
     if (KEYS[kind].includes(key) || isRemark(key)) continue;
     const [place, message] = [source.place(name, key), strayText(key, KEYS[kind])];
-    // A parent that is not marked abstract hands down just the same.
+    // A misspelt `abstract` is only a note, because inheritance works without it.
     if (kind === 'job' && nearMiss(key, ['abstract'])) problems.add('note', place, message);
     else strays.set(key, value === null ? undefined : { ...place, level: 'error', message });
   }
@@ -165,7 +168,7 @@ export function merged<T>(below: ReadonlyMap<string, T>, above: ReadonlyMap<stri
   return below.size === 0 ? above : new Map([...below, ...above]);
 }
 
-/** What `above` says holds, and the rest is as `below` has it. A rule with the id of one below is laid over that one. */
+/** Merges two entities, with `above` taking precedence. Rules with the same id are merged in the same way. */
 export function over(below: Entity, above: Entity): Entity {
   const rules = [...above.rules].map(([id, rule]): [string, Entity] => {
     const earlier = below.rules.get(id);

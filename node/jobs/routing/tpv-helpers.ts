@@ -1,11 +1,13 @@
-/** Those of TPV's `helpers` that published files use in single expressions, and that the facts of a job can answer. */
+/**
+ * The subset of TPV's `helpers` that published rules use in single expressions and that need only the routing input.
+ */
 import { equal } from '../../toolbox/cheetah/compare.js';
 import { unsupported } from '../../toolbox/cheetah/errors.js';
 import { Callable, Dict, isSequence, itemsOf, type Meter, numeric, type Value } from '../../toolbox/cheetah/values.js';
 import { pythonValue, Thing } from './code.js';
 import type { JobFacts } from './facts.js';
 
-type Helper = (facts: JobFacts, given: Value[], meter: Meter) => Value;
+type Helper = (input: JobFacts, given: Value[], meter: Meter) => Value;
 
 const byVersion =
   (holds: (order: number) => boolean): Helper =>
@@ -19,21 +21,21 @@ export const HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>([
   ['tool_version_gt', byVersion((order) => order > 0)],
   ['tool_version_gte', byVersion((order) => order >= 0)],
   ['job_args_match', ({ params }, [, , wanted], meter) => argumentsMatch(pythonValue(params, true), wanted, meter)],
-  ['weighted_random_sampling', ({ job }, [destinations]) => drawn(job, destinations)],
+  ['weighted_random_sampling', ({ job }, [destinations]) => weightedShuffle(job, destinations)],
 ]);
 
-export function helpersFor(facts: JobFacts): Thing {
+export function helpersFor(input: JobFacts): Thing {
   return new Thing('helpers', (name) => {
     const helper = HELPERS.get(name);
     if (!helper) return undefined;
     return new Callable(name, ({ positional, named }, meter) => {
-      if (named.size > 0) throw unsupported(`helpers.${name} takes its arguments without names here`);
-      return helper(facts, positional, meter);
+      if (named.size > 0) throw unsupported(`helpers.${name} supports only positional arguments`);
+      return helper(input, positional, meter);
     });
   });
 }
 
-/** In Python's order: numbers by value, then what follows `+`, where `galaxy10` comes before `galaxy2`. */
+/** Compares versions as Python does: numerically, then by the part after `+`, where `galaxy10` precedes `galaxy2`. */
 function compareVersions(one: string, other: Value | undefined): number {
   const [left, right] = [versionOf(one), versionOf(other)];
   for (let at = 0; at < Math.max(left.release.length, right.release.length); at++) {
@@ -50,9 +52,10 @@ function compareVersions(one: string, other: Value | undefined): number {
 }
 
 function versionOf(text: Value | undefined): { release: number[]; local: (string | number)[] } {
-  if (typeof text !== 'string') throw unsupported('a version is a text in quotes');
+  if (typeof text !== 'string') throw unsupported('a version must be a quoted string');
   const [, release, local] = /^v?(\d+(?:\.\d+)*)(?:\+([a-z\d]+(?:[._-][a-z\d]+)*))?$/.exec(text.toLowerCase()) ?? [];
-  if (release === undefined) throw unsupported(`only versions like 1.2+galaxy3 are compared, and ${text} is none`);
+  if (release === undefined)
+    throw unsupported(`cannot compare the version ${text}: only versions like 1.2+galaxy3 are supported`);
   return {
     release: release.split('.').map(Number),
     local: local?.split(/[._-]/).map((part) => (/^\d+$/.test(part) ? Number(part) : part)) ?? [],
@@ -66,26 +69,30 @@ function argumentsMatch(params: Value, wanted: Value | undefined, meter: Meter):
     const found = within instanceof Dict ? within.get(key) : undefined;
     if (!(value instanceof Dict)) return found !== undefined && equal(found, value, meter);
     const [inner, ...more] = value.entries.values();
-    if (!inner || more.length > 0) throw unsupported('helpers.job_args_match follows one key into each section');
+    if (!inner || more.length > 0)
+      throw unsupported('helpers.job_args_match supports only one key in each nested section');
     return has(found, inner);
   };
   return [...wanted.entries.values()].every((entry) => has(params, entry));
 }
 
-/** Each comes first in proportion to its weight. The job's id is the lot, so that the answer about a job stays the same. */
-function drawn(job: string, destinations: Value | undefined): Value[] {
+/** Shuffles destinations by weight. Seeded with the job id, so that a job always gets the same order. */
+function weightedShuffle(job: string, destinations: Value | undefined): Value[] {
   const refuse = () => unsupported('helpers.weighted_random_sampling takes a list of destinations');
   if (destinations === undefined || !isSequence(destinations)) throw refuse();
   const turns = itemsOf(destinations).map((one) => {
     if (!(one instanceof Thing)) throw refuse();
     const weight = Number(numeric(one.attribute('weight')) ?? 1);
-    return { one, turn: weight > 0 ? -Math.log(lotOf(`${job} ${one.attribute('id')}`)) / weight : Number.MAX_VALUE };
+    return {
+      one,
+      turn: weight > 0 ? -Math.log(hashToUnit(`${job} ${one.attribute('id')}`)) / weight : Number.MAX_VALUE,
+    };
   });
   return turns.sort((a, b) => a.turn - b.turn).map(({ one }) => one);
 }
 
-/** Between 0 and 1, and spread evenly even for texts that differ in one letter. */
-function lotOf(text: string): number {
+/** Hashes text to a uniformly distributed number between 0 and 1. */
+function hashToUnit(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

@@ -1,4 +1,6 @@
-/** The files of one TPV dispatcher, merged and with inheritance resolved: which entities speak of a tool, a role, a user. */
+/**
+ * Merges the files of one TPV dispatcher, resolves inheritance, and finds the entities that match a tool, role or user.
+ */
 import { PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import type { Code } from './code.js';
 import type { JobFacts } from './facts.js';
@@ -14,14 +16,14 @@ import { vocabularyOf } from './tpv-names.js';
 const SECTIONS = { tools: 'tool', users: 'user', roles: 'role', destinations: 'destination' } as const;
 const PARENTS_MAX = 100;
 
-/** All entities that match, laid over each other in the order of the files; `from` names them. */
+/** All matching entities, merged in file order. `from` lists them for the routing explanation. */
 export interface Matched {
   entity: Entity;
   from: string;
 }
 
 interface Entities {
-  /** The one of `default_inherits`, which lies below all others. */
+  /** The entity named by `default_inherits`, from which all others inherit. */
   base: Entity | undefined;
   concrete: Entity[];
 }
@@ -43,11 +45,11 @@ class Matcher<Subject> {
         this.patterns.push({ entity, pattern: compile(entity) });
       } catch (error) {
         if (!(error instanceof PatternRefused)) throw error;
-        // Nobody can tell whom it was meant for, so it holds everybody.
+        // An invalid pattern could have been meant for any job, so make it match and block all of them.
         const broken = problems.add(
           'error',
           entity.place,
-          `Its id is no regular expression: ${error.message}. Mend it.`,
+          `The id is not a valid regular expression: ${error.message}.`,
         );
         this.patterns.push({ entity: { ...entity, broken }, pattern: { matches: () => true } });
       }
@@ -65,18 +67,18 @@ class Matcher<Subject> {
           if (pattern.guesses?.(subject)) guessed.add(entity);
         } catch (error) {
           if (!(error instanceof PatternExhausted)) throw error;
-          const message = 'Its id takes too many steps to match. Write a simpler regular expression.';
+          const message = 'The id takes too many steps to match. Use a simpler regular expression.';
           all.push({ ...entity, broken: { ...entity.place, level: 'error', message } });
         }
       }
       if (all.length === 0) return undefined;
-      const said = new Map<string, Code>();
+      const defined = new Map<string, Code>();
       const names = all.map((one) => {
         const replaced = FIGURES.filter(
-          (name) => said.has(name) && one.code.has(name) && said.get(name) !== one.code.get(name),
+          (name) => defined.has(name) && one.code.has(name) && defined.get(name) !== one.code.get(name),
         );
-        if (one !== this.base) for (const [name, code] of one.code) said.set(name, code);
-        const guess = guessed.has(one) ? ", as the tool's name suggests" : '';
+        if (one !== this.base) for (const [name, code] of one.code) defined.set(name, code);
+        const guess = guessed.has(one) ? ", guessed from the tool's name" : '';
         return `${placeText(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
       });
       return { entity: all.reduce(over), from: names.join(', then ') };
@@ -87,15 +89,15 @@ class Matcher<Subject> {
 export class TpvRules {
   readonly context: ReadonlyMap<string, unknown> = new Map();
   readonly destinations: readonly Entity[];
-  /** Every entity that a job can meet, and their rules. */
+  /** All entities that can apply to a job, and their rules. */
   readonly reachable: readonly Entity[];
-  /** A key at the top of a file that is not followed. It may be meant for every job. */
+  /** Set if a file has an unknown or unsupported top-level key, which could affect any job. */
   readonly broken: RoutingProblem | undefined;
   private readonly tools: Matcher<JobFacts['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
 
-  /** `place`: what names these files. Throws when a section is no mapping. */
+  /** `place` is the setting that lists these files. Throws if a section is not a mapping. */
   constructor(
     readonly place: Place,
     sources: readonly Source[],
@@ -120,7 +122,11 @@ export class TpvRules {
     }
     for (const one of [tools, roles, users].flatMap((kind) => kind.concrete)) {
       if (one.id !== 'default') continue;
-      problems.add('note', one.place, 'Nothing inherits it by itself. Add `default_inherits: default` under global.');
+      problems.add(
+        'note',
+        one.place,
+        'This entity is not inherited automatically. Add `default_inherits: default` under global.',
+      );
     }
     const addresses = addressesIn(tools.concrete.map(({ id }) => id));
     this.tools = new Matcher(tools, (entity) => toolPattern(entity, addresses, problems), problems);
@@ -131,7 +137,7 @@ export class TpvRules {
       problems.add(
         'error',
         place,
-        'Its TPV files have no destination, so every job fails. Add one under destinations.',
+        'The TPV files define no destination, so every job will fail. Add one under destinations.',
       );
     }
     const matchable = [tools, roles, users].flatMap((one) =>
@@ -144,12 +150,12 @@ export class TpvRules {
     noteLiftedBounds(described, this.destinations, problems);
   }
 
-  /** Weakest first, as TPV combines them: the tool, the roles, the user. */
+  /** Returns the entities that match a job in TPV's order of increasing precedence: tool, roles, user. */
   matching({ tool, user }: JobFacts): Matched[] {
     const found = [this.tools.match(`${tool.id}\n${tool.version}`, tool)];
     if (user.email !== '') {
-      // The default role is laid down once, or it would undo what the role before has said.
-      // In Galaxy everybody has a role of her own, called as her address.
+      // Apply the default role only once, or it would override the previous role. As in Galaxy, every user has a
+      // private role named after their e-mail address.
       const roles = user.roles.length > 0 ? user.roles : [user.email];
       found.push(...roles.map((role, index) => this.roles.match(role, role, index === 0)));
       found.push(this.users.match(user.email, user.email));
@@ -157,7 +163,7 @@ export class TpvRules {
     return found.filter((one) => one !== undefined);
   }
 
-  /** What a later file has overridden is not looked at: no job will meet it. */
+  /** Validates the reachable entities. Values that a later file overrides are skipped, since no job can use them. */
   private check(problems: Problems): void {
     const names = this.reachable.flatMap((entity) => [...entity.context.keys()]);
     const vocabulary = vocabularyOf([...this.context.keys(), ...names]);
@@ -175,7 +181,11 @@ export class TpvRules {
       for (const stray of strays.values()) if (stray) problems.add(stray.level, stray, stray.message);
       for (const [tag, kind] of tags) {
         if (kind === 'accept' || !tag.startsWith('tool_type_')) continue;
-        problems.add('note', place, `A job has the tag ${tag} only where a file gives it. Let its tools accept it.`);
+        problems.add(
+          'note',
+          place,
+          `The tag ${tag} is not assigned automatically. Add it to the accepted tags of the relevant tools.`,
+        );
       }
     }
     for (const rule of this.reachable.flatMap((entity) => [...entity.rules.values()])) {
@@ -184,9 +194,9 @@ export class TpvRules {
   }
 }
 
-export const NO_CONDITION = 'It has no `if`. Give it one, or the id of a rule that has.';
+export const NO_CONDITION = 'The rule has no `if`. Add one, or use the id of an earlier rule that has one.';
 
-/** `if: False` is how a later file switches a rule off. */
+/** Returns an entity's rules, except those that a later file disabled with `if: False`. */
 function rulesInForce({ rules }: Entity): Entity[] {
   return [...rules.values()].filter(({ code }) => code.get('if')?.source.trim() !== 'False');
 }
@@ -203,7 +213,7 @@ function checkTop(source: Source, problems: Problems): RoutingProblem | undefine
       const place = part.place(name, key);
       broken =
         key === 'pools'
-          ? problems.add('waits', place, 'Its `pools` are not kept here. Take them out, and set `limits` in job_conf.')
+          ? problems.add('waits', place, '`pools` is not supported. Remove it, and set `limits` in job_conf instead.')
           : problems.add('error', place, strayText(key, known));
     }
   }
@@ -213,9 +223,13 @@ function checkTop(source: Source, problems: Problems): RoutingProblem | undefine
 function toolPattern(entity: Entity, addresses: ReturnType<typeof addressesIn>, problems: Problems): ToolPattern {
   const pattern = new ToolPattern(entity.id, addresses);
   if (pattern.needsAddress || pattern.isForRepository) {
-    const others = pattern.isForRepository ? ', and others that are named after the repository' : '';
-    const mend = 'For another tool add a key with its address, which may be empty.';
-    problems.add('note', entity.place, `It fits the tools whose address a key spells out${others}. ${mend}`);
+    const others = pattern.isForRepository ? ', and tools that are named after the repository' : '';
+    const hint = 'To match another tool, add an entry for its full id; the entry may be empty.';
+    problems.add(
+      'note',
+      entity.place,
+      `This pattern matches only tools whose full Tool Shed id appears in a key${others}. ${hint}`,
+    );
   }
   return pattern;
 }
@@ -232,19 +246,19 @@ function readSection(
     const within = section(source, name);
     for (const id of Object.keys(within.data)) {
       const earlier = written.get(id) ?? [];
-      // It moves to the end, so that it holds against other matches of the earlier files too.
+      // Move a redefined entity to the end, so that it also overrides other matches from earlier files.
       written.delete(id);
       written.set(id, [...earlier, readEntity(within, id, `${SECTIONS[name]} ${id}`, kind, problems)]);
     }
   }
   const all = withParents(written, problems);
   const base = all.find(({ id }) => id === baseId);
-  // The default is no pattern; as a destination it takes jobs only when it can run them.
+  // The default entity's id is not a pattern. A default destination accepts jobs only if it has a runner.
   const isConcrete = (one: Entity) => !one.abstract && (one !== base || (name === 'destinations' && !!one.runner));
   return { base, concrete: all.filter(isConcrete) };
 }
 
-/** `written`: what each file says under an id. The parent that a later file names lies over what earlier files say. */
+/** Resolves `inherits`. `written` has each file's definition by id. A later file's parent overrides earlier files. */
 function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: Problems): Entity[] {
   const done = new Map<string, Entity>();
   const resolve = (id: string, children: readonly string[]): Entity => {
@@ -258,10 +272,14 @@ function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: 
       if (written.has(inherits) && !line.includes(inherits) && line.length <= PARENTS_MAX) {
         return [resolve(inherits, line), entity];
       }
-      // A parent that is missing does no harm when a later file names another.
+      // Ignore a missing parent if a later file specifies another one.
       if (entity !== last) return [entity];
-      const why = written.has(inherits) ? 'and so on without end' : 'which no file has';
-      return [{ ...entity, broken: problems.add('error', entity.place, `It inherits ${inherits}, ${why}. Mend it.`) }];
+      const why = written.has(inherits)
+        ? 'which creates a cycle or too long a chain'
+        : 'which is not defined in any file';
+      return [
+        { ...entity, broken: problems.add('error', entity.place, `The entity inherits from ${inherits}, ${why}.`) },
+      ];
     });
     const entity = { ...layers.reduce(over), abstract: own.some(({ abstract }) => abstract) };
     done.set(id, entity);

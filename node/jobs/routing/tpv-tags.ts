@@ -1,10 +1,13 @@
-/** TPV's scheduling tags: which go together, and how well. */
+/** Compatibility and scoring of TPV's scheduling tags. */
 import { Halt } from './problems.js';
 import { TAG_KINDS, type Tags } from './tpv-entity.js';
 
 const WEIGHT = { require: 2, prefer: 1, accept: 0, reject: -1 };
 
-/** The tags of a tool with those of a role or a user: the stronger word holds. Throws Halt when they contradict each other. */
+/**
+ * Merges two sets of tags; the stronger kind wins.
+ * @throws `Halt` if a tag is both required and rejected
+ */
 export function combinedTags(one: Tags, other: Tags): Tags {
   const all = new Map(one);
   for (const [tag, kind] of other) {
@@ -17,7 +20,7 @@ export function combinedTags(one: Tags, other: Tags): Tags {
   return all;
 }
 
-/** Why the destination does not take the job, as a clause. As in TPV, a tag that both reject keeps them apart too. */
+/** Returns why the job's and destination's tags are incompatible, if so. As in TPV, that includes a tag both reject. */
 export function tagMismatch(job: Tags, destination: Tags): string | undefined {
   for (const [tag, kind] of job) {
     if (kind === 'require' && !destination.has(tag)) return `the job requires the tag ${tag}`;
@@ -30,7 +33,7 @@ export function tagMismatch(job: Tags, destination: Tags): string | undefined {
   return undefined;
 }
 
-/** Shared tags count for a destination; those that it wants and the job lacks count against it. */
+/** Scores a destination by tags. Shared tags raise the score, and wanted tags that the job lacks lower it. */
 export function tagScore(job: Tags, destination: Tags): number {
   let score = 0;
   for (const [tag, kind] of destination) {

@@ -1,9 +1,9 @@
 /**
- * Runs in a batch system whose machines see the node's data folder at the same path. The supervisor's marks say when a run
- * has ended; one list of all jobs, every few seconds, catches those that ended without a word. While the system does not answer
- * nothing is concluded: its jobs usually run on.
+ * Runs jobs in a batch system whose machines see the node's data folder at the same path. The supervisor's marker files
+ * show when a run has finished, and a periodic job listing detects runs that died without them. While the system is
+ * unresponsive, its jobs are assumed to be running.
  *
- * All that is particular to a system is a `BatchSystem`: slurm.ts is one.
+ * System-specific code implements `BatchSystem`; see slurm.ts.
  */
 import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -18,16 +18,16 @@ import type { Start } from './start.js';
 import { supervisorScript } from './supervisor.js';
 
 export interface BatchJob {
-  /** No other run has it. */
+  /** The job's name in the batch system, unique to this run. */
   name: string;
   script: string;
-  /** The file for what the system itself says about the job. */
+  /** Path of the file for the batch system's own messages about the job. */
   messages: string;
   cores: number;
   memoryMb: number | undefined;
   gpus: number;
   walltimeMs: number | null;
-  /** The administrator's, which have the last word. */
+  /** The administrator's submit arguments, which override the resource settings. */
   arguments: readonly string[];
 }
 
@@ -39,14 +39,14 @@ export interface Listed {
 
 export type Gone = Extract<RunState, { is: 'gone' }>;
 
-/** Each call has a deadline, and rejects when the system does not answer. */
+/** Driver for a batch system. Every call has a deadline, and rejects if the system does not respond. */
 export interface BatchSystem {
   readonly name: string;
-  /** `refused`: it would say the same at another try. */
+  /** Submits a job. `refused` is a permanent rejection that a retry would not fix. */
   submit(job: BatchJob): Promise<{ id: string } | { refused: string }>;
-  /** All jobs of this user that it knows. */
+  /** Lists all jobs of the node's system user. */
   list(): Promise<Listed[]>;
-  /** Why a job has ended. `listed`: what the list said last, if anything. `messages`: the text of that file. */
+  /** Determines why a job ended, from its last `listed` state, if any, and the text of its `messages` file. */
   explain(id: string, listed: Gone | undefined, messages: string): Promise<Gone>;
   cancel(id: string): Promise<void>;
 }
@@ -54,9 +54,9 @@ export interface BatchSystem {
 export const BATCH_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
 
 interface Listing {
-  /** When it was asked for, monotonic. */
+  /** Monotonic time at which the listing was requested. */
   at: number;
-  /** Undefined: the system did not answer, for this reason. */
+  /** Jobs by id, or undefined if the batch system did not respond (see `problem`). */
   jobs: ReadonlyMap<string, Listed> | undefined;
   problem: string;
 }
@@ -64,7 +64,7 @@ interface Listing {
 export class BatchRunner implements Runner {
   private listing: Listing | undefined;
   private isListing = false;
-  /** When each run became known here, monotonic: an older list says nothing of it. */
+  /** Monotonic time at which each run was registered. An older listing cannot be expected to include it. */
   private readonly since = new Map<string, number>();
   private readonly closing = new AbortController();
 
@@ -83,33 +83,34 @@ export class BatchRunner implements Runner {
       ...{ memoryMb: limits.memoryMbMax, walltimeMs: limits.walltimeMs },
       ...{ gpus: batch?.gpus ?? 0, arguments: batch?.arguments ?? [] },
     };
-    // A submission that got no answer may have been taken all the same.
-    const answer = await this.untilAnswered(starting, async (failures) => {
-      const id = failures === 0 ? undefined : await this.named(job.name);
+    // Look for the job before retrying, because a submission without a response may have been accepted.
+    const response = await this.retryUntilResponse(starting, async (failures) => {
+      const id = failures === 0 ? undefined : await this.findByName(job.name);
       return id === undefined ? system.submit(job) : { id };
     });
-    if ('refused' in answer) throw new Error(`${system.name} refused it: ${answer.refused}`);
-    return this.keep(spec, answer.id);
+    if ('refused' in response) throw new Error(`${system.name} rejected the job: ${response.refused}`);
+    return this.saveId(spec, response.id);
   }
 
   async find(spec: RunSpec, starting: Starting): Promise<string | undefined> {
-    const kept = readState(spec.folder, 'id');
-    if (kept) return this.keep(spec, kept);
-    const id = await this.untilAnswered(starting, () => this.named(nameOf(spec)));
-    // It may have run, and have been forgotten there, while no node was here.
-    return id === undefined && !readMarks(spec.folder).isDone ? undefined : this.keep(spec, id ?? 'unknown');
+    const savedId = readState(spec.folder, 'id');
+    if (savedId) return this.saveId(spec, savedId);
+    const id = await this.retryUntilResponse(starting, () => this.findByName(nameOf(spec)));
+    // The job may have finished and been dropped from the listing while the node was down.
+    return id === undefined && !readMarks(spec.folder).isDone ? undefined : this.saveId(spec, id ?? 'unknown');
   }
 
   async state(spec: RunSpec, id: string): Promise<RunState> {
     const { system } = this.deps;
-    this.listSoon();
+    this.refreshListing();
     const { listing } = this;
     if (listing === undefined || listing.at <= (this.since.get(id) ?? 0)) {
-      return { is: 'queued', why: `waits in ${system.name} as job ${id}` };
+      return { is: 'queued', why: `waiting in ${system.name} as job ${id}` };
     }
-    if (listing.jobs === undefined) return { is: 'queued', why: `${system.name} does not answer (${listing.problem})` };
+    if (listing.jobs === undefined)
+      return { is: 'queued', why: `${system.name} is not responding (${listing.problem})` };
     const state = listing.jobs.get(id)?.state;
-    if (state?.is === 'queued') return { is: 'queued', why: `waits in ${system.name} as job ${id} (${state.why})` };
+    if (state?.is === 'queued') return { is: 'queued', why: `waiting in ${system.name} as job ${id} (${state.why})` };
     if (state?.is === 'running') return state;
     return system.explain(id, state, readState(spec.folder, 'messages') ?? '');
   }
@@ -118,7 +119,7 @@ export class BatchRunner implements Runner {
     return sleep(this.deps.clock, this.options.lookMs, this.closing.signal).catch(() => {});
   }
 
-  /** Should the system not hear it, the supervisor still sees its mark, or finds no folder. */
+  /** Cancels a job, ignoring errors: the supervisor also stops when it sees the stop marker or its folder is gone. */
   cancel(_spec: RunSpec, id: string): void {
     this.deps.system.cancel(id).catch(() => {});
   }
@@ -132,35 +133,35 @@ export class BatchRunner implements Runner {
     this.closing.abort();
   }
 
-  private keep({ folder }: RunSpec, id: string): string {
+  private saveId({ folder }: RunSpec, id: string): string {
     this.since.set(id, this.deps.clock.monotonic());
     try {
       writeFileSync(stateFile(folder, 'id'), id, { mode: 0o600 });
     } catch {
-      // The job is submitted, and is found by its name then.
+      // Without the id file, the submitted job can still be found by name.
     }
     return id;
   }
 
-  private async named(name: string): Promise<string | undefined> {
+  private async findByName(name: string): Promise<string | undefined> {
     return (await this.deps.system.list()).find((job) => job.name === name)?.id;
   }
 
-  private async untilAnswered<T>({ signal, tell }: Starting, ask: (failures: number) => Promise<T>): Promise<T> {
+  private async retryUntilResponse<T>({ signal, tell }: Starting, ask: (failures: number) => Promise<T>): Promise<T> {
     const { clock, system } = this.deps;
     for (let failures = 0; ; failures++) {
       try {
         return await ask(failures);
       } catch (error) {
-        tell(`${system.name} does not take jobs at the moment (${describeError(error)})`);
+        tell(`${system.name} is not accepting jobs at the moment (${describeError(error)})`);
       }
       const { retryMs, retryMaxMs } = this.options;
       await sleep(clock, pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
     }
   }
 
-  /** Nobody waits for it: marks are looked at meanwhile. */
-  private listSoon(): void {
+  /** Refreshes the job listing in the background if it is stale, so that marker files can be polled meanwhile. */
+  private refreshListing(): void {
     const { clock, system } = this.deps;
     const at = clock.monotonic();
     if (this.isListing || (this.listing !== undefined && at - this.listing.at < this.options.listMs)) return;
@@ -178,7 +179,7 @@ export class BatchRunner implements Runner {
   }
 }
 
-/** Nodes of one institution may share a batch system and a user. */
+/** Returns a batch job name that is unique even if several nodes share a batch system and a user. */
 function nameOf({ job, attempt, folder }: RunSpec): string {
   return runName(`${job}-${attempt}`, folder);
 }

@@ -1,6 +1,6 @@
 /**
- * What holds a run on this machine to its memory, cores and processes: a control group of its own where this process may make
- * one, else the limits of single processes. Groups are made below the node's own, so what bounds the node bounds its jobs.
+ * Enforces memory, core and process limits on local runs: with a cgroup per run if possible, or else with per-process
+ * limits. The cgroups are created below the node's own, so the node's limits also apply to its jobs.
  */
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -13,7 +13,7 @@ export const BOUNDS = ['cgroup v2', 'cgroup v1', 'prlimit', 'none'] as const sat
 
 const CONTROLLERS = ['memory', 'pids', 'cpu'] as const;
 const PERIOD_US = 100_000;
-/** A job that nobody gave a figure leaves this much of the machine's memory to the node. */
+/** Fraction of the machine's memory that a job without a memory limit may use. */
 const MEMORY_SHARE = 0.9;
 const PROCESSES_MAX = 4096;
 
@@ -29,7 +29,9 @@ export function thisSystem(path: string): System {
   return { root: '/sys/fs/cgroup', own: textOf('/proc/self/cgroup'), path };
 }
 
-/** The best that is there, from `best` downwards. Each is tried, because rights say little of what a kernel allows. */
+/**
+ * Returns the strongest working limit mechanism, starting at `best`. Probes each, as permissions alone are unreliable.
+ */
 export function findBounds(system: System, best: Bounds['by'] = 'cgroup v2'): Bounds {
   const finders = { 'cgroup v2': version2, 'cgroup v1': version1, prlimit, none: (): Bounds => ({ by: 'none' }) };
   for (const by of BOUNDS.slice(BOUNDS.indexOf(best))) {
@@ -37,15 +39,15 @@ export function findBounds(system: System, best: Bounds['by'] = 'cgroup v2'): Bo
       const found = finders[by](system);
       if (found !== undefined) return found;
     } catch {
-      // Not allowed here: the next one is tried.
+      // This mechanism is not permitted, so try the next one.
     }
   }
   return { by: 'none' };
 }
 
 /**
- * A group with processes cannot hand its controllers on, except the root. So it is the root, or the group around one that is
- * called `node` (systemd: `Delegate=yes` and `DelegateSubgroup=node`).
+ * Probes cgroup v2. Only the root or a group without processes can delegate controllers, so this uses the root, or the
+ * parent of a group named `node` (systemd: `Delegate=yes` and `DelegateSubgroup=node`).
  */
 function version2({ root, own }: System): Bounds | undefined {
   const path = /^0::(.*)$/m.exec(own)?.[1];
@@ -84,14 +86,14 @@ function tryGroupIn(folder: string): void {
   rmdirSync(group);
 }
 
-/** What the supervisor does about a run's bounds, as shell text and as words before the tool's. */
+/** Shell snippets and a command prefix with which the supervisor applies a run's resource limits. */
 export interface Fence {
-  /** In the tool's process, before it becomes the tool. */
+  /** Shell code to run in the tool's process before `exec`. */
   enter: string;
   before: string[];
-  /** When the tool has ended: marks a kill for memory, and ends what is left. */
+  /** Shell code to run after the tool exits. It records an out-of-memory kill and kills leftover processes. */
   after: string;
-  /** When the run is done. */
+  /** Shell code for cleanup once the run is complete. */
   last: string;
 }
 
@@ -100,8 +102,8 @@ const MARK_KILLS = 'while read -r name count; do [ "$name" != oom_kill ] || [ "$
 export const NO_FENCE: Fence = { enter: '', before: [], after: '', last: '' };
 
 /**
- * A batch system has groups of its own, which it names after the job. When it kills one process of a pipe for memory, the tool may
- * still end well, and only that group knows.
+ * Hooks for batch jobs, which check the batch system's own cgroup for out-of-memory kills. A pipeline can exit
+ * successfully after one of its processes was killed, and only the cgroup records that.
  */
 export const BATCH_FENCE: Fence = {
   ...NO_FENCE,
@@ -115,16 +117,16 @@ export const BATCH_FENCE: Fence = {
 done 2>/dev/null </proc/self/cgroup`,
 };
 
-/** Makes the run's groups, where it gets some. */
+/** Creates the run's cgroups, if available, and returns the supervisor hooks that apply its limits. */
 export function raiseFence(spec: RunSpec): Fence {
   const { bounds, limits } = spec;
   const { processesMax = PROCESSES_MAX, memoryMbMax, coresMax, walltimeMs } = limits;
   if (bounds?.by === 'prlimit') {
-    // The system counts the processes of a user together, those of other jobs too.
-    const before = [bounds.program, `--nproc=${lowered('processes', 8 * processesMax)}`];
-    if (memoryMbMax !== undefined) before.push(`--data=${lowered('data size', memoryMbMax * 2 ** 20)}`);
+    // Allow extra processes, because this limit counts all of the user's processes, including other jobs.
+    const before = [bounds.program, `--nproc=${capAtHardLimit('processes', 8 * processesMax)}`];
+    if (memoryMbMax !== undefined) before.push(`--data=${capAtHardLimit('data size', memoryMbMax * 2 ** 20)}`);
     if (coresMax !== undefined && walltimeMs !== null) {
-      before.push(`--cpu=${lowered('cpu time', Math.ceil((coresMax * walltimeMs) / 1000) + 1)}`);
+      before.push(`--cpu=${capAtHardLimit('cpu time', Math.ceil((coresMax * walltimeMs) / 1000) + 1)}`);
     }
     return { ...NO_FENCE, before: [...before, '--'] };
   }
@@ -134,22 +136,20 @@ export function raiseFence(spec: RunSpec): Fence {
   const quota = coresMax === undefined ? undefined : Math.ceil(coresMax * PERIOD_US);
   const all = [...new Set(Object.values(groups))];
   for (const group of all) mkdirSync(group, { recursive: true });
-  const isFirst = bounds?.by === 'cgroup v1';
+  const isV1 = bounds?.by === 'cgroup v1';
   set(groups.pids, 'pids.max', processesMax);
-  set(groups.memory, isFirst ? 'memory.limit_in_bytes' : 'memory.max', bytes);
+  set(groups.memory, isV1 ? 'memory.limit_in_bytes' : 'memory.max', bytes);
   if (memoryMbMax !== undefined) {
-    setIfAble(groups.memory, isFirst ? 'memory.memsw.limit_in_bytes' : 'memory.swap.max', isFirst ? bytes : 0);
+    setIfAble(groups.memory, isV1 ? 'memory.memsw.limit_in_bytes' : 'memory.swap.max', isV1 ? bytes : 0);
   }
-  // More than the group above allows is refused, and that one holds then.
-  if (quota !== undefined) setIfAble(groups.cpu, isFirst ? 'cpu.cfs_quota_us' : 'cpu.max', quota);
+  // The kernel rejects a quota above the parent cgroup's, in which case the parent's quota applies.
+  if (quota !== undefined) setIfAble(groups.cpu, isV1 ? 'cpu.cfs_quota_us' : 'cpu.max', quota);
   const inMemory = (file: string) => quoted(join(groups.memory, file));
   return {
-    // A thread that moves itself takes no lock on all others, which would cost some milliseconds.
-    enter: all
-      .map((group) => `echo 0 >${quoted(join(group, isFirst ? 'tasks' : 'cgroup.procs'))} || exit 125`)
-      .join('\n'),
+    // On cgroup v1, move only the calling thread, which avoids a global lock that costs several milliseconds.
+    enter: all.map((group) => `echo 0 >${quoted(join(group, isV1 ? 'tasks' : 'cgroup.procs'))} || exit 125`).join('\n'),
     before: [],
-    after: `${MARK_KILLS} <${inMemory(isFirst ? 'memory.oom_control' : 'memory.events')}
+    after: `${MARK_KILLS} <${inMemory(isV1 ? 'memory.oom_control' : 'memory.events')}
 for round in 1 2 3 4 5 6 7 8; do
   while read -r pid; do kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
 done 2>/dev/null`,
@@ -157,7 +157,7 @@ done 2>/dev/null`,
   };
 }
 
-/** Kills what is in the run's groups and removes them. False while something is still ending there. */
+/** Kills the processes in the run's cgroups and removes the groups. Returns false while processes are still exiting. */
 export function removeFence(spec: RunSpec): boolean {
   let isGone = true;
   for (const group of new Set(Object.values(groupsOf(spec) ?? {}))) {
@@ -182,8 +182,8 @@ function groupsOf({ bounds, folder }: RunSpec): Record<(typeof CONTROLLERS)[numb
   return { memory: group, pids: group, cpu: group };
 }
 
-/** A limit can only be lowered: asking for more would keep the tool from starting. */
-function lowered(name: string, wanted: number): number {
+/** Caps a limit at the current hard limit, because requesting more would prevent the tool from starting. */
+function capAtHardLimit(name: string, wanted: number): number {
   const hard = new RegExp(`^Max ${name}\\s+\\S+\\s+(\\d+)`, 'm').exec(textOf('/proc/self/limits'))?.[1];
   return Math.min(wanted, Number(hard ?? wanted));
 }
@@ -196,7 +196,7 @@ function setIfAble(group: string, file: string, value: number): void {
   try {
     set(group, file, value);
   } catch {
-    // This kernel does not count it.
+    // The kernel does not support or accept this setting.
   }
 }
 
@@ -204,7 +204,7 @@ function kill(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // It ended by itself meanwhile.
+    // The process has already exited.
   }
 }
 

@@ -1,10 +1,9 @@
 /**
- * The command line that runs a job in a container. Pure: golden tests hold each engine's, word by word.
+ * Builds the command line that runs a job in a container. Golden tests cover each engine.
  *
- * Everything is found in the container at the path that it has outside, so that a command is the same in both. What runs
- * there has no rights but those of its user, who is the node's own, and no network unless the administrator allows it.
- * The image's entry point is passed by: the command is the wrapper's.
- * Rejected: the engines' sockets and libraries, of which each engine has another.
+ * Files are mounted at their host paths, so commands need no translation. The container runs as the node's user,
+ * without extra privileges, and has no network unless the administrator allows it. The wrapper's command replaces the
+ * image's entry point. The engines' command lines are used because their sockets and libraries all differ.
  */
 import { toolErrors } from '../../toolbox/errors.js';
 import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
@@ -16,13 +15,16 @@ const PROCESSES_MAX = 4096;
 
 export interface ContainerCommand {
   argv: string[];
-  /** For the engine's program, besides PATH. */
+  /** Environment variables for the container engine's process, in addition to PATH. */
   environment: Record<string, string>;
-  /** Ends the container at once, whatever became of the program that began it. */
+  /** Command that kills the container, even if the process that started it is gone. */
   end: string[] | undefined;
 }
 
-/** `user`: of the node. Throws `toolbox/image` for what is no image. */
+/**
+ * Builds the engine's command line, running as the node's `user`.
+ * @throws `toolbox/image` for an invalid image name
+ */
 export function containerCommand(
   run: Enclosure,
   place: ContainerPlace,
@@ -41,7 +43,7 @@ function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: 
     ...[engine, 'run', '--rm', `--name=${name}`, `--pull=${pull ? 'missing' : 'never'}`],
     ...(network ? [] : ['--network=none']),
     ...['--cap-drop=all', '--security-opt=no-new-privileges', '--security-opt=label=disable', '--log-driver=none'],
-    // Without it the user of a rootless podman's container is another one outside, and can write nothing of the job.
+    // Without `keep-id`, rootless podman maps the container's user to a host user that cannot write the job's files.
     ...(engine === 'podman' && uid !== 0 ? ['--userns=keep-id'] : []),
     `--user=${uid}:${gid}`,
     ...(confined ? ['--read-only'] : []),
@@ -57,13 +59,13 @@ function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: 
   return { argv, environment: { ...engineEnvironment }, end: [engine, 'kill', name] };
 }
 
-/** Its processes are the node's own children in a namespace of processes, which ends with the first of them. */
+/** Builds an Apptainer command. It needs no kill command: its PID namespace ends with the node's child process. */
 function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerCommand {
   const { engine, image, network, engineEnvironment } = place;
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
   const [variable, value] = marker(run);
   const argv = [
-    // Its warnings would stand in the tool's standard error, where a wrapper of an old profile takes any word for a failure.
+    // Silence the engine's warnings, because wrappers with an old profile treat any stderr output as a failure.
     ...[engine, '--silent', 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],
     ...(network ? [] : ['--net', '--network=none']),
     ...mounts(run, place).map((mount) => {
@@ -77,13 +79,13 @@ function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerComma
   return { argv, environment: { ...engineEnvironment, [`${prefix}_${variable}`]: value }, end: undefined };
 }
 
-/** Two nodes of one machine may run the same job, one after the other. */
+/** Returns a container name that is unique even if two nodes on one machine run the same job. */
 export function containerName({ spec, purpose }: Pick<Enclosure, 'spec' | 'purpose'>): string {
   const name = runName(`job-${spec.job}-${spec.attempt}`, spec.folder);
   return purpose === 'tool' ? name : `${name}-${purpose}`;
 }
 
-/** All engines read a mount as a line of comma separated fields. */
+/** Formats mount options as a CSV line, the format that all engines expect. */
 function csv(fields: readonly string[]): string {
   return fields.map((field) => (/[,"\r\n]/.test(field) ? `"${field.replaceAll('"', '""')}"` : field)).join(',');
 }

@@ -1,12 +1,12 @@
 /**
- * What containers and the sandbox have in common: the script that is their first process, and what they may see.
+ * Code shared by containers and the sandbox: the entry script and the list of mounts.
  *
- * The environment goes in as a file that the shell reads, and not by command line (any process of the machine can read
- * those) nor by the engines' own files (which cannot hold a line end, or are read as shell text).
+ * The environment is passed as a file that the shell sources. Command lines are visible to all local processes, and the
+ * engines' own environment files either cannot hold newlines or are interpreted as shell code.
  */
 import { isConfined, RUN_MARKER, type RunPlace, type RunSpec, runPaths } from '../run-spec.js';
 
-/** Arguments are bounded by the system: about two MiB, each of these twice or three times a path. */
+/** Maximum number of read-only mounts. Each repeats its path, and the system limits arguments to about 2 MiB. */
 const READS_MAX = 4000;
 
 export interface Enclosure {
@@ -15,13 +15,13 @@ export interface Enclosure {
   cwd: string;
   /** Folders besides the run's own that can be written. */
   writes: readonly string[];
-  /** What `sh` runs in there. */
+  /** Path of the entry script that `sh` runs inside the container or sandbox. */
   entry: string;
 }
 
 /**
- * The first process. As process 1 of a container a shell is not ended by SIGTERM: it passes that on to all others there.
- * It must be process 1 for that: anywhere else "all others" are not the tool's.
+ * Builds the entry script. A shell that is PID 1 ignores SIGTERM, so the script forwards it to all other processes. It
+ * does so only as PID 1, because otherwise those processes would not all belong to the tool.
  */
 export function entryScript(options: { entered: string; environment: string; script: string }): string {
   const { entered, environment, script } = options;
@@ -32,7 +32,7 @@ export function entryScript(options: { entered: string; environment: string; scr
     `trap 'trap "" TERM; kill -TERM -1 2>/dev/null' TERM`,
     `/bin/sh ${quoted(script)} &`,
     'tool=$!',
-    // A signal ends the waiting, and not the tool.
+    // Loop, because a signal interrupts `wait` while the tool is still running.
     'while :; do wait "$tool"; code=$?; kill -0 "$tool" 2>/dev/null || exit "$code"; done',
     '',
   ].join('\n');
@@ -40,12 +40,13 @@ export function entryScript(options: { entered: string; environment: string; scr
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
-/** PATH is the place's own. Throws a plain sentence for a name that no shell can hold. */
+/** Builds a script that exports all variables except PATH. Throws if a name is not a valid shell variable name. */
 export function environmentScript(environment: Readonly<Record<string, string>>): string {
   return Object.entries(environment)
     .filter(([name]) => name !== 'PATH')
     .map(([name, value]) => {
-      if (!NAME.test(name)) throw new Error(`the tool's environment variable ${JSON.stringify(name)} is no name`);
+      if (!NAME.test(name))
+        throw new Error(`the tool's environment variable ${JSON.stringify(name)} has an invalid name`);
       return `export ${name}=${quoted(value)}\n`;
     })
     .join('');
@@ -55,14 +56,16 @@ export function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** What can be seen and written, outermost first: what comes later may lie in what came before. */
+/** Returns the run's mounts, parents first, so that later mounts can be nested in earlier ones. */
 export function mounts(run: Enclosure, place: RunPlace): { path: string; at: string; writable: boolean }[] {
   const { folder } = run.spec;
   const paths = runPaths(folder);
   if (place.reads.length > READS_MAX) {
-    throw new Error(`The job reads ${place.reads.length} files; in a container or sandbox it may read ${READS_MAX}.`);
+    throw new Error(
+      `The job reads ${place.reads.length} files, but the limit in a container or sandbox is ${READS_MAX}.`,
+    );
   }
-  // The node writes logs and scripts into the run's folder: a link put in their place would be followed out of it.
+  // Keep the run's folder read-only for confined tools, which could otherwise replace the node's files with links.
   const own = isConfined(place)
     ? [
         { path: folder, writable: false },
@@ -76,7 +79,7 @@ export function mounts(run: Enclosure, place: RunPlace): { path: string; at: str
   return [{ path: paths.temporary, at: '/tmp', writable: true }, ...all];
 }
 
-/** Where a later start of the node finds what an earlier one left. */
+/** Returns the environment variable by which the node finds the run's processes, even after a restart. */
 export function marker({ spec }: Enclosure): readonly [string, string] {
   return [RUN_MARKER, spec.folder];
 }

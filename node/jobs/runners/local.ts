@@ -1,9 +1,10 @@
 /**
- * The processes that a handler starts; the only importer of child_process there. `runLocal` is for short work that ends with
- * its handler (an index, a version command): a process group of its own, with bounded logs and a bounded time. Tools have a
- * supervisor (this-machine.ts), and batch systems are asked.
+ * Starts a handler's child processes; the only module in a handler that imports child_process. `runLocal` runs short
+ * tasks (indexing, version commands) in their own process group, with log and time limits. The other functions start
+ * supervisor shells (local-runner.ts) and batch system commands.
  *
- * A script comes from a file, never from a command line, and file names reach it only as the toolbox quoted them.
+ * Scripts are always read from files, never from the command line, and contain file names only as the toolbox quoted
+ * them.
  */
 import { execFile, spawn } from 'node:child_process';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -12,13 +13,13 @@ import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { DISK_FULL, isNoRoom } from '../room.js';
 
-/** How long output is still read after the tool's process has ended: something may have kept the pipe. */
+/** How long to keep reading output after the process exits, in case a child still holds the pipe open. */
 const DRAIN_MS = 2000;
 
 export interface LocalOptions {
   /** Program and arguments. */
   argv: readonly string[];
-  /** Ends what a service started for the program, and ending the program does not. */
+  /** Command that stops anything that outlives the program, such as a container started by a daemon. */
   end?: readonly string[] | undefined;
   cwd: string;
   environment: Record<string, string>;
@@ -32,7 +33,9 @@ export interface LocalOptions {
 export interface LocalEnd {
   exitCode: number | null;
   signal: NodeJS.Signals | null;
-  /** Why we ended it, in plain words; absent when it ended by itself. `room`: its logs found none on the disk. */
+  /**
+   * Why the process was stopped, unless it exited by itself. `room` means that there was no disk space for its logs.
+   */
   stopped?: { by: 'cancel' | 'limit' | 'room'; message: string };
   stdoutBytes: number;
   stderrBytes: number;
@@ -42,9 +45,9 @@ export interface LocalRun {
   /** Leader of the process group; undefined when it could not be started. */
   readonly pid: number | undefined;
   readonly ended: Promise<LocalEnd>;
-  /** SIGTERM to the group, SIGKILL after the grace. */
+  /** Sends SIGTERM to the process group, and SIGKILL after the grace period. */
   stop(): void;
-  /** SIGKILL at once: for a handler that is itself ending. */
+  /** Sends SIGKILL immediately. Used when the handler is exiting. */
   kill(): void;
 }
 
@@ -65,14 +68,16 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
     timers.push(deps.clock.after(options.killGraceMs, kill));
   };
   const kill = () => {
-    if (options.end !== undefined) runAside(options.end, options.environment);
+    if (options.end !== undefined) runDetached(options.end, options.environment);
     signalGroup(child.pid, 'SIGKILL');
   };
   const limit = (message: string) => stop({ by: 'limit', message });
   if (options.walltimeMs !== null) {
     const { walltimeMs } = options;
     timers.push(
-      deps.clock.after(walltimeMs, () => limit(`The job ran longer than the ${describeMs(walltimeMs)} it may take.`)),
+      deps.clock.after(walltimeMs, () =>
+        limit(`The job ran longer than its time limit of ${describeMs(walltimeMs)} and was stopped.`),
+      ),
     );
   }
   const bounded = { bytesMax: options.logBytesMax, limit, full: () => stop({ by: 'room', message: DISK_FULL }) };
@@ -82,20 +87,20 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
     child.once('exit', (exitCode, signal) => resolve({ exitCode, signal }));
     child.once('error', (error) => {
       const isAbsent = (error as NodeJS.ErrnoException).code === 'ENOENT';
-      const reason = isAbsent ? `${program} is not there` : error.message;
+      const reason = isAbsent ? `${program} was not found` : error.message;
       stopped ??= { by: 'limit', message: `The job could not be started: ${reason}.` };
       resolve({ exitCode: null, signal: null });
     });
   });
   const finish = async (): Promise<LocalEnd> => {
     const end = await exited;
-    // Nothing of a job outlives it: what it left in the background would write into files that are already taken.
+    // Kill leftover background processes, which could otherwise write to files that have already been stored.
     if (stopped === undefined) signalGroup(child.pid, 'SIGKILL');
     else kill();
     for (const cancel of timers) cancel();
-    const patience = new AbortController();
+    const timeout = new AbortController();
     const logs = Promise.all([stdout, stderr]);
-    const late = sleep(deps.clock, DRAIN_MS, patience.signal).then(
+    const late = sleep(deps.clock, DRAIN_MS, timeout.signal).then(
       () => {
         child.stdout.destroy();
         child.stderr.destroy();
@@ -103,7 +108,7 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
       () => {},
     );
     const [stdoutBytes, stderrBytes] = await logs;
-    patience.abort();
+    timeout.abort();
     await late;
     return { ...end, ...(stopped ? { stopped } : {}), stdoutBytes, stderrBytes };
   };
@@ -115,8 +120,8 @@ export function runLocal(deps: { clock: Clock }, options: LocalOptions): LocalRu
   };
 }
 
-/** Nobody waits for it, and it may fail: what it is to end may be gone. */
-function runAside([program = '', ...args]: readonly string[], env: Record<string, string>): void {
+/** Starts a cleanup command without waiting for it. Errors are ignored, since its target may already be gone. */
+function runDetached([program = '', ...args]: readonly string[], env: Record<string, string>): void {
   spawn(program, args, { env, detached: true, stdio: 'ignore' }).on('error', () => {});
 }
 
@@ -125,11 +130,11 @@ export function signalGroup(pid: number | undefined, signal: NodeJS.Signals): vo
   try {
     process.kill(-pid, signal);
   } catch {
-    // The group is gone, which is what was wanted.
+    // The process group has already exited.
   }
 }
 
-/** Writes a stream to a file, made with the first byte; says so and drops the rest when it grows past the bound. */
+/** Writes a stream to a lazily created file. Beyond the size limit, reports the overflow and discards the rest. */
 async function record(
   stream: Readable,
   file: string,
@@ -142,24 +147,24 @@ async function record(
   try {
     for await (const chunk of stream as AsyncIterable<Buffer>) {
       if (dropping) continue;
-      const room = bound.bytesMax - bytes;
+      const remaining = bound.bytesMax - bytes;
       try {
         handle ??= await open(file, 'w', 0o600);
-        await handle.writeFile(chunk.length > room ? chunk.subarray(0, room) : chunk);
+        await handle.writeFile(chunk.length > remaining ? chunk.subarray(0, remaining) : chunk);
       } catch (error) {
         dropping = true;
         if (isNoRoom(error)) bound.full();
-        else bound.limit(`The ${name} could not be kept: ${(error as Error).message}.`);
+        else bound.limit(`The ${name} could not be saved: ${(error as Error).message}.`);
         continue;
       }
-      bytes += Math.min(chunk.length, room);
-      if (chunk.length > room) {
+      bytes += Math.min(chunk.length, remaining);
+      if (chunk.length > remaining) {
         dropping = true;
         bound.limit(`The tool wrote more than ${bound.bytesMax} bytes to its ${name} and was stopped.`);
       }
     }
   } catch {
-    // Destroyed after the deadline above; what was written is kept.
+    // The stream was destroyed after `DRAIN_MS`. The output written so far remains valid.
   } finally {
     await handle?.close().catch(() => {});
   }
@@ -170,17 +175,17 @@ export function describeMs(ms: number): string {
   return ms >= 120_000 ? `${Math.round(ms / 60_000)} minutes` : `${ms / 1000} seconds`;
 }
 
-/** A shell in a session of its own that waits to be told what to supervise. It ends when nobody is left to tell it. */
+/** A pre-started shell, in its own session, that waits for a run to supervise. It exits when its stdin closes. */
 export interface WaitingShell {
-  /** Undefined when it could not be started. */
+  /** The shell's process id, or undefined if it could not be started. */
   readonly pid: number | undefined;
   readonly isAlive: boolean;
-  /** It has written something since it was last told. */
+  /** Whether the shell has signalled on stdout that it is ready for another run. */
   readonly isFree: boolean;
-  /** Resolves when it is free or has ended. */
+  /** Resolves when the shell becomes free or exits. */
   readonly changed: Promise<void>;
   tell(line: string): void;
-  /** One that still waits ends; one that has a run goes on, and does not keep this process alive. */
+  /** Detaches from the shell. An idle shell exits; a busy one continues without keeping this process alive. */
   dismiss(): void;
 }
 
@@ -206,7 +211,7 @@ export function waitingShell([program = '', ...args]: readonly string[], env: Re
       child.unref();
     },
   };
-  // A shell that is gone is noticed by its exit.
+  // Ignore stream errors. A dead shell is detected by its `exit` event.
   for (const stream of [child.stdin, child.stdout]) stream?.on('error', () => {});
   child.stdout?.on('data', () => {
     shell.isFree = shell.isAlive;
@@ -221,25 +226,30 @@ export function waitingShell([program = '', ...args]: readonly string[], env: Re
   return shell;
 }
 
-/** Runs a program for its answer. `exitCode` null: it gave none in time. `said`: the end of its standard error, as one line. */
+/** Runs a program and captures its output. `exitCode` is null on a timeout, and `said` is the tail of stderr. */
 export type Ask = (argv: readonly string[]) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
 
-const ASK_MS = 60_000;
-const ANSWER_BYTES_MAX = 64 * 2 ** 20;
-const ASKED_AT_ONCE = 8;
+const COMMAND_TIMEOUT_MS = 60_000;
+const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
+const COMMAND_CONCURRENCY = 8;
 
 export function asking(environment: Record<string, string>): Ask {
-  const places = new Limit(ASKED_AT_ONCE);
-  const options = { env: environment, timeout: ASK_MS, killSignal: 'SIGKILL', maxBuffer: ANSWER_BYTES_MAX } as const;
+  const semaphore = new Limit(COMMAND_CONCURRENCY);
+  const options = {
+    env: environment,
+    timeout: COMMAND_TIMEOUT_MS,
+    killSignal: 'SIGKILL',
+    maxBuffer: OUTPUT_BYTES_MAX,
+  } as const;
   return ([program = '', ...args]) =>
-    places.run(
+    semaphore.run(
       () =>
         new Promise((resolve) => {
           execFile(program, args, options, (error, stdout, stderr) => {
             if (error?.code === 'ENOENT')
               return resolve({ exitCode: 127, stdout, said: `${program} is not installed` });
             const exitCode = error === null ? 0 : typeof error.code === 'number' ? error.code : null;
-            const said = stderr.trim().split('\n').slice(-3).join('; ').slice(-500) || `${program} gave no answer`;
+            const said = stderr.trim().split('\n').slice(-3).join('; ').slice(-500) || `${program} did not respond`;
             resolve({ exitCode, stdout, said });
           });
         }),

@@ -1,7 +1,7 @@
-/** Whether an installed program knows an option. It is looked up in the program's bytes, so that no job waits for a trial. */
+/** Detects whether a program supports an option by searching its binary, which is faster than a trial run. */
 import { readFileSync } from 'node:fs';
 
-/** `option` is without its dashes. A program that cannot be read has none. */
+/** Whether the program's binary contains `option`, given without dashes. False if the program is unreadable. */
 export function hasOption(program: string, option: string): boolean {
   try {
     return readFileSync(program).includes(option);

@@ -1,10 +1,10 @@
 /**
- * What a run is called among those of all nodes that share a machine, an engine or a batch system. Two of them may run the same
- * job, but never in the same folder. Runs outlive an upgrade and are found by these names, so the names must never change.
+ * Names runs uniquely among nodes that share a machine, container engine or batch system. Two nodes may run the same
+ * job, but never in the same folder. The format must never change: runs survive upgrades and are found by name.
  */
 import { createHash } from 'node:crypto';
 
-/** `stem` is for people who read a list of such names. */
+/** Returns a unique run name from a human-readable `stem` and a hash of the run's folder. */
 export function runName(stem: string, folder: string): string {
   return `galaxy-${stem}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
 }

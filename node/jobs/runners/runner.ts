@@ -1,36 +1,40 @@
 /**
- * A way of running jobs. A runner starts a run's supervisor somewhere and knows it by an id that outlasts every process of the
- * node. How the tool ended is not its business: that is in the run's marks, for the collector.
+ * This folder starts the processes of a run: on this machine or in Slurm, directly or in a sandbox or container.
+ *
+ * This file defines the runner interface. A runner starts a run's supervisor and tracks it by an id that survives node
+ * restarts. The tool's exit status is in the run's marker files, which the collector reads.
  */
 import type { Failure } from '../destination.js';
 import type { RunSpec } from '../run-spec.js';
 import type { Start } from './start.js';
 
 export type RunState =
-  /** `why`: a clause for the job's owner. */
+  /** The run has not started. `why` is a clause for the job's owner. */
   | { is: 'queued'; why: string }
   | { is: 'running' }
-  /** With `failure` another attempt would end the same way. */
+  /** The run no longer exists. `failure` is set if a retry would fail in the same way. */
   | { is: 'gone'; why: string; failure?: Failure };
 
 export interface Starting {
   signal: AbortSignal;
-  /** Why it takes long. */
+  /** Reports why the start is delayed. */
   tell(why: string): void;
 }
 
 export interface Runner {
-  /** Resolves with the run's id, which is in its state by then. Rejects with a plain sentence when it is refused. */
+  /**
+   * Starts a run and resolves with its id, which is also saved in the run's state. Rejects with a user-facing message.
+   */
   start(spec: RunSpec, start: Start, starting: Starting): Promise<string>;
-  /** The id of a run that another process has started; undefined when it never began. */
+  /** Returns the id of a run that another process started, or undefined if it never started. */
   find(spec: RunSpec, starting: Starting): Promise<string | undefined>;
   state(spec: RunSpec, id: string): Promise<RunState>;
-  /** Resolves when the state or the marks are worth another look. */
+  /** Resolves when the run's state or marker files should be checked again. */
   changed(spec: RunSpec, id: string): Promise<void>;
-  /** The run is marked as stopped already, which ends it within a second; this makes it sooner, or sure. */
+  /** Speeds up or enforces a cancellation. The stop marker is already written, and stops the run within a second. */
   cancel(spec: RunSpec, id: string): void;
-  /** The run has ended: nothing of it goes on after this. */
+  /** Cleans up after a finished run, and kills any remaining processes. */
   release(spec: RunSpec, id: string): Promise<void>;
-  /** This process ends. Its runs do not. */
+  /** Releases the runner's resources when this process exits. Runs keep going. */
   close(): void;
 }

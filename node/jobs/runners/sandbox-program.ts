@@ -1,20 +1,20 @@
 /**
- * What the installed bubblewrap can do, looked up in the program itself: nothing is started for it, and a version number
- * says little where distributions patch. Older ones than 0.8 refuse to start with an option that they do not know.
+ * Detects bubblewrap's features by searching its binary, which needs no process and also works for patched versions.
+ * Versions before 0.8 refuse to start if given `--disable-userns`.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasOption } from './program-option.js';
 
 const OPTION = 'disable-userns';
-/** The program has less than a tenth of it. */
+/** Maximum size of a binary to search. bubblewrap is less than a tenth of this. */
 const BYTES_MAX = 4 * 1024 * 1024;
 const NAMESPACES_MAX = '/proc/sys/user/max_user_namespaces';
 
-/** By path and time of change: an update of the program is noticed. */
+/** Cached results by path and modification time, so that an update of bubblewrap is detected. */
 const known = new Map<string, boolean>();
 
-/** Whether it can forbid user namespaces. One with the set-user-ID bit cannot, nor one on a system that has none. */
+/** Whether bubblewrap can disable user namespaces. False if it is setuid or the system has no user namespaces. */
 export function canSealUsers(path: string): boolean {
   for (const folder of path.split(':').filter((one) => one.startsWith('/'))) {
     const file = join(folder, 'bwrap');
@@ -24,14 +24,14 @@ export function canSealUsers(path: string): boolean {
     const key = `${file} ${stat.mtimeMs}`;
     const can =
       known.get(key) ??
-      (stat.size <= BYTES_MAX && (stat.mode & 0o4000) === 0 && hasOption(file, OPTION) && areNamespaces());
+      (stat.size <= BYTES_MAX && (stat.mode & 0o4000) === 0 && hasOption(file, OPTION) && hasUserNamespaces());
     known.set(key, can);
     return can;
   }
   return false;
 }
 
-function areNamespaces(): boolean {
+function hasUserNamespaces(): boolean {
   try {
     return Number(readFileSync(NAMESPACES_MAX, 'utf8')) > 0;
   } catch {

@@ -1,20 +1,19 @@
 /**
- * The command line that runs a job in a sandbox (bubblewrap): the system's programs and what the job reads can be read,
- * only what is the job's own can be written; no network, no other process, no rights. Pure; what the system looks like is
- * handed in.
+ * Builds the bubblewrap command line for a sandboxed job. System programs and the job's inputs are read-only, and only
+ * the job's own folders are writable. The job has no network or capabilities, and sees no other processes.
  *
- * /tmp is the run's own folder on disk: in memory, a tool could take as much of that as it liked.
+ * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
 import type { SandboxPlace } from '../run-spec.js';
 import { type Enclosure, marker, mounts } from './enclosed.js';
 
-/** What programs need of the system. `link`: it is one, to that. */
+/** A system folder that programs need. `link` is its target if it is a symbolic link. */
 export interface SystemFolder {
   path: string;
   link?: string;
 }
 
-/** `sealed`: the program can see to it that nothing in there makes user namespaces, a way to much of the kernel. */
+/** Builds the sandbox command. `sealed` disables nested user namespaces, which expose much of the kernel. */
 export function sandboxCommand(
   run: Enclosure,
   place: SandboxPlace,
@@ -25,7 +24,9 @@ export function sandboxCommand(
   const { folder } = run.spec;
   for (const { path: root, link } of system) {
     if (link === undefined && folder.startsWith(`${root}/`)) {
-      throw new Error(`The data folder lies in ${root}, which tools that run confined can read. Move it elsewhere.`);
+      throw new Error(
+        `The data folder is inside ${root}, which sandboxed tools can read. Move the data folder to another location.`,
+      );
     }
   }
   const [variable, value] = marker(run);

@@ -1,6 +1,6 @@
 /**
- * The shells that wait to supervise a run. Node forks its whole process to make one, which takes milliseconds, so one is always
- * ready, and a standing supervisor comes back here after its run.
+ * A pool of shells that are ready to supervise a run. Forking Node.js takes milliseconds, so a spare shell is always
+ * ready, and reusable supervisors return to the pool after a run.
  */
 import { existsSync } from 'node:fs';
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
@@ -8,20 +8,22 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { type WaitingShell, waitingShell } from './local.js';
 import { STANDING_SUPERVISOR } from './standing-supervisor.js';
 
-/** Making a shell blocks for milliseconds, so the start is reported first. Were it much later, the next job would find none. */
+/** Delay before spawning a spare shell, so that the blocking spawn does not hold up reporting the job's start. */
 const SPARE_AFTER_MS = 1;
-/** So many wait for good. Those that a burst has left beyond them end after a while. */
+/** Number of idle shells retained indefinitely. Extra shells exit after `IDLE_MS`. */
 const IDLE_KEPT = 2;
 const IDLE_MS = 10_000;
 const READY_MS = 10_000;
 
-/** Undefined where a standing supervisor cannot work: it opens pipes by their names in /dev/fd, as only Linux allows. */
+/**
+ * Returns the path of bash for the reusable supervisor. Linux only, because the script reopens pipes through /dev/fd.
+ */
 export function bashOfThisMachine(): string | undefined {
   return process.platform === 'linux' ? ['/bin/bash', '/usr/bin/bash'].find((file) => existsSync(file)) : undefined;
 }
 
 export interface Shell extends WaitingShell {
-  /** Otherwise it supervises one run, by the script of supervisor.ts. */
+  /** Whether the shell is a reusable supervisor. Otherwise it supervises one run with the script from supervisor.ts. */
   readonly isStanding: boolean;
 }
 
@@ -35,23 +37,23 @@ export class Shells {
     private readonly deps: { clock: Clock },
     private readonly options: { path: string; bash: string | undefined },
   ) {
-    this.makeSpare();
+    this.scheduleSpare();
   }
 
-  /** One that is ready, unless no process can be started. */
+  /** Returns a shell that is ready for a run. The shell is dead if no process could be started. */
   async take(): Promise<Shell> {
     let shell = this.idle.pop();
     while (shell !== undefined && !shell.isAlive) shell = this.idle.pop();
-    shell ??= this.make(this.options.bash);
-    if (this.idle.length === 0) this.makeSpare();
+    shell ??= this.spawn(this.options.bash);
+    if (this.idle.length === 0) this.scheduleSpare();
     if (!shell.isStanding) return shell;
     if (!shell.isFree) await waitAtMost(this.deps.clock, READY_MS, shell.changed);
     if (shell.isFree) return shell;
     shell.dismiss();
-    return this.make(undefined);
+    return this.spawn(undefined);
   }
 
-  /** Its run is over, and it has said that it takes another. */
+  /** Returns a shell to the pool after it has finished a run and reported that it is free. */
   giveBack(shell: Shell): void {
     if (this.isClosed) {
       shell.dismiss();
@@ -72,16 +74,17 @@ export class Shells {
     for (const shell of this.idle.splice(0)) shell.dismiss();
   }
 
-  private makeSpare(): void {
+  private scheduleSpare(): void {
     this.cancelSpare();
     this.cancelSpare = this.deps.clock.after(SPARE_AFTER_MS, () => {
-      if (this.idle.length === 0) this.idle.push(this.make(this.options.bash));
+      if (this.idle.length === 0) this.idle.push(this.spawn(this.options.bash));
     });
   }
 
-  private make(bash: string | undefined): Shell {
+  private spawn(bash: string | undefined): Shell {
     const environment = { PATH: `${this.options.path}:/usr/bin:/bin` };
-    // The script comes as a variable to keep it out of the list of processes. Without --norc, bash takes a socket for a login.
+    // Pass the script in a variable to keep it out of `ps`. Without --norc, bash treats a socket on stdin as a remote
+    // login.
     const shell =
       bash === undefined
         ? waitingShell(

@@ -1,13 +1,13 @@
 /**
- * The supervisor of supervisor.ts for this machine, where it has bash: one process that supervises one run after the other, and
- * leaves the same marks. Pure.
+ * A reusable bash version of the supervisor (supervisor.ts) for local runs. One process supervises runs in sequence and
+ * writes the same marker files.
  *
- * Starting a program costs more than all else that a short job needs, and this one starts none but the tool: bash makes process
- * groups, pipes and pauses by itself. It forks the process that is to become the tool, and one for each log, before the run
- * comes. A log gets its `cat` with its first byte.
+ * Starting programs dominates the cost of a short job, so this script starts only the tool, and uses bash built-ins for
+ * process groups, pipes and delays. It forks the tool's process and one per log in advance. A log's `cat` starts with
+ * its first byte.
  *
- * It writes a line when it is ready and when a run is done, and reads the folder of each run. It ends when nobody is left to name
- * one, and after any run that did not end in peace, so that nothing of one run meets the next: no pipe serves two of them.
+ * The script prints a line whenever it is ready, and reads each run's folder from stdin. It exits when stdin closes,
+ * and after any run that did not end cleanly, so that no state or pipe leaks into the next run.
  */
 
 import { stateFolder } from '../handler/run-state.js';
@@ -29,24 +29,25 @@ import {
   words,
 } from './supervisor.js';
 
-/** `ulimit` of bash counts in these. */
+/** Block size used by bash's `ulimit -f`. */
 const BLOCK_BYTES = 1024;
-/** bash remembers something of each child. */
+/** Number of runs after which the supervisor exits, because bash retains memory for each child process. */
 const RUNS_MAX = 1000;
-/** Variables that bash refuses, gives values of its own, or acts on: it computes OPTIND, and cuts the file of its history. */
-const OF_BASH =
+/** Variables that bash rejects, overwrites or acts on. For example, it evaluates OPTIND and truncates HISTFILE. */
+const BASH_VARIABLES =
   /^(BASH\w*|COMP_WORDBREAKS|DIRSTACK|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HIST\w+|LINENO|OPTIND|PIPESTATUS|POSIXLY_CORRECT|PPID|S?RANDOM|SECONDS|SHELLOPTS|SHLVL)$/;
 
 const STATE = `"$folder"${stateFolder('')}`;
 
 /**
- * Descriptors: 3 and 4 are the handler's, 5 leads to the watch, 6 brings a byte from the watch and each log when they are
- * through, 7 and 8 are the ends of the tool's word to begin, 10 and 11 are its logs.
+ * The reusable supervisor's script.
  *
- * An empty line tells the watch that the tool has ended. A `read` whose time runs out may swallow it, so the mark counts too.
+ * File descriptors: 3 and 4 connect to the handler, 5 writes to the watcher, 6 receives one byte from the watcher and
+ * each logger when they finish, 7 and 8 are the pipe that starts the tool, and 10 and 11 are its logs.
  *
- * Job control gives the tool a process group without making it deaf to SIGINT, and has the shell say how it died. Marks are
- * made in the current folder, which between two runs is one where none can be made.
+ * An empty line tells the watcher that the tool has exited. A `read` that times out can lose it, so the `ended` marker
+ * counts too. Job control gives the tool a process group without ignoring SIGINT, and makes the shell report fatal
+ * signals. Markers are created in the current folder, which is the unwritable /proc between runs.
  */
 export const STANDING_SUPERVISOR = `exec 3<&0 4>&1 </dev/null >/dev/null
 cd /proc
@@ -134,17 +135,17 @@ while :; do
 done
 `;
 
-/** What the standing supervisor and its helpers read about one run. */
-export function standingRunScript(spec: RunSpec, start: Start, fence: Fence): string {
+/** Builds the per-run script that the reusable supervisor and its helpers source. */
+export function standingRunScript(spec: RunSpec, start: Start, hooks: Fence): string {
   const tickMs = tickMsOf(spec);
   const variables = Object.entries(start.environment);
-  const environment = Object.fromEntries(variables.filter(([name]) => !OF_BASH.test(name)));
-  const others = variables.filter(([name]) => OF_BASH.test(name)).map(([name, value]) => `${name}=${value}`);
-  const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...fence.before, ...start.argv];
+  const environment = Object.fromEntries(variables.filter(([name]) => !BASH_VARIABLES.test(name)));
+  const others = variables.filter(([name]) => BASH_VARIABLES.test(name)).map(([name, value]) => `${name}=${value}`);
+  const argv = [...(others.length > 0 ? [ENV_PROGRAM, ...others] : []), ...hooks.before, ...start.argv];
   return `tick=${tickMs / 1000} missable=${Math.ceil(ORPHAN_MS.here / tickMs)}
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 begin() {
-  ${fence.enter}
+  ${hooks.enter}
   ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
   cd ${quoted(runPaths(spec.folder).working)} || exit 125
   unset OLDPWD
@@ -155,8 +156,8 @@ limits() {
 ${limitsText(spec, 'return')}
 }
 ${finishText(start)}
-after() { ${fence.after || ':'}
+after() { ${hooks.after || ':'}
 }
-last() { ${fence.last || ':'}; }
+last() { ${hooks.last || ':'}; }
 `;
 }

@@ -1,6 +1,6 @@
 /**
- * How a script of a run is started: directly, isolated, in a sandbox or in a container, and after the administrator's set-up.
- * Writes the files that this takes into the run's folder.
+ * Builds the command that starts a run's script (directly, isolated, in a sandbox or in a container) after the
+ * administrator's set-up code, and writes the required files to the run's folder.
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,14 +19,14 @@ export type CommandWork = Extract<RunWork, { kind: 'command' }>;
 export interface Start {
   argv: string[];
   environment: Record<string, string>;
-  /** Ends what runs when ending the process does not. */
+  /** Command that stops anything that outlives the process, such as a container. */
   end?: string[] | undefined;
 }
 
 export interface ToStart {
   script: string;
   cwd: string;
-  /** PATH among it. */
+  /** The script's environment variables, including PATH. */
   environment: Record<string, string>;
   purpose: Enclosure['purpose'];
 }
@@ -47,20 +47,17 @@ export function startOf(spec: RunSpec, work: CommandWork, start: ToStart): Start
   const writes = isConfined(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
   const run: Enclosure = { spec, purpose, cwd, writes, entry: paths.entry };
-  const there: RunPlace = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
+  const existing: RunPlace = { ...place, reads: place.reads.filter((path) => existsSync(path)) };
   const { PATH = '' } = environment;
-  if (there.kind === 'sandbox') {
-    return { argv: sandboxCommand(run, there, systemFolders(), PATH, canSealUsers(PATH)), environment: { PATH } };
+  if (existing.kind === 'sandbox') {
+    return { argv: sandboxCommand(run, existing, systemFolders(), PATH, canSealUsers(PATH)), environment: { PATH } };
   }
   const user = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
-  const command = containerCommand(run, there, user);
+  const command = containerCommand(run, existing, user);
   return { ...command, environment: { PATH, ...command.environment } };
 }
 
-/**
- * Why nothing of the tool ran, in a plain sentence; undefined when it did. `lastWords`: the end of what was written to
- * standard error, which is read only when it is needed.
- */
+/** Returns why the tool never started, or undefined if it did. `lastWords` lazily reads the tail of stderr. */
 export function notStarted(
   spec: RunSpec,
   work: CommandWork,
@@ -68,20 +65,22 @@ export function notStarted(
 ): string | undefined {
   const paths = runPaths(spec.folder);
   const { place } = work;
-  // A tool that succeeded may have cleared its temporary folder, and the mark with it.
+  // Check the marker only on failure, because a successful tool may have emptied its temporary folder.
   const mark = work.isolation ? paths.shellLog : place && paths.entered;
   if (mark !== undefined && exitCode !== 0 && !existsSync(mark)) {
-    const said = lastLine(lastWords());
-    const reason = said === '' ? '' : `: ${said.replace(/\.$/, '')}`;
+    const errorLine = lastLine(lastWords());
+    const reason = errorLine === '' ? '' : `: ${errorLine.replace(/\.$/, '')}`;
     if (place?.kind !== 'container') return `The sandbox for this tool could not be started${reason}.`;
     const { engine, image } = place;
-    const isAbsent = !place.pull && keepsImages(engine) && /image/i.test(said);
-    const mend = isAbsent ? ` Only images that are on this node are used for it: "${engine} pull ${image}".` : '';
-    return `The container for this tool (${engine}, ${image}) could not be started${reason}.${mend}`;
+    const isAbsent = !place.pull && keepsImages(engine) && /image/i.test(errorLine);
+    const hint = isAbsent
+      ? ` Images are not downloaded automatically; ask the administrator to run "${engine} pull ${image}".`
+      : '';
+    return `The container for this tool (${engine}, ${image}) could not be started${reason}.${hint}`;
   }
   if (work.setUp !== undefined && existsSync(paths.setUpFailed)) {
-    const said = lastLine(lastWords());
-    return `The programs of this tool could not be set up on this node${said === '' ? '' : `: ${said.replace(/\.$/, '')}`}.`;
+    const errorLine = lastLine(lastWords());
+    return `The programs of this tool could not be set up on this node${errorLine === '' ? '' : `: ${errorLine.replace(/\.$/, '')}`}.`;
   }
   return undefined;
 }
@@ -91,7 +90,10 @@ export function hasPathVanished(reason: string): boolean {
   return /bwrap: Can't .*: (No such file or directory|Read-only file system)/.test(reason);
 }
 
-/** The administrator's text is for the shell that tools get as well: bash where there is one. */
+/**
+ * Writes a script that sources the administrator's set-up code and then runs `script`. Uses bash if available, like
+ * tools.
+ */
 function writeSetUp(spec: RunSpec, text: string, script: string): string {
   const paths = runPaths(spec.folder);
   const first = `${paths.setUp}.first`;
@@ -115,10 +117,10 @@ function lastLine(text: string): string {
   return text.trim().split('\n').at(-1)?.trim().slice(0, 500) ?? '';
 }
 
-/** Configuration without which programs do not work, none of it anybody's own. */
+/** Entries of /etc that programs need and that contain no private data. */
 const SETTINGS = /^(alternatives|fonts|java.*|ld\.so\.cache|localtime|perl|R)$/;
 
-/** /bin and the like are folders on some systems and links into /usr on others. */
+/** Lists the system folders to mount. /bin and similar are folders on some systems, and links into /usr on others. */
 export function systemFolders(): SystemFolder[] {
   const folders: SystemFolder[] = [{ path: '/usr' }];
   for (const path of ['/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32']) {

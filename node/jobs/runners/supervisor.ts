@@ -1,11 +1,10 @@
 /**
- * The shell script that is a run's own process in a batch system, and here where no standing supervisor works. It starts the tool,
- * keeps its logs, ends it at its limits and leaves the marks of run-state.ts. It needs nothing of the node, so a run goes on, within
- * its limits, while there is none. Pure.
+ * Builds the supervisor script for batch jobs, and for local jobs if the reusable supervisor is unavailable. It starts
+ * the tool, captures its logs, enforces its limits and writes the marker files of run-state.ts. It is independent of
+ * the node, so runs continue while the node is down. A Node.js supervisor would cost 40 MB and 40 ms per run.
  *
- * Logs pass through `cat` under a bound on the size of files: that bounds them to the block and delays no line. A tool that
- * wrote to the files itself would empty them with each `> /dev/stderr`.
- * Rejected: a Node process for each run, which takes 40 MB and 40 ms.
+ * Logs pass through `cat` under a file size limit, which caps them without buffering. If the tool wrote to the files
+ * directly, every `> /dev/stderr` would truncate them.
  */
 
 import { stateFolder } from '../handler/run-state.js';
@@ -17,9 +16,11 @@ import type { Start } from './start.js';
 export const ENV_PROGRAM = '/usr/bin/env';
 export const RESET_OPTION = '--default-signal';
 const TICK_MS = 1000;
-/** A run whose state is gone for so long is wanted by nobody. A shared disk may be out of sight for a while. */
+/**
+ * How long a run's state may be missing before the supervisor kills the run. Longer for shared disks, which can stall.
+ */
 export const ORPHAN_MS = { here: 2000, remote: 600_000 };
-/** How long logs are still read after the tool has ended: something may have kept the pipe. */
+/** How long to keep reading logs after the tool exits, in case a child still holds the pipe open. */
 export const DRAIN_MS = 2000;
 const BLOCK_BYTES = 512;
 export const FILES_OPEN_MAX = 65_536;
@@ -32,9 +33,9 @@ signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 export interface Supervision {
   start: Start;
   fence: Fence;
-  /** Nobody on its machine will take in what it made, so that is synced before it says that it is done. */
+  /** Whether the run is on another machine. Its outputs are then synced to disk before it reports completion. */
   isRemote: boolean;
-  /** Whether `env` of its machine can reset signals; undefined: the script finds out. */
+  /** Whether the machine's `env` can reset signal handlers. If undefined, the script detects it. */
   resetsSignals?: boolean;
 }
 
@@ -81,8 +82,8 @@ exit "$code"
 }
 
 /**
- * In a process group of its own, so that a tool which signals its group does not end its supervisor. What a shell starts in the
- * background ignores SIGINT, and only `env` can undo that.
+ * Builds the shell code that starts the tool in its own process group, so that its signals cannot kill the supervisor.
+ * Background processes ignore SIGINT, which only `env` can reset.
  */
 function toolText(spec: RunSpec, { start, fence, resetsSignals }: Supervision): string {
   const reset = `${ENV_PROGRAM} ${RESET_OPTION}=INT,QUIT`;
@@ -101,8 +102,8 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
 }
 
 /**
- * Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. It takes its `sleep` with it, because in a
- * container there may be nobody to bury orphans.
+ * Builds the watchdog loop. It counts ticks, so clock changes and suspension do not kill jobs. It kills and reaps its
+ * own `sleep`, because a container may have no init process to reap orphans.
  */
 function watchText(spec: RunSpec, isRemote: boolean): string {
   const tickMs = tickMsOf(spec);
@@ -128,7 +129,7 @@ export function tickMsOf({ limits }: RunSpec): number {
   return Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS));
 }
 
-/** What is done at each tick while the tool runs. `leave`: the word that ends this tick. */
+/** Builds the shell code that checks the run's limits on each tick. `leave` is the keyword that ends the tick early. */
 export function limitsText(spec: RunSpec, leave: 'continue' | 'return'): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
   const ticks = (ms: number) => Math.ceil(ms / tickMsOf(spec));
@@ -144,7 +145,7 @@ export function finishText(start: Start): string {
   return `finish() { ${start.end === undefined ? ':' : `(${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1`}; }`;
 }
 
-/** A shell drops variables that have no name of its kind, so the tool's own would never have seen them. */
+/** Builds an `export` statement. Skips invalid variable names, which the tool's shell would drop anyway. */
 export function exportsOf({ environment }: Pick<Start, 'environment'>): string {
   const named = Object.entries(environment).filter(([name]) => NAME.test(name));
   return `export ${named.map(([name, value]) => `${name}=${quoted(value)}`).join(' ')}`;

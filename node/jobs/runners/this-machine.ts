@@ -1,9 +1,9 @@
 /**
- * Runs on the node's own machine. Each supervisor leads a session of its own and needs nothing of the node while it has a run. Its
- * id is its process id, with the time of its start, because process ids are used again.
+ * Runs jobs on the node's own machine. Each supervisor leads its own session and is independent of the node during a
+ * run. Its id combines its process id and start time, because process ids are reused.
  *
- * A shell waits before the run comes (shells.ts): its id is on the disk before anything runs, and a job does not wait for a
- * process to be made.
+ * Shells are started in advance (shells.ts), so the id is on disk before the tool starts and jobs do not wait for a
+ * fork.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -21,18 +21,18 @@ import { standingRunScript } from './standing-supervisor.js';
 import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
-const LOOK_MS = 250;
-/** A supervisor's last mark may be seen before its word that it is free. */
-const WORD_MS = 5000;
-/** Process ids do not come round in so short a time, so all that its tool started has ids that were given during the run. */
+const POLL_MS = 250;
+/** How long to wait for a supervisor to report that it is free after its last marker file appears. */
+const READY_WAIT_MS = 5000;
+/** Run time within which process ids cannot wrap around, so only newer ids need to be checked for leftovers. */
 const SHORT_RUN_MS = 1000;
-/** Processes that were killed leave their group within moments. */
-const FENCE_TRIES = 100;
-const FENCE_PAUSE_MS = 20;
+/** Number of attempts to remove a run's cgroups while killed processes are still exiting. */
+const CGROUP_REMOVE_ATTEMPTS = 100;
+const CGROUP_RETRY_MS = 20;
 
 interface OwnRun {
   shell: Shell;
-  /** Monotonic. */
+  /** Monotonic time at which the run started. */
   startedAt: number;
   lastIdBefore: number | undefined;
 }
@@ -41,11 +41,11 @@ export class ThisMachine implements Runner {
   private readonly shells: Shells;
   private readonly resetsSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
   private readonly ids = new WeakMap<Shell, string>();
-  /** Runs that this process started, by id: their end is an event. */
+  /** Runs started by this process, by id. Their completion is signalled by an event, without polling. */
   private readonly own = new Map<string, OwnRun>();
   private isClosed = false;
 
-  /** `bash`: null for a machine without. */
+  /** Pass `bash: null` for a machine without bash. */
   constructor(
     private readonly deps: { clock: Clock },
     { path, bash = bashOfThisMachine() }: { path: string; bash?: string | null | undefined },
@@ -59,7 +59,7 @@ export class ThisMachine implements Runner {
       if (shell.pid === undefined || this.isClosed) throw new Error('no process could be started on this node');
       const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${machineBoot()}`;
       this.ids.set(shell, id);
-      const fence = isHeldByEngine(spec) ? NO_FENCE : raiseFence(spec);
+      const fence = usesEngineCgroups(spec) ? NO_FENCE : raiseFence(spec);
       const script = stateFile(spec.folder, 'run.sh');
       const text = shell.isStanding
         ? standingRunScript(spec, start, fence)
@@ -82,35 +82,36 @@ export class ThisMachine implements Runner {
   }
 
   async state(_spec: RunSpec, id: string): Promise<RunState> {
-    if (this.isThere(id)) return { is: 'running' };
+    if (this.isRunning(id)) return { is: 'running' };
     const isSameBoot = id.split(':')[2] === machineBoot();
-    return { is: 'gone', why: isSameBoot ? 'its supervisor was killed' : 'the machine was started anew' };
+    return { is: 'gone', why: isSameBoot ? "the job's supervisor process was killed" : 'the machine was rebooted' };
   }
 
   async changed(_spec: RunSpec, id: string): Promise<void> {
     const shell = this.own.get(id)?.shell;
-    await (shell ? waitAtMost(this.deps.clock, LOOK_MS, shell.changed) : sleep(this.deps.clock, LOOK_MS));
+    await (shell ? waitAtMost(this.deps.clock, POLL_MS, shell.changed) : sleep(this.deps.clock, POLL_MS));
   }
 
   cancel({ folder }: RunSpec, id: string): void {
-    if (!this.isThere(id)) return;
+    if (!this.isRunning(id)) return;
     const { group, exitCode, stopped } = readMarks(folder);
-    // Without a mark the supervisor would not follow it up.
+    // Without a stop marker the supervisor would not escalate to SIGKILL, so send that directly.
     if (exitCode === undefined) signalGroup(group, stopped === undefined ? 'SIGKILL' : 'SIGTERM');
   }
 
   async release(spec: RunSpec, id: string): Promise<void> {
     const own = this.own.get(id);
-    if (own?.shell.isStanding && this.isThere(id)) await waitAtMost(this.deps.clock, WORD_MS, own.shell.changed);
+    if (own?.shell.isStanding && this.isRunning(id))
+      await waitAtMost(this.deps.clock, READY_WAIT_MS, own.shell.changed);
     this.own.delete(id);
-    // The group of a supervisor that ended long ago may be somebody else's.
+    // Kill only supervisors that this process started. An older one's process group id may have been reused.
     if (own !== undefined && !own.shell.isFree) signalGroup(pidOf(id), 'SIGKILL');
-    // The tool's own process is older than its run: only a supervisor that is free has seen it end.
+    // The tool's process is forked before the run, so skip older ids only if a free supervisor has seen it exit.
     const isShort = own?.shell.isFree && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
     if (needsSweep(spec)) sweep(spec.folder, [], isShort ? own.lastIdBefore : undefined);
     if (own?.shell.isFree) this.shells.giveBack(own.shell);
-    for (let tries = 0; !removeFence(spec) && tries < FENCE_TRIES; tries++)
-      await sleep(this.deps.clock, FENCE_PAUSE_MS);
+    for (let tries = 0; !removeFence(spec) && tries < CGROUP_REMOVE_ATTEMPTS; tries++)
+      await sleep(this.deps.clock, CGROUP_RETRY_MS);
   }
 
   close(): void {
@@ -119,7 +120,7 @@ export class ThisMachine implements Runner {
     for (const { shell } of this.own.values()) shell.dismiss();
   }
 
-  private isThere(id: string): boolean {
+  private isRunning(id: string): boolean {
     const own = this.own.get(id);
     if (own !== undefined) return own.shell.isAlive && !own.shell.isFree;
     const [, since, boot] = id.split(':');
@@ -129,13 +130,16 @@ export class ThisMachine implements Runner {
   }
 }
 
-/** What left its process group may still hold an output open, and would write into a blob later. A control group has it. */
+/**
+ * Whether to search for processes that left the run's process group and could still write to outputs. Cgroups catch
+ * them.
+ */
 function needsSweep(spec: RunSpec): boolean {
-  return isHeldByEngine(spec) || !spec.bounds?.by.startsWith('cgroup');
+  return usesEngineCgroups(spec) || !spec.bounds?.by.startsWith('cgroup');
 }
 
-/** An engine with a store of images puts its containers into groups of its own. */
-function isHeldByEngine({ work }: RunSpec): boolean {
+/** Whether the run uses a container engine that creates its own cgroups, as engines with an image store do. */
+function usesEngineCgroups({ work }: RunSpec): boolean {
   return work.kind === 'command' && work.place?.kind === 'container' && keepsImages(work.place.engine);
 }
 
@@ -146,7 +150,7 @@ function pidOf(id: string): number | undefined {
 
 let boot: string | undefined;
 
-/** Another text after each start of the machine; empty where the system has none. */
+/** Returns an id that changes on every boot of the machine, or '' if the system has none. */
 export function machineBoot(): string {
   try {
     boot ??= readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -156,7 +160,7 @@ export function machineBoot(): string {
   return boot;
 }
 
-/** In ticks since the machine started. Undefined also for one that has ended and was not asked for its exit code. */
+/** Returns a process's start time in ticks since boot, or undefined if it has exited or is a zombie. */
 function startOfProcess(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -1,4 +1,4 @@
-/** Submits the conversions that a job waits for, as jobs of the same account. Which those are is decided in conversions.ts. */
+/** Submits the datatype conversions that a job needs (see conversions.ts) as jobs of the same account. */
 
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -29,8 +29,8 @@ export interface ConversionSubmitterDeps extends Pick<ConversionDeps, 'toolbox'>
   background: Background;
 }
 
-/** Conversions that one write begins; a job may need many more for its inputs. */
-const CONVERSIONS_AT_ONCE = 200;
+/** Maximum number of conversions submitted in one write. A job's inputs may need many more. */
+const CONVERSIONS_PER_BATCH = 200;
 
 export class ConversionSubmitter {
   /** Jobs whose conversions are being submitted. */
@@ -38,11 +38,11 @@ export class ConversionSubmitter {
 
   constructor(
     private readonly deps: ConversionSubmitterDeps,
-    /** `executor`: PeerId of this node. `retryMaxMs`: the pause after a write that failed. */
+    /** `executor` is this node's PeerId. `retryMaxMs` is the delay before retrying a failed write. */
     private readonly options: { executor: string; retryMaxMs: number },
   ) {}
 
-  /** Who asks for the same twice finds it there. */
+  /** Submits the job's missing conversions in the background. Idempotent: existing conversions are reused. */
   submitFor(item: TrackedJob): void {
     if (this.converting.has(item.job)) return;
     this.converting.add(item.job);
@@ -52,12 +52,12 @@ export class ConversionSubmitter {
       try {
         const { view } = await log.append(item.account, (before) => {
           const place = keeper.placeOf(item, before);
-          const wanting = before.get('job', item.job);
-          const wanted = wanting && place.in === 'waiting' ? (place.convert ?? []) : [];
+          const dependent = before.get('job', item.job);
+          const wanted = dependent && place.in === 'waiting' ? (place.convert ?? []) : [];
           const epoch = outcomeEpoch(leases.current(item.account)) ?? 0;
-          const now = Math.max(clock.now(), wanting?.createdAt ?? 0);
-          // The rest of a long list follows when the job is looked at again.
-          const jobs = new Map(wanted.slice(0, CONVERSIONS_AT_ONCE).map((one) => [one.job, one]));
+          const now = Math.max(clock.now(), dependent?.createdAt ?? 0);
+          // The remaining conversions are submitted when the job is re-evaluated.
+          const jobs = new Map(wanted.slice(0, CONVERSIONS_PER_BATCH).map((one) => [one.job, one]));
           const hids = new Map<string, number>();
           const planned = [...jobs.values()].map((one) => {
             const { history } = one.source.record;
@@ -79,9 +79,9 @@ export class ConversionSubmitter {
         for (const note of notes) keeper.consider(keeper.track(note, undefined), view);
       } catch (error) {
         signal.throwIfAborted();
-        // Whoever is home next begins it.
+        // The account's next home node will submit the conversions.
         if (isDomainError(error, 'log/not-home')) return;
-        logger.info({ job: item.job, err: error }, 'a conversion could not be started yet');
+        logger.info({ job: item.job, err: error }, 'failed to submit a conversion, will retry');
         await sleep(clock, this.options.retryMaxMs, signal);
       } finally {
         keeper.accepting?.delete(notes);

@@ -1,10 +1,10 @@
 /**
- * What has to be converted before a job can run, and how far that is. A conversion is a job of its own with a hidden
- * output, named after what it reads: the bytes, the converter and the datatype. So it is found again by whoever wants the
- * same, made once however many ask at a time, and nothing of it is noted with the jobs that wait. Pure.
+ * Determines which datatype conversions a job needs, and their status. A conversion is a separate job with a hidden
+ * output. Its id is derived from the content, the converter and the datatype, so all jobs that need it share one run
+ * without storing a reference.
  *
- * Whether a dataset fits is decided when its content is known, which is after a request was accepted: an upload says its
- * datatype when it has ended.
+ * The need for a conversion is decided once the input's content is known, which may be after submission: an upload's
+ * datatype is only known when it finishes.
  */
 
 import { mainFile } from '../../../protocol/account/entries.js';
@@ -33,7 +33,7 @@ export interface ConversionDeps extends ToolContextDeps {
   programs?: Programs | undefined;
 }
 
-/** With the job that makes it, or will, and what that reads: the source, or what was made of it before. */
+/** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */
 export type JobConversion = Conversion & { job: string; reads: ToolDataset };
 
 export type Converted = JobConversion &
@@ -41,37 +41,37 @@ export type Converted = JobConversion &
     | { is: 'made'; dataset: DatasetRecord }
     | { is: 'under way' }
     | { is: 'failed'; reason: string }
-    /** Nobody has asked for it yet, or what was made is gone. */
+    /** The conversion has not been submitted, or its result was deleted. */
     | { is: 'absent' }
   );
 
 const FETCH = '__DATA_FETCH__';
 
-type Wanting = Pick<JobRecord, 'tool' | 'toolVersion' | 'history' | 'params' | 'inputs' | 'createdAt'>;
+type DependentJob = Pick<JobRecord, 'tool' | 'toolVersion' | 'history' | 'params' | 'inputs' | 'createdAt'>;
 
 export function toolOf(
   { toolbox }: Pick<ConversionDeps, 'toolbox'>,
   view: AccountView,
-  job: Wanting,
+  job: DependentJob,
 ): Tool | undefined {
   return toolbox.tool(job.tool, job.toolVersion) ?? ownTool(toolbox, view, job.tool);
 }
 
-/** What this job needs that its inputs are not, of those whose content is known. */
-export function conversionsFor(deps: ConversionDeps, view: AccountView, job: Wanting): Converted[] {
+/** Returns the conversions that the job's finished inputs need, each with its status. */
+export function conversionsFor(deps: ConversionDeps, view: AccountView, job: DependentJob): Converted[] {
   const given = toolContext(view, job.history, deps);
   const fetched = fetchesFor(deps, view, job, given);
-  // Its bytes say what a deferred dataset is.
+  // Wait for downloads first, because a deferred dataset's datatype depends on its content.
   if (fetched.some(({ is }) => is !== 'made')) return fetched;
   const tool = deps.toolbox.conversions && toolOf(deps, view, job);
   if (tool === undefined) return fetched;
   const { job: asked, context } = asConverted(view, { state: job.params, inputs: job.inputs }, given, fetched);
   const wanted = deps.toolbox.conversions?.(tool, asked, context) ?? [];
-  return [...fetched, ...wanted.flatMap((conversion) => howFar(deps, view, job, conversion) ?? [])];
+  return [...fetched, ...wanted.flatMap((conversion) => getProgress(deps, view, job, conversion) ?? [])];
 }
 
-/** Deferred inputs are fetched first, by an upload in the place of a converter. */
-function fetchesFor(deps: ConversionDeps, view: AccountView, job: Wanting, context: ToolContext): Converted[] {
+/** Returns the downloads of deferred inputs, modelled as conversions that use the upload tool. */
+function fetchesFor(deps: ConversionDeps, view: AccountView, job: DependentJob, context: ToolContext): Converted[] {
   return Object.entries(job.inputs).flatMap(([path, references]) =>
     datasetsAt(references, context).flatMap((source) => {
       if (source.content?.deferred === undefined) return [];
@@ -84,14 +84,19 @@ export function isFetch({ tool }: Pick<Conversion, 'tool'>): boolean {
   return tool === FETCH;
 }
 
-/** The first of several steps that is not done, or the last. Undefined: there is nothing to convert. */
-function howFar(deps: ConversionDeps, view: AccountView, job: Wanting, conversion: Conversion): Converted | undefined {
+/** Returns the first unfinished step of a conversion, or its last step. Undefined if there is nothing to convert. */
+function getProgress(
+  deps: ConversionDeps,
+  view: AccountView,
+  job: DependentJob,
+  conversion: Conversion,
+): Converted | undefined {
   const { after, source, path, hopeless } = conversion;
   if (hopeless !== undefined) return { ...conversion, reads: source, job: '', is: 'failed', reason: hopeless };
   if (after === undefined) return lookUp(deps, view, job, { ...conversion, reads: source });
-  const before = howFar(deps, view, job, { path, source, ...after });
+  const before = getProgress(deps, view, job, { path, source, ...after });
   if (before?.is !== 'made') {
-    // Nothing is begun that cannot be finished.
+    // Fail early if the last step cannot run, instead of starting the earlier steps.
     const last = missing(deps, { ...conversion, reads: source, job: '' });
     return before && last.is === 'failed' ? last : before;
   }
@@ -100,28 +105,46 @@ function howFar(deps: ConversionDeps, view: AccountView, job: Wanting, conversio
   return lookUp(deps, view, job, { ...conversion, reads }) ?? before;
 }
 
-type Reading = Omit<JobConversion, 'job'>;
+type ConversionInput = Omit<JobConversion, 'job'>;
 
-/** Undefined: there is nothing to convert. */
-function keyOf({ toolbox }: ConversionDeps, view: AccountView, { reads, tool, to }: Reading): string | undefined {
+/** Returns the key from which a conversion's job id is derived, or undefined if there is nothing to convert. */
+function keyOf(
+  { toolbox }: ConversionDeps,
+  view: AccountView,
+  { reads, tool, to }: ConversionInput,
+): string | undefined {
   const { origin, deferred } = reads.content ?? {};
   if (deferred) return derivedId(view.account, 'fetched', JSON.stringify([origin, deferred]));
   const file = mainFile(reads.content);
   if (file === undefined) return undefined;
-  // Users say which column is which, of intervals for one.
-  const said = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
-  // The same bytes have no detected columns if 0.2.0 stored them.
-  said.push(['detected', reads.content?.metadata?.chromCol ?? null]);
+  // Include user-set metadata, such as the column assignments of an interval file.
+  const keyParts = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
+  // Include the detected columns, which are missing if release 0.2.0 stored the same content.
+  keyParts.push(['detected', reads.content?.metadata?.chromCol ?? null]);
   // A bigWig file holds the chromosome lengths of its genome build.
   const build = genomeBuildOf(reads);
-  if (to === 'bigwig') said.push([build, ownLengths(view)(build) ?? null]);
+  if (to === 'bigwig') keyParts.push([build, ownLengths(view)(build) ?? null]);
   const converter = toolbox.tool(tool);
   const version = converter ? `${converter.version} ${toolDigest(converter)}` : '';
-  return derivedId(view.account, 'conversion', tool, version, to, extensionOf(reads), file.id, JSON.stringify(said));
+  return derivedId(
+    view.account,
+    'conversion',
+    tool,
+    version,
+    to,
+    extensionOf(reads),
+    file.id,
+    JSON.stringify(keyParts),
+  );
 }
 
-/** The first of its kind that is of use: one that failed before the job was submitted, or was deleted, is made again. */
-function lookUp(deps: ConversionDeps, view: AccountView, wanting: Wanting, conversion: Reading): Converted | undefined {
+/** Finds the first usable job for a conversion. Skips deleted results, and failures from before the dependent job. */
+function lookUp(
+  deps: ConversionDeps,
+  view: AccountView,
+  dependent: DependentJob,
+  conversion: ConversionInput,
+): Converted | undefined {
   const key = keyOf(deps, view, conversion);
   if (key === undefined) return undefined;
   for (let number = 0; ; number += 1) {
@@ -134,19 +157,19 @@ function lookUp(deps: ConversionDeps, view: AccountView, wanting: Wanting, conve
     const isGone = dataset === undefined || dataset.deleted || dataset.purged;
     if (!record.cancelled && record.outcome === undefined && !isGone) return { ...conversion, job, is: 'under way' };
     if (record.outcome?.state !== 'ok' || content === undefined) {
-      // An upload that its node has forgotten can be begun again: what it fetches is not there alone.
+      // Retry a download that was lost with its node, because the source URL is still available.
       const isLost = isFetch(conversion) && record.outcome !== undefined && isUnable(record.outcome);
-      if (isLost || record.createdAt < wanting.createdAt) continue;
+      if (isLost || record.createdAt < dependent.createdAt) continue;
       return { ...conversion, job, is: 'failed', reason: whyFailed(record) };
     }
     if (!isGone) return { ...conversion, job, is: 'made', dataset };
   }
 }
 
-/** In one line, with what the converter itself said last. */
+/** Describes a failed conversion in one line, including the end of the converter's stderr. */
 function whyFailed(record: JobRecord): string {
   if (record.outcome === undefined) return 'The conversion was cancelled.';
-  return failureOf(record).split('\n').join(' ') || 'The conversion made nothing.';
+  return failureOf(record).split('\n').join(' ') || 'The conversion produced no output.';
 }
 
 function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversion): Converted {
@@ -172,9 +195,9 @@ export function cannotConvert(conversion: Conversion, reason: string) {
 }
 
 /**
- * The entries of a conversion, which is a job as any other; its output has a number of its own, because the web client
- * keeps one item for each number, hidden or not, and would show this one in the place of its source. `now`: not
- * before the job that waits for it was submitted, whoever's clock is behind: by that it knows which failures are its own.
+ * Plans the log entries of a conversion job. The hidden output gets its own hid, because the web client keeps one item
+ * per hid and would show it instead of the source. `now` must not precede the dependent job's submission, even with
+ * clock skew, because that job ignores older failures.
  */
 export function planConversion(
   conversion: JobConversion,
@@ -211,22 +234,22 @@ export function planConversion(
   return planSubmission(submission, identity, hid, now);
 }
 
-/** The dataset that a job reads in the place of one that it was given. */
+/** Returns a function that maps an input dataset to the converted dataset that the job reads instead. */
 export function insteadOf(conversions: readonly Converted[]): (path: string, dataset: string) => string | undefined {
-  const made = new Map<string, string>();
+  const results = new Map<string, string>();
   for (const one of conversions) {
-    if (one.is === 'made') made.set(JSON.stringify([one.path, one.source.record.id]), one.dataset.id);
+    if (one.is === 'made') results.set(JSON.stringify([one.path, one.source.record.id]), one.dataset.id);
   }
-  const next = (path: string, dataset: string) => made.get(JSON.stringify([path, dataset]));
+  const next = (path: string, dataset: string) => results.get(JSON.stringify([path, dataset]));
   return (path, dataset) => {
-    if (made.size === 0) return undefined;
+    if (results.size === 0) return undefined;
     const first = next(path, dataset);
-    // What was fetched may have been converted.
+    // A downloaded deferred dataset may itself have been converted.
     return first && (next(path, first) ?? first);
   };
 }
 
-/** The job with what was made for it: called as what it was made of is called, with the content of the other. */
+/** Substitutes converted datasets for a job's inputs. Each has the source's name and the converted content. */
 export function asConverted(
   view: AccountView,
   job: ExpandedJob,
@@ -234,25 +257,26 @@ export function asConverted(
   conversions: readonly Converted[],
 ): { job: ExpandedJob; context: ToolContext } {
   const fetched = conversions.filter(isFetch);
-  const first = inPlaceOf(view, job, context, fetched);
+  const first = substitute(view, job, context, fetched);
   const others = conversions.filter((one) => !isFetch(one));
-  return inPlaceOf(view, first.job, first.context, others);
+  return substitute(view, first.job, first.context, others);
 }
 
-function inPlaceOf(
+function substitute(
   view: AccountView,
   job: ExpandedJob,
   context: ToolContext,
   conversions: readonly Converted[],
 ): { job: ExpandedJob; context: ToolContext } {
-  const made = new Map<Conversion, DatasetRecord>();
+  const results = new Map<Conversion, DatasetRecord>();
   for (const one of conversions) {
-    if (one.is !== 'made') throw cannotConvert(one, one.is === 'failed' ? one.reason : 'It is not done yet.');
-    made.set(one, one.dataset);
+    if (one.is !== 'made')
+      throw cannotConvert(one, one.is === 'failed' ? one.reason : 'The conversion has not finished yet.');
+    results.set(one, one.dataset);
   }
   return withConversions(job, context, conversions, (conversion) => {
     const { source, to } = conversion;
-    const dataset = made.get(conversion) as DatasetRecord;
+    const dataset = results.get(conversion) as DatasetRecord;
     const { id, uuid, metadata } = dataset;
     const content = contentOf(view, dataset);
     const extension = isFetch(conversion) ? (content?.extension ?? to) : to;

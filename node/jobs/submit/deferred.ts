@@ -1,6 +1,6 @@
 /**
- * Datasets whose bytes stay behind their URL until somebody needs them. What is fetched for a tool is a hidden dataset of
- * its own, as that of a conversion; the deferred one stays deferred. Pure.
+ * Deferred datasets, whose content is downloaded only when it is needed. A tool gets a separate hidden dataset, as with
+ * a conversion, and the original stays deferred.
  */
 import type { Content } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
@@ -9,7 +9,7 @@ import type { FileHash } from '../job.js';
 import type { RunFetch, RunOutputResult } from '../run-spec.js';
 import type { FetchFile } from './spool.js';
 
-/** Where an upload came from, and what was known of its bytes. */
+/** Returns an upload's origin: its source URI and expected checksums. */
 export function originOf({
   remote,
   hashes,
@@ -22,10 +22,10 @@ export function originOf({
   return { origin: { ...(uri === undefined ? {} : { uri }), ...(hashes === undefined ? {} : { hashes }) } };
 }
 
-/** Names that leave open what only the bytes say: which qualities a FASTQ has, for one. */
-const OPEN = /^(?:data|txt|fastq(?:\.\w+)?)$/;
+/** Generic datatypes that only the content can refine, such as a FASTQ file's quality encoding. */
+const GENERIC_TYPES = /^(?:data|txt|fastq(?:\.\w+)?)$/;
 
-/** The outcome of an upload that fetches nothing yet. `extension`: by its name, when nobody chose one. */
+/** Builds the result of a deferred upload. `extension` is guessed from the file name unless the user chose one. */
 export function deferredOutput(item: RunFetch, extension: string): RunOutputResult {
   const { output, toPosixLines, spaceToTab, autoDecompress, info = '' } = item;
   return {
@@ -35,7 +35,7 @@ export function deferredOutput(item: RunFetch, extension: string): RunOutputResu
     ...{ peek: '', blurb: '', metadata: {}, info },
     ...originOf(item),
     deferred: {
-      extension: OPEN.test(extension) ? output.extension : extension,
+      extension: GENERIC_TYPES.test(extension) ? output.extension : extension,
       toPosixLines,
       spaceToTab,
       autoDecompress,
@@ -43,7 +43,7 @@ export function deferredOutput(item: RunFetch, extension: string): RunOutputResu
   };
 }
 
-/** The upload that fetches it; undefined: there is nothing to fetch. */
+/** Returns the upload item that downloads a deferred dataset, or undefined if the dataset is not deferred. */
 export function fetchOf(
   { name, genomeBuild = '?' }: Pick<DatasetRecord, 'name' | 'genomeBuild'>,
   content: Content | undefined,

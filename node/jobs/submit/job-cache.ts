@@ -32,7 +32,7 @@ export async function doneBefore(
     (digest === undefined || job.outcome.digests?.tool === digest) &&
     hasItsOutputs(view, job);
   const jobs = await jobsOfTools(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
-  const slices = new Slices('looking for jobs that were done before');
+  const slices = new Slices('searching the job cache');
   const reusing = async (submission: Submission): Promise<Submission> => {
     if (submission.known || jobs.length === 0) return submission;
     const inputs = inputsDigest(view, submission.state);
@@ -49,7 +49,7 @@ export async function doneBefore(
   return all;
 }
 
-/** Datatypes that the job itself decides. */
+/** Placeholder datatypes that are only resolved when the job runs. */
 const UNDECIDED = ['auto', '_sniff_', 'data', 'expression.json'];
 
 function isSame(
@@ -61,13 +61,15 @@ function isSame(
   if (validates && !job.validates) return false;
   // A workflow step may set another datatype, for which the earlier output has no metadata.
   const hasOutputs = outputs.every(({ name, extension }) => {
-    const made = job.outcome?.outputs[name];
-    return made?.state === 'ok' && (made.extension === extension || UNDECIDED.includes(extension));
+    const output = job.outcome?.outputs[name];
+    return output?.state === 'ok' && (output.extension === extension || UNDECIDED.includes(extension));
   });
   return job.tool === tool && job.toolVersion === toolVersion && hasOutputs && ranAs(view, job, state);
 }
 
-/** A tree that is too large to list may have changed unnoticed, so it never counts as the same. */
+/**
+ * Whether two jobs use identical reference data. Folders too large to list never match, as changes would go unnoticed.
+ */
 function isSameData(earlier: readonly Reference[] = [], now: readonly Reference[] = []): boolean {
   const text = (all: readonly Reference[]) =>
     all

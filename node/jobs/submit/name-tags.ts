@@ -1,14 +1,14 @@
 /**
- * `name:` tags (`#sample1` in the client) go with the data: what a tool makes of a dataset carries them on. Other tags say
- * something of one dataset only, and `group:` tags of its place in one experiment.
+ * Propagates `name:` tags (`#sample1` in the client) from a tool's inputs to its outputs. Other tags, including
+ * `group:` tags, describe a single dataset and are not propagated.
  */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 
 const PREFIX = 'name:';
-/** An entry has room for 200 tags, and some should be left for the user. */
+/** Maximum number of inherited tags. A dataset can have 200, and some should remain for the user. */
 const TAGS_MAX = 100;
 
-/** Each once, in order. */
+/** Returns the distinct `name:` tags in the lists, in order. */
 export function nameTags(given: Iterable<readonly string[] | undefined>): string[] {
   const found = new Set<string>();
   for (const tags of given) {
@@ -20,7 +20,7 @@ export function nameTags(given: Iterable<readonly string[] | undefined>): string
   return [...found];
 }
 
-/** The name tags of all that a job reads. */
+/** Returns the `name:` tags of all of a job's inputs. */
 export function inputNameTags(view: AccountView, job: Pick<JobRecord, 'inputs'>): string[] {
   return nameTags(Object.values(job.inputs).flatMap((list) => list.map(({ kind, id }) => view.get(kind, id)?.tags)));
 }

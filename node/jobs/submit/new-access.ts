@@ -1,6 +1,5 @@
 /**
- * Who may read what a job makes: nobody who may not read what it was made of; and of what was made of nothing restricted,
- * whoever the history says. Pure.
+ * Sets the access restrictions of job outputs. They inherit the inputs' restrictions, or else the history's default.
  */
 
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -10,7 +9,7 @@ import { restrictionOf } from '../../data/sharing/restrictions.js';
 
 type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
 
-/** The same drafts; datasets that are new say their access. What a user has said of one since stays. */
+/** Adds access restrictions to the drafts that create datasets. Existing datasets retain their settings. */
 export function withNewAccess(view: AccountView, drafts: readonly Draft[]): Draft[] {
   const submitted = new Map<unknown, Inputs>();
   for (const { type, payload } of drafts) {

@@ -1,45 +1,44 @@
 /**
- * Writes many things in batches, and makes each batch while the one before it is being synced. Otherwise processor and disk
- * would wait for each other in turn.
+ * Writes items in pipelined batches: each is built while the previous one is fsynced, so CPU and disk work overlap.
  *
- * What is written is always a beginning of the list: a batch is begun only when the one before it is with the store and has not
- * failed, and the store fails whatever waits behind a failed write.
+ * The written items always form a prefix of the list. A batch starts only after the previous one has reached the store
+ * without failing, and the store fails all writes queued behind a failed one.
  */
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 
 export interface Batches<Item, Result> {
   /**
-   * Calls `staged` in the step that hands the batch to the store; otherwise the next one waits until it is written. That call
-   * throws when an earlier batch has failed meanwhile, and nothing is written then.
+   * Writes one batch. Call `staged` when handing it to the store, or the next batch waits for the whole write. `staged`
+   * throws if an earlier batch has failed, so that nothing more is written.
    */
   write(some: readonly Item[], staged: () => void): Promise<Result>;
-  /** Called for each batch that is on the disk, in their order. */
+  /** Called for each batch once it is on disk, in order. */
   written(result: Result): void;
 }
 
-/** Rejects with the failure of the earliest batch, when nothing is under way any more. */
+/** Writes the items in pipelined batches. On failure, waits for pending writes and rejects with the earliest error. */
 export async function inOverlappingBatches<Item, Result>(
   items: readonly Item[],
-  atOnce: number,
+  batchSize: number,
   { write, written }: Batches<Item, Result>,
 ): Promise<void> {
   let failure: { first: number; error: unknown } | undefined;
   let before: Promise<void> | undefined;
-  for (let first = 0; first < items.length && failure === undefined; first += atOnce) {
-    let tellStaged = () => {};
+  for (let first = 0; first < items.length && failure === undefined; first += batchSize) {
+    let resolveStaged = () => {};
     const staged = new Promise<void>((resolve) => {
-      tellStaged = resolve;
+      resolveStaged = resolve;
     });
     const stage = () => {
       if (failure !== undefined) throw failure.error;
-      tellStaged();
+      resolveStaged();
     };
-    const done = write(items.slice(first, first + atOnce), stage).then(written, (error: unknown) => {
+    const done = write(items.slice(first, first + batchSize), stage).then(written, (error: unknown) => {
       if (failure === undefined || first < failure.first) failure = { first, error };
     });
-    if (first + atOnce < items.length) {
+    if (first + batchSize < items.length) {
       await Promise.race([staged, done]);
-      // By the next turn a batch that the log refuses has failed, and other users had theirs.
+      // Yield, so that a rejected batch fails before the next one starts and other requests are served.
       await nextTurn();
     }
     await before;

@@ -1,4 +1,4 @@
-/** Fixes the tool code and the reference data of jobs when they are accepted. */
+/** Pins a job's tool code and reference data at submission. */
 import { REFERENCES_MAX, type Reference } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
@@ -26,7 +26,7 @@ export interface ReferencesDeps extends ToolContextDeps {
   capabilities?: Capabilities | undefined;
 }
 
-/** Gives each submission that has none the code of its tool at this node. */
+/** Records the identity of this node's tool code in each submission that does not have one. */
 export function withToolCode(
   { capabilities, toolbox }: ReferencesDeps,
   submissions: readonly Submission[],
@@ -41,8 +41,9 @@ export function withToolCode(
 }
 
 /**
- * Gives each submission that has none the lines that it reads. The digests in `fixed`, which a workflow was invoked with, take
- * precedence over this node's. Errors: `toolbox/reference-unreadable`, `jobs/too-many-references`.
+ * Records the data table rows that each submission reads, unless it has them. The digests in `fixed`, pinned when a
+ * workflow was invoked, override this node's.
+ * @throws `toolbox/reference-unreadable`, `jobs/too-many-references`
  */
 export async function withReferences(
   deps: ReferencesDeps,
@@ -81,7 +82,7 @@ function linesOfJob(deps: ReferencesDeps, tool: Tool, job: ExpandedJob, context:
   if (!looksUpLines(tool)) return chosen;
   const builds = datasetsOf(job, context).map(genomeBuildOf);
   const likely = [...chosen, ...lookedUpLines(tool, job.state, builds, tables)];
-  // A trial rendering also finds a line whose key the template computes.
+  // A trial rendering also finds rows whose key the template computes.
   const recorded = recordingTables(tables);
   const files = { inputPath: () => '/job/input', outputPath: () => '/job/output', workFolder: '/job', now: 0 };
   try {
@@ -93,7 +94,7 @@ function linesOfJob(deps: ReferencesDeps, tool: Tool, job: ExpandedJob, context:
   }
 }
 
-/** `read` collects the tables that are asked for. */
+/** Wraps a table source so that every data table accessed is added to `read`. */
 export function recordingTables(all: TableSource): { tables: TableSource; read: Set<DataTable> } {
   const read = new Set<DataTable>();
   const table = (name: string) => {
@@ -104,7 +105,7 @@ export function recordingTables(all: TableSource): { tables: TableSource; read: 
   return { tables: { table, file: (name, separator) => all.file?.(name, separator) }, read };
 }
 
-/** The lines whose paths the command mentions, unless the path of a `known` line explains the mention. */
+/** Returns the data table rows whose paths occur in the command and are not covered by a `known` row. */
 export function otherLinesIn(
   command: PreparedCommand,
   tables: Iterable<DataTable>,

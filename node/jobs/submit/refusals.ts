@@ -1,6 +1,6 @@
 /**
- * What is refused before a job is written down: nothing is begun that could only end with a shell's "not found", must not
- * run here at all, or reads what another node has not given out.
+ * Rejects jobs at submission if their programs are missing, they may not run on this node, or they read a file that is
+ * linked on another node.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { sourceErrors } from '../../remote/errors.js';
@@ -10,31 +10,34 @@ import { staysElsewhere } from '../dispatch/readiness.js';
 import type { Submission } from '../job.js';
 import { type ConversionDeps, cannotConvert, conversionsFor, toolOf } from './conversions.js';
 
-/** Errors: those of the toolbox, `jobs/not-converted`, `file-sources/linked-elsewhere`. */
+/**
+ * Throws if a submission cannot run.
+ * @throws A toolbox error, `jobs/not-converted` or `file-sources/linked-elsewhere`
+ */
 export function refuseUnrunnable(
   deps: ConversionDeps,
   view: AccountView,
   submissions: readonly Submission[],
   { peerId, now }: { peerId: string; now: number },
 ): void {
-  const asked = submissions.map(({ tool, toolVersion, history, state: params, inputs }) => {
+  const jobs = submissions.map(({ tool, toolVersion, history, state: params, inputs }) => {
     return { tool, toolVersion, history, params, inputs, createdAt: now };
   });
   const { programs } = deps;
   if (programs) {
     const known = new Set<Tool>();
-    for (const one of asked) {
+    for (const one of jobs) {
       const tool = toolOf(deps, view, one);
       if (tool !== undefined) known.add(tool);
     }
     for (const tool of known) programs.refuse(tool);
   }
-  for (const one of asked) {
-    // These move datasets, whose bytes may be anywhere.
+  for (const one of jobs) {
+    // Collection operations only rearrange datasets, so the content may be on any node.
     if (operationOf(one.tool)) continue;
     const conversions = conversionsFor(deps, view, one);
-    const away = staysElsewhere(view, one, conversions, peerId);
-    if (away) throw sourceErrors('linked-elsewhere', { name: away.dataset.name, node: away.linked.nodeName });
+    const remote = staysElsewhere(view, one, conversions, peerId);
+    if (remote) throw sourceErrors('linked-elsewhere', { name: remote.dataset.name, node: remote.linked.nodeName });
     const failed = programs && conversions.find(({ is }) => is === 'failed');
     if (failed?.is === 'failed') throw cannotConvert(failed, failed.reason);
   }

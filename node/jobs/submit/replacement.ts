@@ -1,7 +1,6 @@
 /**
- * A run that takes the place of one that failed. What that was to make is what this makes: the same datasets and
- * collections under the same ids and numbers, so they are in place in every collection, and jobs that wait for them go on.
- * Nothing that refers to them is rewritten. Pure.
+ * Reruns a failed job in place. The new job takes over the same datasets and collections, with their ids and hids, so
+ * collections stay intact and dependent jobs resume without any reference being rewritten.
  */
 
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
@@ -12,7 +11,10 @@ import { jobErrors } from '../errors.js';
 import type { Submission } from '../job.js';
 import { type Identity, type PlannedJob, planSubmission } from './submission.js';
 
-/** Errors: `jobs/not-replaceable`. */
+/**
+ * Plans a job that takes over a failed job's outputs.
+ * @throws `jobs/not-replaceable`
+ */
 export function planReplacement(
   before: AccountView,
   replaced: string,
@@ -32,7 +34,7 @@ export function planReplacement(
   }));
   const planned = planSubmission(
     { ...submission, outputs, outputChanges },
-    takingOver(before, failed, identity),
+    reuseOutputIds(before, failed, identity),
     hid,
     now,
   );
@@ -43,7 +45,7 @@ export function planReplacement(
     if (type !== 'dataset.created' && type !== 'collection.created') return draft;
     const record = before.get(type === 'dataset.created' ? 'dataset' : 'collection', String(payload.id));
     if (record === undefined) {
-      // Numbers that were meant for what is there already are left to the next.
+      // Renumber new items consecutively, since reused outputs do not need their planned hids.
       const number = numbers.get(payload.hid) ?? next;
       if (!numbers.has(payload.hid)) next += 1;
       numbers.set(payload.hid, number);
@@ -57,7 +59,9 @@ export function planReplacement(
   return { ...planned, drafts, hids: next - hid };
 }
 
-/** The outputs of a copied or imported job carry their own content, which a new run would not replace. */
+/**
+ * Whether a job's outputs carry their own content, as those of copied or imported jobs do. A rerun cannot replace it.
+ */
 function hasFixedOutputs(view: AccountView, job: JobRecord): boolean {
   return Object.values(job.outputs).some((id) => {
     const record = view.get('dataset', id);
@@ -67,14 +71,14 @@ function hasFixedOutputs(view: AccountView, job: JobRecord): boolean {
 
 function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: Submission): string | undefined {
   if (failed === undefined) return 'there is no such job.';
-  if (failed.tool !== tool) return `it was a run of ${failed.tool}, and this is one of ${tool}.`;
-  if (failed.outcome === undefined && !failed.cancelled) return 'it has not ended.';
+  if (failed.tool !== tool) return `it ran the tool ${failed.tool}, not ${tool}.`;
+  if (failed.outcome === undefined && !failed.cancelled) return 'it has not finished.';
   if (hasFixedOutputs(view, failed)) return 'it was copied or imported, and did not run in this history.';
   return failed.outcome?.state === 'ok' ? 'it succeeded.' : undefined;
 }
 
-/** What was purged stays so, and what another run has taken over already is that one's. */
-function takingOver(before: AccountView, failed: JobRecord, identity: Identity): Identity {
+/** Reuses the failed job's output ids, except for outputs that were purged or already taken over by another job. */
+function reuseOutputIds(before: AccountView, failed: JobRecord, identity: Identity): Identity {
   const ids = new Map<string, string>();
   for (const [name, id] of Object.entries(failed.outputs)) {
     const record = before.get('dataset', id);
@@ -87,21 +91,21 @@ function takingOver(before: AccountView, failed: JobRecord, identity: Identity):
 }
 
 /**
- * What replacing a job would do, in Galaxy's words: `true`, jobs that wait for it go on; for an element of a collection it
- * has a name of its own; false, nothing that a new run would not do as well.
+ * Returns Galaxy's remap flag for a job: `true` if other jobs wait for its outputs, `job_produced_collection_elements`
+ * if its outputs are in a collection, and `false` if replacing it has no advantage over a new run.
  */
 export function replacementOffered(view: AccountView, job: JobRecord): boolean | 'job_produced_collection_elements' {
   if (job.outcome?.state !== 'error') return false;
   if (hasFixedOutputs(view, job)) return false;
-  const made = new Set(Object.values(job.outputs).filter((id) => view.get('dataset', id)?.job === job.id));
+  const outputs = new Set(Object.values(job.outputs).filter((id) => view.get('dataset', id)?.job === job.id));
   for (const { inputs } of view.openJobs()) {
-    if (Object.values(inputs).some((list) => list.some(({ id }) => made.has(id)))) return true;
+    if (Object.values(inputs).some((list) => list.some(({ id }) => outputs.has(id)))) return true;
   }
   if (Object.keys(job.outputCollections ?? {}).length > 0) return 'job_produced_collection_elements';
   const around = view.changes?.itemsBehind(job.id).flatMap(({ id }) => view.get('collection', id) ?? []);
   for (const record of around ?? view.list('collection')) {
     for (const { elements } of record.implicit ? collectionsIn(view, record) : []) {
-      if (elements.some(({ id }) => made.has(id))) return 'job_produced_collection_elements';
+      if (elements.some(({ id }) => outputs.has(id))) return 'job_produced_collection_elements';
     }
   }
   return false;

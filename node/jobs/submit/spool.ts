@@ -1,4 +1,4 @@
-/** Pasted texts until their upload has run: files, so that a large one is never whole in a process twice. */
+/** Stores pasted text in files until its upload runs, so that a large text is not held in memory twice. */
 import { open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
@@ -12,40 +12,40 @@ export type FetchFile = Omit<FetchItem, 'source' | 'extra'> & {
   extra?: ExtraFile<FileSource>[];
 };
 
-/** Every file that an upload holds on to until it has run. */
+/** Returns the paths of all local source files of an upload. */
 export function uploadedPaths(fetch: readonly FetchFile[] = []): string[] {
   return fetch
     .flatMap(({ source, extra = [] }) => [source, ...extra.map((one) => one.source)])
     .flatMap((source) => (source.kind === 'file' ? [source.path] : []));
 }
 
-/** Where in a data folder the files of uploads lie: pasted texts, and what `node/data/uploads/uploads.ts` has received. */
+/** Matches upload files in a data folder: pasted text, and files received by `node/data/uploads/uploads.ts`. */
 const OWN = /\/(jobs\/spool|uploads\/claimed)\/([^/]+)$/;
 
 /**
- * The files of uploads that an earlier start accepted, as they lie in this folder. It may have been moved since; or it is
- * a copy, and the files under the old path are another node's, which would lose them.
+ * Rebases the paths of recovered uploads onto the current data folder. The folder may have been moved, or be a copy
+ * whose original files still belong to another node.
  */
 export function filesHere(files: readonly FetchFile[], dataFolder: string): FetchFile[] {
-  const here = (source: FileSource): FileSource => {
+  const rebase = (source: FileSource): FileSource => {
     if (source.kind === 'url') return source;
     const [, place, name] = OWN.exec(source.path) ?? [];
     return place === undefined || name === undefined ? source : { ...source, path: join(dataFolder, place, name) };
   };
   return files.map(({ source, extra, ...file }) => ({
     ...file,
-    source: here(source),
-    ...(extra ? { extra: extra.map((one) => ({ ...one, source: here(one.source) })) } : {}),
+    source: rebase(source),
+    ...(extra ? { extra: extra.map((one) => ({ ...one, source: rebase(one.source) })) } : {}),
   }));
 }
 
-/** Texts written at a time. */
-const AT_ONCE = 16;
+/** Number of pasted texts that are written concurrently. */
+const CONCURRENCY = 16;
 
 export class Spool {
   constructor(private readonly folder: string) {}
 
-  /** Removes what no upload refers to: texts of requests that were never accepted. */
+  /** Creates the spool folder and removes unreferenced files, left by requests that were never accepted. */
   async open(referenced: ReadonlySet<string>): Promise<void> {
     await makeFolders(this.folder, 0o700);
     for (const name of await readdir(this.folder)) {
@@ -54,7 +54,10 @@ export class Spool {
     }
   }
 
-  /** The items with a file for each of their texts; `written` are those. Errors: `jobs/no-space`, `jobs/spool-failed`; then none of them is left. */
+  /**
+   * Writes the items' pasted texts to files, which are listed in `written`. Leaves no file behind on failure.
+   * @throws `jobs/no-space`, `jobs/spool-failed`
+   */
   async filesFor(job: string, items: readonly FetchItem[]): Promise<{ files: FetchFile[]; written: string[] }> {
     const texts = new Map<string, string | Uint8Array>();
     const fileOf = (source: UploadSource, name: string): FileSource => {
@@ -72,11 +75,11 @@ export class Spool {
     return { files, written: [...texts.keys()] };
   }
 
-  /** The texts are on the disk when it resolves. A request may bring thousands. */
+  /** Writes and fsyncs the texts in batches, since a request may contain thousands. */
   private async write(texts: readonly (readonly [path: string, text: string | Uint8Array])[]): Promise<void> {
     try {
-      for (let first = 0; first < texts.length; first += AT_ONCE) {
-        const batch = texts.slice(first, first + AT_ONCE).map(([path, text]) => writeSynced(path, text));
+      for (let first = 0; first < texts.length; first += CONCURRENCY) {
+        const batch = texts.slice(first, first + CONCURRENCY).map(([path, text]) => writeSynced(path, text));
         const failed = (await Promise.allSettled(batch)).find((one) => one.status === 'rejected');
         if (failed !== undefined) throw failed.reason;
       }

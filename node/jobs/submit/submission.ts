@@ -1,4 +1,6 @@
-/** From what was asked for to log entries: the job and a dataset for each of its outputs. Pure, ids are handed in. */
+/**
+ * Converts a submission to account log entries: the job, and a dataset for each output. The caller supplies the ids.
+ */
 
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -20,36 +22,41 @@ import { FOUND_MAX, foundName } from '../outputs/found.js';
 import { leastOutcomeBytes } from '../outputs/outcome.js';
 import { nameTags } from './name-tags.js';
 
-/** Jobs that go to the log in one batch: a request for no more is accepted whole or not at all. */
+/** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
 export const BATCH_JOBS = 200;
-/** The same for a workflow's step, which goes on where it stopped: one batch holds up everybody else's requests. */
+/** Number of jobs per batch for a workflow step. Smaller, as a step can resume and each batch delays other requests. */
 export const STEP_BATCH_JOBS = 50;
-/** Files of one upload request. */
+/** Maximum number of files in one upload request. */
 export const FETCH_ITEMS_MAX = FOUND_MAX;
-/** What an outcome says of each of its outputs must fit into one entry: the others are told as what is found after a run. */
+/**
+ * Maximum number of uploaded files described in the outcome entry itself. The rest are recorded as discovered outputs.
+ */
 const FETCH_OUTPUTS_MAX = 100;
-/** The same where it also says where they came from. */
-const FAR_OUTPUTS_MAX = 25;
-/** Room for ids and names beside the parameters. */
+/** The lower limit on files in the outcome entry for uploads that also record a URL, link or checksums. */
+const OUTPUTS_WITH_ORIGIN_MAX = 25;
+/** Maximum size of a job's parameters, leaving space in the log entry for ids and names. */
 const PARAMS_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 
 export interface Identity {
   job: string;
-  /** The id of a dataset from its job and output name. */
+  /** Derives the id of one of the job's outputs from its name. */
   output(name: string): string;
 }
 
 export interface PlannedJob {
   submitted: SubmittedJob;
   drafts: Draft[];
-  /** Numbers of the history that it takes. */
+  /** Number of history item numbers (hids) that the job uses. */
   hids: number;
 }
 
-/** Output names of a job that is one of many → the collection around what it makes. */
+/** For a mapped-over job: output name → the implicit collection that contains the output. */
 export type Around = ReadonlyMap<string, { id: string; hid: number }>;
 
-/** Errors: `jobs/too-large`, `jobs/too-many-outputs` for the first one that would not fit into an entry, or could not end in one. */
+/**
+ * Checks that each job and its future outcome fit in a log entry.
+ * @throws `jobs/too-large`, `jobs/too-many-outputs`
+ */
 export function checkSizes(submissions: readonly Submission[], first = 0): void {
   for (const [at, { state, inputs, outputs, collections, outputChanges, references }] of submissions.entries()) {
     const index = first + at;
@@ -121,11 +128,11 @@ function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] 
   return tags.length > 0 ? { tags } : {};
 }
 
-type Place = { id: string; history: string; hid: number; createdAt: number; job?: string };
+type ItemPosition = { id: string; history: string; hid: number; createdAt: number; job?: string };
 
 function collectionDrafts(
   collection: SubmittedCollection & { isImplicit?: boolean },
-  place: Place,
+  place: ItemPosition,
   members: readonly Member[],
   parent: string | undefined,
 ): Draft[] {
@@ -151,13 +158,13 @@ function collectionDrafts(
 export interface ImplicitPlan {
   drafts: Draft[];
   hids: number;
-  /** One for each job, in order. */
+  /** The parent collections of each job's outputs, in submission order. */
   around: Around[];
   /** Output name → collection. */
   ids: Record<string, string>;
 }
 
-/** The collections around the outputs of many jobs. `jobs`: who they are, in the order of the submissions. */
+/** Plans the implicit collections of a mapped-over run. `jobs` has the job ids in submission order. */
 export function planImplicit(
   implicit: readonly ImplicitCollection[],
   submissions: readonly Submission[],
@@ -195,7 +202,7 @@ export function planImplicit(
   return { drafts, hids: implicit.length, around, ids };
 }
 
-/** Without what was made before by a submission of which not everything has arrived: that keeps its number. */
+/** Drops the drafts for items that a partly written submission has already created, so that they retain their hids. */
 export function notMadeYet(view: AccountView, drafts: readonly Draft[]): Draft[] {
   return drafts.filter(({ type, payload }) => {
     const kind = type === 'dataset.created' ? 'dataset' : type === 'collection.created' ? 'collection' : undefined;
@@ -203,7 +210,7 @@ export function notMadeYet(view: AccountView, drafts: readonly Draft[]): Draft[]
   });
 }
 
-/** The collections around many jobs when the first of these is in the log already, and the collections with it. */
+/** Rebuilds the plan of implicit collections that were already written with the first job. It has no new entries. */
 export function openedBefore(
   view: AccountView,
   implicit: readonly ImplicitCollection[],
@@ -214,7 +221,7 @@ export function openedBefore(
   return { ...planImplicit(implicit, submissions, jobs, first?.hid ?? 1, 0), drafts: [], hids: 0 };
 }
 
-/** `node`: where the uploaded bytes are; only that node can run the job. */
+/** Plans the log entries of an upload job. `node` has the uploaded files, and is the only node that can run the job. */
 export function planFetch(
   fetch: FetchSubmission,
   identity: Identity,
@@ -231,8 +238,8 @@ export function planFetch(
     };
     return [{ output: fetchOutput(index), name, extension, genomeBuild, ...tagged(item.tags), ...own }];
   });
-  const isFar = fetch.items.some(({ link, source, hashes }) => link || hashes || source.kind === 'url');
-  const declaredMax = isFar ? FAR_OUTPUTS_MAX : FETCH_OUTPUTS_MAX;
+  const hasOrigin = fetch.items.some(({ link, source, hashes }) => link || hashes || source.kind === 'url');
+  const declaredMax = hasOrigin ? OUTPUTS_WITH_ORIGIN_MAX : FETCH_OUTPUTS_MAX;
   const { collections = [], history } = fetch;
   const job: JsonObject = {
     tool: fetch.tool,
@@ -269,7 +276,7 @@ export function fetchOutput(index: number): string {
   return `output${index}`;
 }
 
-/** The node that holds the bytes of an upload; undefined for any other job. */
+/** Returns the PeerId of the node that has an upload's files, or undefined if the job is not an upload. */
 export function uploadNode(job: { tool: string; params: JsonObject }): string | undefined {
   if (!isUpload(job)) return undefined;
   const node = job.params.upload_node;
@@ -302,7 +309,7 @@ function describeItem({ name, extension, genomeBuild, link, source }: FetchSubmi
   return link && source.kind === 'url' ? { ...described, linked: source.url.slice(0, 4096) } : described;
 }
 
-/** The address of the file that such an output is to be a link to, which is known before the upload has ended. */
+/** Returns the URI of the file that an upload's output links to. Available before the upload finishes. */
 export function linkedBy(job: { tool: string; params: JsonObject }, output: string): string | undefined {
   const { files } = job.params;
   if (!isUpload(job) || !Array.isArray(files)) return undefined;

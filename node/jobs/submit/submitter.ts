@@ -1,6 +1,8 @@
 /**
- * From a request to accepted jobs: what cannot be done is refused before anything is written, then entries and notes of the
- * jobs are committed in batches, and only then is anybody answered.
+ * This folder turns requests to run tools into accepted jobs.
+ *
+ * The submitter rejects invalid jobs before anything is written, commits the jobs' log entries and queue records in
+ * batches, and only then responds.
  */
 
 import { rm } from 'node:fs/promises';
@@ -46,14 +48,14 @@ export interface SubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'cap
   keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
     Partial<Pick<Keeper, 'accepting'>>;
   dataManagers?: Pick<DataManagers, 'admit'> | undefined;
-  /** For texts that were pasted. */
+  /** Stores pasted text until its upload runs. */
   spool: Spool;
-  /** Throws for an account that may not keep more: whatever is begun for it would. */
+  /** Throws if the account has no storage quota left for new outputs. */
   requireRoom?: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;
   logger: Pick<Logger, 'info'>;
   ids: { next(): string };
-  /** Id of a thing made by a job, from the job's id and the thing's name. */
+  /** Derives the id of a job's output from the job id and the output's name. */
   derivedId: (parent: string, name: string) => string;
 }
 
@@ -61,18 +63,21 @@ const isJob = ({ type }: Draft) => type === 'job.submitted';
 
 type PlanWith = (identity: Identity, hid: number, now: number, before: AccountView) => PlannedJob;
 
-interface Wanted {
+interface PendingJob {
   plan: PlanWith;
   known?: KnownEnd | undefined;
   history: string;
   job?: string;
   fetch?: FetchFile[];
-  /** Who has only a part of the log finds the job there with everything that it makes, or not at all. */
+  /** Whether to write the job's entry last, so that a partial log replica never has the job without its outputs. */
   isWhole?: boolean;
 }
 
-/** A request over a long list must not hold up other users while its jobs are checked. */
-async function inTurns<T>(all: readonly T[], check: (some: T[], first: number) => void | Promise<void>): Promise<void> {
+/** Checks items in batches and yields between them, so that a large request does not block other users. */
+async function checkInBatches<T>(
+  all: readonly T[],
+  check: (some: T[], first: number) => void | Promise<void>,
+): Promise<void> {
   for (let first = 0; first < all.length; first += BATCH_JOBS) {
     if (first > 0) await nextTurn();
     await check(all.slice(first, first + BATCH_JOBS), first);
@@ -87,36 +92,40 @@ export class Submitter {
   ) {}
 
   /**
-   * Errors: `jobs/queue-full`, `jobs/too-large`, `jobs/partly-accepted`, those of the log and the store, and of the toolbox
-   * for a tool whose programs are not here.
+   * Validates and durably accepts the jobs of one request.
+   * @throws `jobs/queue-full`, `jobs/too-large`, `jobs/partly-accepted`, a log or store error, or a toolbox error if
+   * the tool's programs are missing
    */
   async submit(
     account: string,
-    asked: Submission[],
+    requested: Submission[],
     implicit: ImplicitCollection[] = [],
     { replaces, jobs, drafts = [], request, waitsForPrograms }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
-    const admitted = asked.map((one) => this.admitted(account, one));
+    const admitted = requested.map((one) => this.authorize(account, one));
     const submissions = await withReferences(
       this.deps,
       await this.deps.log.view(account),
       withToolCode(this.deps, admitted),
     );
-    await inTurns(submissions, (some, first) => checkSizes(some, first));
+    await checkInBatches(submissions, (some, first) => checkSizes(some, first));
     if (replaces !== undefined && submissions.length > 1) {
-      throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });
+      throw jobErrors('not-replaceable', {
+        job: replaces,
+        reason: `this request would create ${submissions.length} jobs instead of one.`,
+      });
     }
     await this.deps.requireRoom?.(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
     const checked = waitsForPrograms ? { ...this.deps, programs: undefined } : this.deps;
-    await inTurns(running, async (some) => {
+    await checkInBatches(running, async (some) => {
       refuseUnrunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
       for (const { tool, state: params, inputs, skipped } of some) {
         if (!skipped) await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
       }
     });
-    // Known before the first is accepted: the collections around all outputs go into the log with the first batch.
+    // Assign all job ids first, because the implicit collections in the first batch refer to every job's outputs.
     const identities = submissions.map((_, index) => this.identityOf(jobs?.[index] ?? this.deps.ids.next()));
     const wanted = submissions.flatMap((submission, index) => {
       const identity = identities[index] as Identity;
@@ -128,9 +137,9 @@ export class Submitter {
       return around;
     };
     const toRun = (some: typeof wanted) => some.filter(({ submission }) => submission.known === undefined).length;
-    const giveBack = this.deps.queue.reserve(toRun(wanted));
+    const release = this.deps.queue.reserve(toRun(wanted));
     const accepted: SubmittedJob[] = [];
-    const toBatch = ({ submission, identity: { job }, index }: (typeof wanted)[number]): Wanted => ({
+    const toBatch = ({ submission, identity: { job }, index }: (typeof wanted)[number]): PendingJob => ({
       history: submission.history,
       job,
       known: submission.known,
@@ -140,38 +149,46 @@ export class Submitter {
         const isFirst = index === 0;
         const outer = isFirst ? opening(hid, now) : around;
         const skipped = isFirst ? (outer?.hids ?? 0) : 0;
-        const made = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
-        if (outer && implicit.length > 0) made.submitted.implicit = outer.ids;
-        if (!isFirst) return made;
-        return { ...made, drafts: [...drafts, ...(outer?.drafts ?? []), ...made.drafts], hids: made.hids + skipped };
+        const jobPlan = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
+        if (outer && implicit.length > 0) jobPlan.submitted.implicit = outer.ids;
+        if (!isFirst) return jobPlan;
+        return {
+          ...jobPlan,
+          drafts: [...drafts, ...(outer?.drafts ?? []), ...jobPlan.drafts],
+          hids: jobPlan.hids + skipped,
+        };
       },
     });
     try {
       await inOverlappingBatches(wanted, jobs === undefined ? BATCH_JOBS : STEP_BATCH_JOBS, {
-        // Nobody waits for a workflow's step, so it leaves the time of each fsync to other users.
+        // Do not pipeline a workflow step's batches. No client is waiting, so other users get the time during each
+        // fsync.
         write: (some, staged) => this.accept(account, some.map(toBatch), request, jobs ? undefined : staged),
         written: (some) => accepted.push(...some),
       });
-      // Jobs that were paused because of the one that failed wait for this one.
+      // Wake the jobs that the failed job had paused, so that they wait for its replacement.
       if (replaces !== undefined) this.deps.keeper.wake(this.deps.keeper.of(account).map(({ job }) => job));
     } catch (error) {
-      giveBack(toRun(wanted.slice(accepted.length)));
+      release(toRun(wanted.slice(accepted.length)));
       if (accepted.length === 0 || isDomainError(error, 'store/unknown')) throw error;
       const data = { accepted: accepted.length, total: wanted.length, reason: describeError(error) };
       throw jobErrors('partly-accepted', data, { cause: error });
     }
-    // Whoever asked for an operation is answered with what it made.
+    // Wait for collection operations, so that the response includes their results.
     await this.deps.keeper.operations.done(accepted.map(({ job }) => job));
     return accepted;
   }
 
-  /** The files of an accepted upload belong to its job, which removes them; those of a refused one stay the caller's. */
+  /**
+   * Submits an upload. If it is accepted, the job owns and later removes the files; otherwise the caller still owns
+   * them.
+   */
   async submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob> {
     const count = fetch.items.length;
     if (count === 0 && !fetch.collections?.length) throw jobErrors('nothing-to-upload');
     if (count > FETCH_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: FETCH_ITEMS_MAX });
     await this.deps.requireRoom?.(account);
-    const giveBack = this.deps.queue.reserve(1);
+    const release = this.deps.queue.reserve(1);
     const job = this.deps.ids.next();
     let spooled: string[] = [];
     try {
@@ -185,25 +202,27 @@ export class Submitter {
       );
       return submitted as SubmittedJob;
     } catch (error) {
-      giveBack(1);
-      // An upload that may have been accepted needs them; else the next start removes them.
+      release(1);
+      // Retain the spooled files if the write may have succeeded. If it did not, the next startup removes them.
       if (!isDomainError(error, 'store/unknown')) for (const path of spooled) await rm(path, { force: true });
       throw error;
     }
   }
 
-  /** Every way to a job comes through here, so a workflow cannot run a data manager for somebody who may not. */
-  private admitted(account: string, submission: Submission): Submission {
+  /**
+   * Checks admin rights for data manager jobs. All submissions pass through this check, including those of workflows.
+   */
+  private authorize(account: string, submission: Submission): Submission {
     const { toolbox, dataManagers } = this.deps;
     const tool = dataManagers && toolbox.tool(submission.tool, submission.toolVersion);
     if (!dataManagers || !tool?.dataManager) return submission;
     return { ...submission, state: dataManagers.admit(account, tool, submission.state) };
   }
 
-  /** Entries and notes of some jobs in one batch; then each goes where it belongs. */
+  /** Commits the jobs' log entries and queue records in one batch, then passes the jobs to the job tracker. */
   private async accept(
     account: string,
-    wanted: Wanted[],
+    wanted: PendingJob[],
     request: string | undefined,
     staged?: () => void,
   ): Promise<SubmittedJob[]> {
@@ -216,12 +235,12 @@ export class Submitter {
       for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
         const job = given ?? this.deps.ids.next();
         const hid = hids.get(history) ?? before.nextHid(history);
-        const made = plan(this.identityOf(job), hid, now, before);
-        hids.set(history, hid + made.hids);
-        planned.push(made);
-        if (known) made.drafts.push(this.knownOutcome(job, epoch, now, known));
+        const jobPlan = plan(this.identityOf(job), hid, now, before);
+        hids.set(history, hid + jobPlan.hids);
+        planned.push(jobPlan);
+        if (known) jobPlan.drafts.push(this.knownOutcome(job, epoch, now, known));
         if (isWhole) {
-          made.drafts = notMadeYet(before, made.drafts).sort((a, b) => Number(isJob(a)) - Number(isJob(b)));
+          jobPlan.drafts = notMadeYet(before, jobPlan.drafts).sort((a, b) => Number(isJob(a)) - Number(isJob(b)));
         }
         if (known) continue;
         notes.push({
@@ -245,7 +264,7 @@ export class Submitter {
     keeper.accepting?.add(notes);
     try {
       const { view } = await keeper.early.append(account, build);
-      if (request) logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
+      if (request) logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'accepted jobs');
       for (const note of notes) keeper.consider(keeper.track(note, undefined, true), view);
     } finally {
       keeper.accepting?.delete(notes);

@@ -1,4 +1,6 @@
-/** What a tool's parameters may ask: of a user's things, read from her view, and of what this node has for its tools. */
+/**
+ * Provides the data that tool parameters can refer to: the user's datasets and collections, and the node's data tables.
+ */
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
@@ -23,11 +25,11 @@ import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../.
 export interface ToolContextDeps {
   blobs: Pick<BlobStore, 'path'>;
   tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
-  /** Without it, a form's choices take a walk over the whole history. */
+  /** Indexed listing of history contents. Without it, building a form's options scans the whole history. */
   datasets?: { list(view: AccountView, history: string, query: ContentsQuery): ContentsPage };
 }
 
-/** Choices that a form offers; a longer history is searched by the client through the contents list. */
+/** Maximum number of datasets offered in a form. The client searches longer histories through the contents API. */
 const CHOICES_MAX = 5_000;
 const CHOICES: ContentsQuery = {
   types: ['dataset'],
@@ -36,11 +38,11 @@ const CHOICES: ContentsQuery = {
   order: 'hid-dsc',
   limit: CHOICES_MAX,
 };
-/** Read of a dataset whose lines are choices; Galaxy reads as much. */
+/** Maximum number of bytes read from a dataset that supplies a select parameter's options, as in Galaxy. */
 const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
 
-/** To be awaited before a form is made: the records that it offers are read in slices, so that it finds them in memory. */
+/** Preloads the records that a tool form offers, in batches that yield. Await it before building the form. */
 export async function readChoices(
   view: AccountView,
   history: HistoryRecord,
@@ -50,7 +52,7 @@ export async function readChoices(
   },
 ): Promise<void> {
   await deps.histories.catchUp(view, [history]);
-  const slices = new Slices('reading what a form offers');
+  const slices = new Slices('loading tool form options');
   await slices.each((await deps.datasets.longPage(view, history.id, CHOICES)).items, () => {});
   for (const record of itemsIn(view, history.id, 'collection')) {
     if (isOffered(record)) await readElements(view, record, slices);
@@ -85,7 +87,7 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
   };
   const elementsOf = (record: CollectionRecord, depth: number): ToolElement[] =>
     placesIn(view, record).flatMap((place) => {
-      // A tool would be run over what is left, and nobody would see that it is not all.
+      // Fail on a missing element, or the tool would silently run on an incomplete collection.
       if (!place.dataset && !place.collection) throw datasetErrors('elements-missing', { name: record.name });
       return elementAt(place, depth) ?? [];
     });
@@ -109,18 +111,18 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
       ...(tags ? { tags } : {}),
     };
   };
-  /** By its record, which is replaced when anything in it changes: what was made of one stays true of it. */
+  /** Cache keyed by collection record. Records are replaced when they change, so entries never go stale. */
   const described = new WeakMap<CollectionRecord, ToolCollection>();
   const collectionOf = (record: CollectionRecord): ToolCollection => {
-    const made = described.get(record) ?? describeCollection(record);
-    described.set(record, made);
-    return made;
+    const cached = described.get(record) ?? describeCollection(record);
+    described.set(record, cached);
+    return cached;
   };
   const read = new Map<string, readonly string[] | undefined>();
   const account = view.get('account', view.account);
   return {
     historyId,
-    tables: askedOnce(tables),
+    tables: cacheTables(tables),
     ownBuilds: () => buildsOf(view),
     ownLengths: (build) => lengthsPath(view, build, blobs),
     ...(account && !isVisitor(account)
@@ -172,7 +174,9 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
   };
 }
 
-/** The same context, as if no dataset were finished. Errors that vanish in it are about the content of the data. */
+/**
+ * Returns the context as if no dataset had finished. Validation errors that disappear with it are caused by content.
+ */
 export function withoutContents(context: ToolContext): ToolContext {
   const unfinished = (dataset: ToolDataset) => ({ ...dataset, content: undefined });
   return {
@@ -194,23 +198,23 @@ export function withoutContents(context: ToolContext): ToolContext {
   };
 }
 
-/** Each table's files are looked at when it is asked for: that is once for all jobs of a run, not once for each. */
-function askedOnce(tables: ToolContextDeps['tables']): ToolContextDeps['tables'] {
-  const held = new Map<string, DataTable | undefined>();
+/** Caches table lookups, so that each table's files are checked once per request instead of once per job. */
+function cacheTables(tables: ToolContextDeps['tables']): ToolContextDeps['tables'] {
+  const cache = new Map<string, DataTable | undefined>();
   return {
     table(name) {
-      if (!held.has(name)) held.set(name, tables.table(name));
-      return held.get(name);
+      if (!cache.has(name)) cache.set(name, tables.table(name));
+      return cache.get(name);
     },
     file: (name, separator) => tables.file?.(name, separator),
   };
 }
 
 function once<T>(make: () => T): () => T {
-  let made: { value: T } | undefined;
+  let cached: { value: T } | undefined;
   return () => {
-    made ??= { value: make() };
-    return made.value;
+    cached ??= { value: make() };
+    return cached.value;
   };
 }
 
@@ -220,7 +224,7 @@ function leavesOf(tree: readonly ToolElement[]): ToolCollection['elements'] {
   );
 }
 
-/** Undefined: the bytes are elsewhere, or are no text. */
+/** Reads the first lines of a blob. Returns undefined if it is not on this node or is not text. */
 function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | undefined {
   let file: number;
   try {
@@ -242,7 +246,7 @@ function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | un
   const bytes = buffer.subarray(0, length);
   if (bytes.includes(0) || compressionOf(bytes) !== undefined) return undefined;
   const lines = bytes.toString('utf8').split(/\r?\n/);
-  // What follows the last line end is nothing, or a line that was cut.
+  // The last piece is either empty or an unterminated line. Drop it if the read limit may have truncated it.
   const last = lines.pop();
   if (last && length < LINES_BYTES_MAX) lines.push(last);
   return lines.slice(0, LINES_MAX);

@@ -1,6 +1,6 @@
 /**
- * Requests to run a tool that their sender asks after later (`POST /api/jobs`). Ours have their jobs before they are
- * answered, so what is kept of one is which jobs those are.
+ * Records tool requests that clients query later (`POST /api/jobs`). The jobs are created before the response is sent,
+ * so a record mainly lists their ids.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -17,7 +17,7 @@ export interface ToolRequestsDeps {
 }
 
 const JOBS_PER_PART = 1000;
-/** Room for the rest of the entry. */
+/** Maximum size of a stored request, leaving space for the rest of the log entry. */
 const REQUEST_BYTES_MAX = 48 * 1024;
 
 export class ToolRequests {
@@ -48,7 +48,10 @@ export class ToolRequests {
     return id;
   }
 
-  /** Errors: `jobs/request-unknown`. */
+  /**
+   * Returns a tool request by id.
+   * @throws `jobs/request-unknown`
+   */
   get(view: AccountView, id: string): ToolRequestRecord {
     const record = view.get('toolRequest', id);
     if (record === undefined) throw jobErrors('request-unknown', { id });

@@ -1,4 +1,4 @@
-/** From a request to run a tool to the jobs to submit: parameters resolved, outputs decided, nothing written. */
+/** Plans the jobs for a request to run a tool: resolves the parameters and determines the outputs, without writing. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
@@ -11,16 +11,16 @@ import { nameTags } from './name-tags.js';
 export type ToolRunPlan =
   | {
       submissions: Submission[];
-      /** When the tool is run over collections: what its jobs make together. Without a job these are empty. */
+      /** The implicit collections created by mapping over collections. They have no elements if there are no jobs. */
       implicit: ImplicitCollection[];
     }
-  /** Parameter (`queries_0|input2`) → sentence. Nothing may be submitted. */
+  /** Validation messages by parameter path (`queries_0|input2`). Nothing may be submitted. */
   | { errors: Record<string, string> };
 
 type Planner = Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
 
-/** Jobs that are planned without a break. */
-const JOBS_A_TURN = 50;
+/** Number of jobs planned before yielding to the event loop. */
+const JOBS_PER_YIELD = 50;
 
 export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, context: ToolContext): ToolRunPlan {
   const steps = planning(toolbox, tool, inputs, context);
@@ -30,7 +30,7 @@ export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, co
   }
 }
 
-/** The same with breaks: a run over a long list leaves room for the node's other users. */
+/** Plans a tool run, yielding regularly so that mapping over a long list does not block other users. */
 export async function planInTurns(...given: Parameters<typeof planToolRun>): Promise<ToolRunPlan> {
   const [toolbox, tool, inputs, context] = given;
   await toolbox.loadChoices?.(tool, { inputs, context });
@@ -49,19 +49,23 @@ function* planning(
   context: ToolContext,
 ): Generator<undefined, ToolRunPlan> {
   if (tool.dataSource) {
-    return { errors: { tool_id: `The data of ${tool.name} is chosen at its own site: open the tool in a browser.` } };
+    return {
+      errors: {
+        tool_id: `${tool.name} imports data that you select on an external website. Open the tool in a browser.`,
+      },
+    };
   }
   const { jobs, errors, mapOver, pattern } = toolbox.expand(tool, inputs, context);
   if (Object.keys(errors).length > 0) return { errors };
   if (mapOver && pattern) {
     const one = submissionOf(toolbox, tool, pattern, context);
     const implicit = implicitOf(toolbox, tool, [pattern], [one], mapOver, context);
-    return { submissions: [], implicit: implicit.map((made) => ({ ...made, identifiers: [] })) };
+    return { submissions: [], implicit: implicit.map((collection) => ({ ...collection, identifiers: [] })) };
   }
   const outer = (mapOver?.over ?? []).map(({ id }) => context.collection(id)?.tags);
   const submissions: Submission[] = [];
   for (const job of jobs) {
-    if (submissions.length % JOBS_A_TURN === JOBS_A_TURN - 1) yield;
+    if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
     const tags = nameTags([...outer, ...tagsOf(tool, job, context)]);
     submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
   }
@@ -69,7 +73,10 @@ function* planning(
   return { submissions, implicit };
 }
 
-/** An operation passes on only the tags of collections, because its copies of datasets keep their own. */
+/**
+ * Returns the input tags to propagate. Collection operations use only collection tags, as dataset copies keep their
+ * own.
+ */
 function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (readonly string[] | undefined)[] {
   return Object.values(inputs)
     .flat()
@@ -83,7 +90,7 @@ function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (rea
 
 function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: ToolContext): Submission {
   const planned = toolbox.outputPlan(tool, job, context);
-  // What an operation puts into a collection is known when it has been done.
+  // The elements of a collection operation's output are only known after it has run.
   const isOperation = tool.action === 'operation';
   const outputs = isOperation ? planned.outputs.filter(({ element }) => !element) : planned.outputs;
   const { collections } = planned;
@@ -116,7 +123,7 @@ function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: T
   };
 }
 
-/** A job may leave out an output that others have: the collection is of those that have it. */
+/** Builds one implicit collection per output name. It includes only the jobs that have that output. */
 function implicitOf(
   toolbox: Planner,
   tool: Tool,
@@ -151,15 +158,17 @@ function implicitOf(
   return [...found.values()].map((one) => withRows(one, sheets));
 }
 
-/** The outputs of a run over a sample sheet are a sample sheet with the same rows, if they have its identifiers. */
-function withRows(made: ImplicitCollection, sheets: readonly SampleSheet[]): ImplicitCollection {
-  const collectionType = asSheet(made.collectionType);
-  const names = made.identifiers.flatMap((path) => path?.[0] ?? []);
+/** Converts an implicit collection to a sample sheet with the input's rows, if their identifiers match. */
+function withRows(collection: ImplicitCollection, sheets: readonly SampleSheet[]): ImplicitCollection {
+  const collectionType = asSheet(collection.collectionType);
+  const names = collection.identifiers.flatMap((path) => path?.[0] ?? []);
   const sheet = sheets.find(({ rows }) => names.every((name) => Object.hasOwn(rows, name)));
-  return collectionType && sheet ? { ...made, collectionType, sheet } : made;
+  return collectionType && sheet ? { ...collection, collectionType, sheet } : collection;
 }
 
-/** Elements are called as those of the first collection, or of the one that the output names (`default_identifier_source`). */
+/**
+ * Returns an output's element identifiers: those of its `default_identifier_source`, or else of the first collection.
+ */
 function shapeOf(tool: Tool, output: string, mapOver: MapOver): Omit<MapOver, 'over'> {
   const source = (tool.outputs ?? []).find(({ name }) => name === output)?.defaultIdentifierSource;
   if (source === undefined) return mapOver;
@@ -169,7 +178,7 @@ function shapeOf(tool: Tool, output: string, mapOver: MapOver): Omit<MapOver, 'o
   return named?.shape ?? mapOver;
 }
 
-/** By output, the label as if the job had got the collections themselves: "on collection 3". */
+/** Returns each output's label as if the job had received the whole collections, such as "on collection 3". */
 function labelsOver(
   toolbox: Planner,
   tool: Tool,
@@ -179,6 +188,6 @@ function labelsOver(
 ): ReadonlyMap<string, string> {
   const whole = Object.fromEntries(over.map(({ path, id }) => [path, [{ kind: 'collection' as const, id }]]));
   const { outputs, collections } = toolbox.outputPlan(tool, { ...job, inputs: { ...job.inputs, ...whole } }, context);
-  // The first of a name counts.
+  // Reverse the list, so that the first output with a given name wins.
   return new Map([...outputs, ...collections].reverse().map(({ name, label }) => [name, label]));
 }

@@ -1,6 +1,6 @@
 /**
- * An upload that stays where it is: a dataset that links to a file in a folder of this node. Nothing of the file is changed,
- * and no more of it is read than a person would wait for: it is linked because it is large.
+ * Creates a dataset that links to a file on this node instead of copying it. The file is never modified, and inspection
+ * reads only a limited amount, because linked files tend to be large.
  */
 import { rm, symlink } from 'node:fs/promises';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
@@ -17,25 +17,28 @@ import { inspectOutput } from '../outputs/collect.js';
 import type { RunFetch, RunOutputResult } from '../run-spec.js';
 import { checkClaim, isTextType } from './upload-claims.js';
 
-/** What an outcome says of a hundred of them must fit into one entry. */
+/** Maximum size of a link's URI, so that an outcome with many links fits in one log entry. */
 const LINK_BYTES_MAX = 1024;
 const PROBE_BYTES = 64 * 1024;
 const LIMITS: InspectLimits = { countedBytesMax: 1024 ** 3, decompressedBytesMax: 1024 ** 3 };
 
 export interface LinkDeps {
   datatypes: Datatypes;
-  /** Adds the index that belongs to a file. */
+  /** Creates the output's index file, if its datatype has one. */
   indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
 }
 
-/** Errors: those of file sources, and plain ones in words for its user. */
+/**
+ * Inspects a file and returns a result that links to it.
+ * @throws A file source error, or a user-facing `Error`
+ */
 export async function linkItem(
   deps: LinkDeps,
   item: RunFetch,
   sources: readonly FileSource[],
 ): Promise<RunOutputResult> {
   const { output, link, remote } = item;
-  if (link === undefined || remote === undefined) throw new Error('nothing was to be linked');
+  if (link === undefined || remote === undefined) throw new Error('the upload item has no file to link');
   const place = linkablePlace(sources, remote.url);
   const uri = sourceUri(place.source, place.path);
   if (jsonBytes(uri) > LINK_BYTES_MAX) throw sourceErrors('not-linked', { uri, reason: 'its path is too long' });
@@ -43,46 +46,46 @@ export async function linkItem(
   await file.close();
   try {
     await rm(output.file, { force: true });
-    // A second name in the folder of the run, beside which an index can stand.
+    // Link the file into the run's folder, so that an index can be created next to it.
     await symlink(real, output.file);
     await checkHashes(output.file, item.hashes);
-    const notes = stat.size === 0 ? [] : await notesOn(deps, item);
+    const notes = stat.size === 0 ? [] : await findWarnings(deps, item);
     const { file: _, info, ...seen } = await deps.indexed(await inspectOutput(deps, output, '', LIMITS));
-    const words = [item.info ?? '', info, ...notes].filter((line) => line !== '').join('\n');
-    return { ...seen, info: words, linked: { ...link, uri, ...stampOf(stat) } };
+    const infoText = [item.info ?? '', info, ...notes].filter((line) => line !== '').join('\n');
+    return { ...seen, info: infoText, linked: { ...link, uri, ...stampOf(stat) } };
   } finally {
     await rm(output.file, { force: true });
   }
 }
 
-/** Throws what is wrong, in a sentence. */
+/** Verifies a file's checksums, and throws a user-facing error on a mismatch. */
 export async function checkHashes(file: string, hashes: readonly FileHash[] = []): Promise<void> {
   for (const { algorithm, value } of hashes) {
     const hash = await hashOf(file, algorithm);
     if (hash !== value.toLowerCase()) {
-      throw new Error(`The file is not the one that was meant: its ${algorithm} is ${hash}, not ${value}.`);
+      throw new Error(`The file does not match its checksum: its ${algorithm} is ${hash}, but ${value} was expected.`);
     }
   }
 }
 
-/** What a copy would have been freed of. */
-async function notesOn(deps: LinkDeps, item: RunFetch): Promise<string[]> {
+/** Returns warnings about problems that copying the file would have fixed, such as its encoding or line endings. */
+async function findWarnings(deps: LinkDeps, item: RunFetch): Promise<string[]> {
   const { file, extension } = item.output;
   const plain = await readPrefix(file, PROBE_BYTES);
-  const packing = compressionOf(plain.bytes);
-  const head = packing && packing !== 'xz' ? await readPackedPrefix(file, packing, PROBE_BYTES) : plain;
-  if (head === undefined || packing === 'xz') return [];
+  const compression = compressionOf(plain.bytes);
+  const head = compression && compression !== 'xz' ? await readPackedPrefix(file, compression, PROBE_BYTES) : plain;
+  if (head === undefined || compression === 'xz') return [];
   const notes = checkClaim(deps, item, head);
   const form = textForm(head.bytes);
   const isText = form && (extension === 'auto' || isTextType(deps, extension));
-  const odd = [
+  const problems = [
     ...(form && form.encoding !== 'utf-8' ? ['is not in UTF-8'] : []),
     ...(form && form.encoding === 'utf-8' && form.markBytes > 0 ? ['begins with a byte-order mark'] : []),
-    ...(head.bytes.includes('\r\n') ? ['has Windows line ends (CRLF)'] : []),
+    ...(head.bytes.includes('\r\n') ? ['has Windows line endings (CRLF)'] : []),
   ];
-  if (!isText || odd.length === 0) return notes;
+  if (!isText || problems.length === 0) return notes;
   return [
     ...notes,
-    `The text ${odd.join(' and ')}, which many tools do not read. It stays so because it is linked: have it copied to have it changed.`,
+    `The text ${problems.join(' and ')}, which many tools cannot read. Linked files are not converted; import a copy instead to convert it.`,
   ];
 }

@@ -1,7 +1,9 @@
 /**
- * The run of an upload: what is elsewhere is fetched, archives are opened, and each file becomes a dataset (fetch.ts), an
- * output of the job or one that is told of when it has ended. What is wrong with one file is said of that one; a collection
- * whose files are not all there is none, unless its user wants it all the same.
+ * This folder implements upload jobs, which turn files, pasted text and URLs into datasets.
+ *
+ * This file runs an upload: it downloads remote files, extracts archives and converts each file (fetch.ts) to a
+ * declared or discovered output. An error affects only its own file, but a collection with a failed file fails as a
+ * whole unless the user allows that.
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -33,33 +35,33 @@ import type { FetchOptions } from './unpack-upload.js';
 export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
   datatypes: Datatypes;
   clock: Clock;
-  /** Adds the index that belongs to a file. */
+  /** Creates the output's index file, if its datatype has one. */
   indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
-  /** What it is at, in words that go on after "is". */
+  /** Reports the upload's current activity, such as "downloading x". */
   tell: (text: string) => void;
 }
 
 type FetchWork = Extract<RunWork, { kind: 'fetch' }>;
 type Fetched = Pick<RunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
 
-/** Whole downloads of one file, where a server cannot go on in the middle. */
+/** Maximum number of attempts to download a file from the start, if the server cannot resume. */
 const DOWNLOADS_MAX = 3;
 /** How long one download waits for a server that limits its request rate. The job keeps its slot meanwhile. */
 const WAIT_MAX_MS = 10 * 60_000;
-const TOLD_MS = 2000;
-const SENTENCES_MAX = 20;
+const PROGRESS_INTERVAL_MS = 2000;
+const MESSAGES_MAX = 20;
 
 export function runFetch(deps: FetchRunDeps, spec: RunSpec, work: FetchWork, signal: AbortSignal): Promise<Fetched> {
-  return new FetchRun(deps, spec, work, signal).run();
+  return new UploadRun(deps, spec, work, signal).run();
 }
 
-class FetchRun {
+class UploadRun {
   private readonly outputs: RunOutputResult[] = [];
   private readonly found: { item: RunFetch; result: RunOutputResult & { file: string } }[] = [];
-  /** By collection: what is wrong with it. */
+  /** Error messages by collection name. */
   private readonly problems = new Map<string, string[]>();
   private readonly limits: FetchOptions;
-  private toldAt = Number.NEGATIVE_INFINITY;
+  private reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly deps: FetchRunDeps,
@@ -73,14 +75,14 @@ class FetchRun {
 
   async run(): Promise<Fetched> {
     await mkdir(runPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
-    for (const [index, item] of this.work.items.entries()) await this.take(item, index);
+    for (const [index, item] of this.work.items.entries()) await this.processItem(item, index);
     const elements: NonNullable<RunResult['elements']> = {};
     const dropped = new Set<string>();
     for (const { name, collectionType } of this.work.collections ?? []) {
       const members = this.found.filter(({ item }) => item.place?.collection === name);
       const places = members.map(({ item }) => item.place?.identifiers ?? []);
-      const misfit = this.problems.has(name) ? undefined : misfitOf(collectionType, places);
-      if (misfit !== undefined) this.problems.set(name, [`The collection cannot be made: ${misfit}.`]);
+      const mismatch = this.problems.has(name) ? undefined : misfitOf(collectionType, places);
+      if (mismatch !== undefined) this.problems.set(name, [`The collection cannot be created: ${mismatch}.`]);
       if (this.problems.has(name)) dropped.add(name);
       else elements[name] = members.map(({ result }, at) => ({ identifiers: places[at] ?? [], key: result.name }));
     }
@@ -92,49 +94,49 @@ class FetchRun {
     const failed = singles.filter(({ state }) => state === 'error');
     const isFailed = dropped.size > 0 || (singles.length > 0 && failed.length === singles.length);
     const sentences = [...[...this.problems.values()].flat(), ...failed.map(({ info }) => info)];
-    const left = sentences.length - SENTENCES_MAX;
-    const told = [...sentences.slice(0, SENTENCES_MAX), ...(left > 0 ? [`… and ${left} more`] : [])].join('\n');
+    const left = sentences.length - MESSAGES_MAX;
+    const summary = [...sentences.slice(0, MESSAGES_MAX), ...(left > 0 ? [`… and ${left} more`] : [])].join('\n');
     return {
       state: isFailed ? 'error' : 'ok',
       outputs: this.outputs,
       ...(found.length > 0 ? { found: found.map(({ item, result }) => asFound(item, result)) } : {}),
       ...(Object.keys(elements).length > 0 ? { elements } : {}),
-      ...(told ? { message: told } : {}),
+      ...(summary ? { message: summary } : {}),
     };
   }
 
-  private async take(item: RunFetch, index: number): Promise<void> {
+  private async processItem(item: RunFetch, index: number): Promise<void> {
     this.signal.throwIfAborted();
     const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
     const unpacked = `${runPaths(this.spec.folder).temporary}/archive-${index}`;
     try {
-      if (item.isDeferred) return await this.settle(item, deferredOutput(item, typeByName(this.deps, item)));
+      if (item.isDeferred) return await this.recordResult(item, deferredOutput(item, typeByName(this.deps, item)));
       if (item.link) {
         const linked = await linkItem(this.deps, item, this.spec.limits.fileSources ?? []);
-        return await this.settle(item, { ...linked, ...originOf(item) });
+        return await this.recordResult(item, { ...linked, ...originOf(item) });
       }
-      const serverName = await this.bring(item, index);
+      const serverName = await this.downloadItem(item, index);
       const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
       const whole = await this.withExtra(item, `${unpacked}-extra`);
-      if (item.archive === undefined) await this.make(whole, { ...originOf(item), ...naming });
-      else for (const one of await this.opened(item, unpacked)) await this.make(one);
+      if (item.archive === undefined) await this.convertItem(whole, { ...originOf(item), ...naming });
+      else for (const one of await this.extractItems(item, unpacked)) await this.convertItem(one);
     } catch (error) {
       this.signal.throwIfAborted();
       if (isNoRoom(error)) throw error;
-      await this.settle(item, failedOutput(item.output, explain(error)));
+      await this.recordResult(item, failedOutput(item.output, explain(error)));
     } finally {
       for (const file of fetched) if (file !== undefined) await rm(file, { force: true });
       for (const one of [unpacked, `${unpacked}-extra`]) await rm(one, { recursive: true, force: true });
     }
   }
 
-  private async make(item: RunFetch, origin: Pick<RunOutputResult, 'origin' | 'label'> = {}): Promise<void> {
+  private async convertItem(item: RunFetch, origin: Pick<RunOutputResult, 'origin' | 'label'> = {}): Promise<void> {
     this.signal.throwIfAborted();
-    const made = await this.deps.indexed(await fetchItem(this.deps, item, this.limits));
-    await this.settle(item, made.state === 'error' ? made : { ...made, ...origin });
+    const converted = await this.deps.indexed(await fetchItem(this.deps, item, this.limits));
+    await this.recordResult(item, converted.state === 'error' ? converted : { ...converted, ...origin });
   }
 
-  private async settle(item: RunFetch, result: RunOutputResult): Promise<void> {
+  private async recordResult(item: RunFetch, result: RunOutputResult): Promise<void> {
     const { place } = item;
     if (place === undefined) {
       this.outputs.push(result);
@@ -147,13 +149,13 @@ class FetchRun {
       return;
     }
     const { file } = item.output;
-    // What is found after a run is a file, that of a failure an empty one.
+    // Every discovered output needs a file, so create an empty one for a failed item.
     if (result.file === undefined) await writeFile(file, '');
     this.found.push({ item, result: { ...result, file } });
   }
 
   /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
-  private async bring(item: RunFetch, index: number): Promise<string | undefined> {
+  private async downloadItem(item: RunFetch, index: number): Promise<string | undefined> {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
     let serverName: string | undefined;
     if (item.remote) {
@@ -181,18 +183,18 @@ class FetchRun {
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {
       const now = this.deps.clock.monotonic();
-      if (now - this.toldAt < TOLD_MS) return;
-      this.toldAt = now;
+      if (now - this.reportedAt < PROGRESS_INTERVAL_MS) return;
+      this.reportedAt = now;
       const part = size === undefined ? niceSize(arrived) : `${niceSize(arrived)} of ${niceSize(size)}`;
       this.deps.tell(`downloading ${shown.slice(0, 255)} (${part})`);
     };
     const onWait = (host: string, ms: number) => {
-      this.toldAt = Number.NEGATIVE_INFINITY;
+      this.reportedAt = Number.NEGATIVE_INFINITY;
       this.deps.tell(
-        `waiting ${Math.ceil(ms / 1000)} s to download ${shown.slice(0, 255)}, because ${host} asks for a pause`,
+        `waiting ${Math.ceil(ms / 1000)} s to download ${shown.slice(0, 255)}, because ${host} is limiting requests`,
       );
     };
-    // What does not fit is not begun.
+    // Do not start a download that will not fit on the disk.
     const onSize = async (bytes = 0) => {
       const needed = bytes + minFreeBytes;
       if (bytes > 0 && (await freeBytesAt(this.spec.folder)) < needed) throw new RoomLacking(needed);
@@ -210,15 +212,15 @@ class FetchRun {
     }
   }
 
-  /** With what is in its archives of extra files, in place of them. */
+  /** Returns the item with its archives of extra files replaced by their extracted contents. */
   private async withExtra(item: RunFetch, folder: string): Promise<RunFetch> {
     if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
     const extra: NonNullable<RunFetch['extra']> = [];
     for (const [index, one] of item.extra.entries()) {
       const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
-      const around = one.path === '' ? '' : `${one.path}/`;
+      const prefix = one.path === '' ? '' : `${one.path}/`;
       if (files === undefined) extra.push(one);
-      else extra.push(...files.map(({ path, file }) => ({ path: `${around}${path}`, file })));
+      else extra.push(...files.map(({ path, file }) => ({ path: `${prefix}${path}`, file })));
     }
     return { ...item, extra };
   }
@@ -242,8 +244,8 @@ class FetchRun {
     return files;
   }
 
-  /** The files of an archive, each as an item of its own. */
-  private async opened(item: RunFetch, folder: string): Promise<RunFetch[]> {
+  /** Extracts an archive and returns one upload item per file. */
+  private async extractItems(item: RunFetch, folder: string): Promise<RunFetch[]> {
     const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
     const files = archive ? await this.filesIn(item.source, archive, folder) : [];
     return files.map(({ path, file }, number) => {
@@ -261,7 +263,7 @@ class FetchRun {
   }
 }
 
-/** The longest ending of the file's name that is a datatype, when nobody has chosen one. */
+/** Returns the chosen datatype or, failing that, the longest suffix of the file name that is a known datatype. */
 function typeByName({ datatypes }: Pick<FetchRunDeps, 'datatypes'>, { name, output }: RunFetch): string {
   if (!isUndecided(output.extension)) return output.extension;
   const parts = name.toLowerCase().split('.').slice(1);
@@ -277,7 +279,7 @@ async function* atMost(
   let bytes = 0;
   for await (const chunk of content) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error('What is in the archive is larger than this node takes.');
+    if (bytes > bytesMax) throw new Error("The extracted archive exceeds this node's upload size limit.");
     onRead(chunk.length);
     yield chunk;
   }

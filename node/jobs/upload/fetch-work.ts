@@ -1,4 +1,4 @@
-/** What a handler is told of an upload: where each of its files is or comes from, and what it is to become. Pure. */
+/** Builds the description of an upload that a handler receives: each file's source and its target output. */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { RunFetch, RunWork, runPaths } from '../run-spec.js';
 import type { FetchFile } from '../submit/spool.js';

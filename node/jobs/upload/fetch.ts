@@ -1,9 +1,8 @@
 /**
- * An upload becomes a dataset file: unpacked where Galaxy does so, in UTF-8 with Unix line ends, its type found. Streams
- * throughout: nothing here holds more of a file than its beginning.
+ * Converts an uploaded file to a dataset: decompresses it where Galaxy would, converts text to UTF-8 with Unix line
+ * endings, and detects the datatype. Files are streamed, never held in memory.
  *
- * The source is never changed (a handler may die and the upload is taken up again); what needs no change becomes an
- * output by a second name, without copying.
+ * The source is never modified, so the upload can be retried. A file that needs no change is hard-linked, not copied.
  */
 import { constants, createReadStream } from 'node:fs';
 import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
@@ -23,24 +22,26 @@ import { lastLines, scanText, TextEnd, TextLines, type TextScan } from './text-l
 import { type FetchOptions, removeUnpacked, unpackUpload } from './unpack-upload.js';
 import { checkClaim, isTextType, nulNotes } from './upload-claims.js';
 
-/** What is looked at to say whether a file is text, and in which encoding. */
+/** Number of leading bytes inspected to detect whether a file is text, and its encoding. */
 const PROBE_BYTES = 64 * 1024;
 
-/** A packed file is read to its end, but no further than data does that is none made to hold a process up. */
+/** Decompression bomb limit: a compressed file is read up to this size plus `READ_RATIO` times its own size. */
 const READ_BYTES = 1024 ** 3;
 const READ_RATIO = 50;
 
-/** Never throws for what is wrong with one file: its output says so, the others go on. A full disk is wrong with none. */
+/** Converts one uploaded file. A problem with the file becomes a failed output, but a full disk or an abort throws. */
 export async function fetchItem(
   deps: { datatypes: Datatypes },
   item: RunFetch,
   options: FetchOptions,
 ): Promise<RunOutputResult> {
   try {
-    const made = await convert(deps, item, options);
-    const extra = await takeExtra(item);
-    // A report whose page is empty is still its files.
-    return extra.length > 0 ? { ...made, extra, state: made.state === 'empty' ? 'ok' : made.state } : made;
+    const converted = await convert(deps, item, options);
+    const extra = await linkExtraFiles(item);
+    // A dataset with extra files is not empty, even if its main file is.
+    return extra.length > 0
+      ? { ...converted, extra, state: converted.state === 'empty' ? 'ok' : converted.state }
+      : converted;
   } catch (error) {
     options.signal.throwIfAborted();
     await rm(item.output.file, { force: true });
@@ -48,7 +49,7 @@ export async function fetchItem(
     const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT';
     return failedOutput(
       item.output,
-      words(item, isGone ? ['The uploaded file is no longer there.'] : [explain(error)]),
+      infoText(item, isGone ? ['The uploaded file no longer exists. Upload it again.'] : [explain(error)]),
     );
   } finally {
     await removeUnpacked(item.output.file);
@@ -62,51 +63,51 @@ async function convert(
 ): Promise<RunOutputResult> {
   const { output } = item;
   if ((await stat(item.source)).size === 0) {
-    await take(item.source, output.file);
-    return inspectOutput(deps, output, words(item, ['The uploaded file is empty.']));
+    await linkOrCopy(item.source, output.file);
+    return inspectOutput(deps, output, infoText(item, ['The uploaded file is empty.']));
   }
   if (item.isPage) {
-    await take(item.source, output.file);
-    return inspectOutput(deps, output, words(item, []));
+    await linkOrCopy(item.source, output.file);
+    return inspectOutput(deps, output, infoText(item, []));
   }
   const { file, packing, notes } = await unpackUpload(deps, item, options);
   const head = packing ? await readPackedPrefix(file, packing, PROBE_BYTES) : await readPrefix(file, PROBE_BYTES);
   if (head !== undefined) notes.push(...checkClaim(deps, item, head));
-  if (packing === undefined) notes.push(...(await takeText(deps, item, file, options)));
-  else await take(file, output.file);
+  if (packing === undefined) notes.push(...(await writeUncompressed(deps, item, file, options)));
+  else await linkOrCopy(file, output.file);
   const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
   const end = new TextEnd(PROBE_BYTES);
   const limits: InspectLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
   if (packing !== undefined) limits.onText = (part) => end.add(part);
   const { fault, ...seen } = await inspectOutput(deps, output, '', limits);
   if (fault !== undefined) throw new Error(fault);
-  // Lines were counted to the end of the file; where there are none its end was not seen.
+  // Without a line count, the inspection did not reach the end of the file, so check its integrity separately.
   if (packing !== undefined && seen.metadata.data_lines === undefined) {
     await checkWhole(output.file, packing, bytesMax);
   }
-  if (packing !== undefined) notes.push(...(await packedNotes(deps, item, seen, head, end)));
-  return { ...seen, info: words(item, [seen.info, ...notes]) };
+  if (packing !== undefined) notes.push(...(await compressedFileWarnings(deps, item, seen, head, end)));
+  return { ...seen, info: infoText(item, [seen.info, ...notes]) };
 }
 
-async function takeExtra({ output, extra = [] }: RunFetch): Promise<NonNullable<RunOutputResult['extra']>> {
-  const taken: { path: string; file: string }[] = [];
+async function linkExtraFiles({ output, extra = [] }: RunFetch): Promise<NonNullable<RunOutputResult['extra']>> {
+  const linked: { path: string; file: string }[] = [];
   for (const { path, file: source } of extra) {
-    if (!staysInside(path)) throw new Error(`The extra file ${path} is named outside its dataset.`);
+    if (!staysInside(path)) throw new Error(`The path of the extra file ${path} points outside the dataset's folder.`);
     const file = join(filesFolder(output.file), path);
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-    await take(source, file);
-    taken.push({ path, file });
+    await linkOrCopy(source, file);
+    linked.push({ path, file });
   }
-  return taken;
+  return linked;
 }
 
-/** What its user says of it, and what is to be said to her. */
-function words({ info }: Pick<RunFetch, 'info'>, notes: readonly string[]): string {
+/** Joins the user's own info text and the upload's warnings. */
+function infoText({ info }: Pick<RunFetch, 'info'>, notes: readonly string[]): string {
   return [info ?? '', ...notes].filter((line) => line !== '').join('\n');
 }
 
-/** Puts a file that is not packed in its place, and says what is to be known of it. */
-async function takeText(
+/** Writes an uncompressed file to its output, converting text as requested. Returns warnings for the user. */
+async function writeUncompressed(
   deps: { datatypes: Datatypes },
   item: RunFetch,
   file: string,
@@ -118,16 +119,16 @@ async function takeText(
   const form = textForm(probe.bytes);
   const notes: string[] = [];
   if (form === undefined) {
-    await take(file, output.file);
+    await linkOrCopy(file, output.file);
     return isAuto || isTextType(deps, output.extension) ? nulNotes(probe) : [];
   }
   const isWide = form.encoding !== 'utf-8';
-  // Before it is UTF-8 nobody can say of what type it is.
+  // Treat UTF-16 and UTF-32 as text without sniffing, which only works on UTF-8.
   const isText = isAuto
     ? isWide || isTextType(deps, await deps.datatypes.sniff(file))
     : isTextType(deps, output.extension);
   if (!isText) {
-    await take(file, output.file);
+    await linkOrCopy(file, output.file);
     return notes;
   }
   const { size } = await stat(file);
@@ -142,7 +143,7 @@ async function takeText(
       (lines) => writeInRoom(lines, output.file, options),
       { signal: options.signal },
     );
-  } else await take(file, output.file);
+  } else await linkOrCopy(file, output.file);
   notes.push(...encodingNotes(form, toPosixLines, scan));
   const written = await readPrefix(output.file);
   const sniffed = await deps.datatypes.sniff(output.file);
@@ -160,32 +161,32 @@ const FORMATS = [
   ['csv', 'table'],
 ] as const;
 
-interface SeenText {
-  /** How it begins. */
+interface TextSample {
+  /** The beginning of the text. */
   head: Prefix;
   extension: string;
-  /** Its last lines, where they were seen. */
+  /** The last lines of the text, if they were read. */
   end: string | undefined;
-  /** The last one had no end when it came. */
+  /** Whether the uploaded text's last line had no line ending. */
   isOpen: boolean;
 }
 
-/** What is in a text, packed or not, that its user will not expect. */
-function textNotes(deps: { datatypes: Datatypes }, { name }: RunFetch, { head, end, isOpen, ...seen }: SeenText) {
+/** Returns warnings about unexpected content in a text file, compressed or not. */
+function textNotes(deps: { datatypes: Datatypes }, { name }: RunFetch, { head, end, isOpen, ...seen }: TextSample) {
   const text = decodeText(head.bytes);
   const extension = unpackedType(seen.extension);
   const kinds = [extension, ...(deps.datatypes.get(extension)?.parents ?? [])];
   const format = FORMATS.find(([kind]) => kinds.includes(kind))?.[1];
-  const misfit = format && formatRemark(text, format);
-  if (misfit !== undefined) return [misfit];
+  const mismatch = format && formatRemark(text, format);
+  if (mismatch !== undefined) return [mismatch];
   const notes = remarksOn({ text, truncated: head.truncated, extension, name });
   const kind = format === 'reads' ? format : kinds.includes('tabular') ? 'table' : undefined;
   if (kind !== undefined && end !== undefined) notes.push(...endRemarks(end, kind, isOpen));
   return notes;
 }
 
-/** What is said of a file that stays packed: nothing in it is changed, so there is more to say. */
-async function packedNotes(
+/** Returns warnings for a file that stays compressed, including problems that conversion would otherwise have fixed. */
+async function compressedFileWarnings(
   deps: { datatypes: Datatypes },
   item: RunFetch,
   { extension, metadata }: Pick<RunOutputResult, 'extension' | 'metadata'>,
@@ -196,19 +197,19 @@ async function packedNotes(
   const notes: string[] = [];
   if ((/(?:^|\.)bam$/.test(extension) || (await isBgzf(file))) && !(await endsAsBgzf(file))) {
     notes.push(
-      'The file does not end with the empty block that ends BAM and other BGZF files: it may have been cut off. Compare its size with that of the original.',
+      'The file may be truncated: it lacks the end-of-file marker of BAM and other BGZF files. Compare its size with the original.',
     );
   }
   const form = head && textForm(head.bytes);
   if (!head || !form || !isTextType(deps, unpackedType(extension))) return notes;
-  const odd = [
+  const problems = [
     ...(form.encoding === 'utf-8' ? [] : [`is in ${encodingName(form.encoding)}`]),
     ...(form.encoding === 'utf-8' && form.markBytes > 0 ? ['begins with a byte-order mark'] : []),
-    ...(end.hasReturns ? ['has Windows line ends (CRLF)'] : []),
+    ...(end.hasReturns ? ['has Windows line endings (CRLF)'] : []),
   ];
-  if (odd.length > 0) {
+  if (problems.length > 0) {
     notes.push(
-      `The text in it ${odd.join(' and ')}, which many tools do not read. It stays so because the file stays packed: unpack it and upload it again to have it changed.`,
+      `The text in this file ${problems.join(' and ')}, which many tools cannot read. Compressed files are not converted; decompress the file and upload it again.`,
     );
   }
   const isSeen = metadata.data_lines !== undefined;
@@ -216,7 +217,7 @@ async function packedNotes(
   return notes;
 }
 
-/** `UTF-16` of `utf-16le`. */
+/** Returns an encoding's display name, such as `UTF-16` for `utf-16le`. */
 function encodingName(encoding: TextForm['encoding']): string {
   return encoding.slice(0, 'utf-16'.length).toUpperCase();
 }
@@ -226,11 +227,13 @@ function encodingNotes({ encoding }: TextForm, isChanged: boolean, scan: { notUt
     const name = encodingName(encoding);
     return isChanged
       ? [`The text was converted from ${name} to UTF-8.`]
-      : [`The text is in ${name}, which most tools do not read. Upload it with Unix line ends to have it converted.`];
+      : [
+          `The text is in ${name}, which most tools cannot read. To convert it, upload it again with "Use POSIX standard" (to_posix_lines) enabled.`,
+        ];
   }
   if (scan.notUtf8InLine === undefined) return [];
   return [
-    `The text is not in UTF-8 (see line ${scan.notUtf8InLine}) but in a code page of Windows or an older system. It was kept as it is; save it as UTF-8 and upload it again if letters look wrong.`,
+    `The text is not valid UTF-8 (see line ${scan.notUtf8InLine}); it probably uses an older Windows encoding, which was not converted. If characters look wrong, save it as UTF-8 and upload it again.`,
   ];
 }
 
@@ -250,8 +253,8 @@ async function endBytes(file: string, bytesMax: number): Promise<Buffer> {
   }
 }
 
-/** A second name for the same bytes; a copy where the file system has no second names. */
-async function take(file: string, target: string): Promise<void> {
+/** Creates a hard link, or a copy on file systems without hard links. */
+async function linkOrCopy(file: string, target: string): Promise<void> {
   await rm(target, { force: true });
   try {
     await link(file, target);

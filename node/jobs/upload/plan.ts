@@ -81,10 +81,10 @@ export async function resolveUpload(
 function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
-  if (archive || extra.length > 0) throw refuse('an archive, or a file with others beside it, cannot be deferred');
+  if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');
   if (source.headers || source.form || lastingUri(source.url) === undefined) {
     throw refuse(
-      `only a URL without password and headers, of at most ${ORIGIN_CHARS_MAX} characters, can be deferred: it is kept with the dataset`,
+      `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${ORIGIN_CHARS_MAX} characters`,
     );
   }
   return true;
@@ -103,8 +103,8 @@ function shouldLink(sources: readonly FileSource[], { source, link, archive, ext
     return isWhole && place !== undefined && 'folder' in place && (place.linked ?? false);
   }
   const refuse = (reason: string) => sourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
-  if (uri === undefined) throw refuse('it is in no folder of this server');
-  if (!isWhole) throw refuse('what is in an archive, or has files beside it, is copied');
+  if (uri === undefined) throw refuse('it is not in a file source folder on this server');
+  if (!isWhole) throw refuse('archive contents and datasets with extra files must be copied');
   linkablePlace(sources, uri);
   return true;
 }
@@ -113,18 +113,24 @@ function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPl
   return { ...place, identifiers: isNamed ? [...around, name] : around };
 }
 
-/** Checks a collection's structure before its files arrive. Error: `datasets/bad-collection`. */
+/**
+ * Checks a collection's structure before its files arrive.
+ * @throws `datasets/bad-collection`
+ */
 export function checkShape(collection: string, type: string, items: readonly FetchItem[]): void {
   const members = items.filter(({ place }) => place?.collection === collection);
   if (members.some(({ archive }) => archive !== undefined)) return;
-  const misfit = misfitOf(
+  const mismatch = misfitOf(
     type,
     members.map(({ place }) => place?.identifiers ?? []),
   );
-  if (misfit !== undefined) throw datasetErrors('bad-collection', { reason: misfit });
+  if (mismatch !== undefined) throw datasetErrors('bad-collection', { reason: mismatch });
 }
 
-/** Returns the extension in the spelling of its datatype. */
+/**
+ * Returns a datatype's canonical extension.
+ * @throws `datasets/unknown-datatype`
+ */
 function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): string {
   if (extension === 'auto' || extension === '_sniff_') return 'auto';
   const known = datatypes.get(extension);
@@ -132,7 +138,10 @@ function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): s
   return known.extension;
 }
 
-/** Rejects a private address before the job is created, if that needs no DNS lookup. Error: `uploads/by-url`. */
+/**
+ * Rejects a private address before the job is created, if that needs no DNS lookup.
+ * @throws `uploads/by-url`
+ */
 export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
   const url = source.kind === 'url' ? contactedUrl(source.url) : undefined;
   if (url === undefined) return;

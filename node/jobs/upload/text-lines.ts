@@ -1,4 +1,4 @@
-/** Texts as tools want them: what a file would need for that, found in one pass, and the change itself. */
+/** Scans uploaded text for encoding and line ending problems in one pass, and normalises line endings and blanks. */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { Transform, type TransformCallback } from 'node:stream';
@@ -8,15 +8,15 @@ const LF = 0x0a;
 const CR = 0x0d;
 
 export interface TextScan {
-  /** A line ends otherwise than with one LF, or the last one does not end. */
+  /** Whether any line ends with something other than a single LF, or the last line is unterminated. */
   hasOtherLineEnds: boolean;
-  /** The last line does not end. */
+  /** Whether the last line has no line ending. */
   isOpen: boolean;
   /** The first line with bytes that are not UTF-8, counted from 1. */
   notUtf8InLine?: number;
 }
 
-/** `from`, `to`: the bytes that count. */
+/** Scans the byte range `from` to `to` of a file for non-Unix line endings and invalid UTF-8. */
 export async function scanText(file: string, from: number, to: number): Promise<TextScan> {
   let hasReturns = false;
   let last = LF;
@@ -33,39 +33,39 @@ export async function scanText(file: string, from: number, to: number): Promise<
       const whole = bytes.subarray(0, wholeCharacters(bytes));
       rest = Buffer.from(bytes.subarray(whole.length));
       if (isUtf8(whole)) line += linesIn(whole);
-      else notUtf8InLine = line + linesIn(whole.subarray(0, oddLineStart(whole)));
+      else notUtf8InLine = line + linesIn(whole.subarray(0, firstInvalidLineStart(whole)));
     }
   }
-  // Half a character at the end is none.
+  // An incomplete character at the end is invalid UTF-8.
   if (rest.length > 0) notUtf8InLine ??= line;
   const isOpen = last !== LF && last !== CR;
   return { hasOtherLineEnds: hasReturns || isOpen, isOpen, ...(notUtf8InLine === undefined ? {} : { notUtf8InLine }) };
 }
 
-/** The end of a text that passes by, and whether its lines end otherwise than with LF alone. */
+/** Retains the tail of a streamed text, and records whether it contains carriage returns. */
 export class TextEnd {
   hasReturns = false;
-  private kept = Buffer.alloc(0);
+  private tail = Buffer.alloc(0);
 
   constructor(private readonly bytesMax: number) {}
 
   add(bytes: Uint8Array): void {
     this.hasReturns ||= bytes.includes(CR);
-    const parts = bytes.length < this.bytesMax ? [this.kept, bytes] : [bytes.subarray(-this.bytesMax)];
-    this.kept = Buffer.concat(parts).subarray(-this.bytesMax);
+    const parts = bytes.length < this.bytesMax ? [this.tail, bytes] : [bytes.subarray(-this.bytesMax)];
+    this.tail = Buffer.concat(parts).subarray(-this.bytesMax);
   }
 
-  /** Whole lines, or nothing where they are longer. */
+  /** Returns the retained tail, without a truncated first line. */
   lines(): string {
-    return lastLines(this.kept, this.bytesMax);
+    return lastLines(this.tail, this.bytesMax);
   }
 
   get isOpen(): boolean {
-    return this.kept.length > 0 && this.kept.at(-1) !== LF && this.kept.at(-1) !== CR;
+    return this.tail.length > 0 && this.tail.at(-1) !== LF && this.tail.at(-1) !== CR;
   }
 }
 
-/** `bytes`: the last `bytesMax` of a text, or all of a shorter one. */
+/** Decodes a text's tail, dropping a truncated first line. `bytes` is the last `bytesMax` bytes, or the whole text. */
 export function lastLines(bytes: Buffer, bytesMax: number): string {
   return bytes.subarray(bytes.length < bytesMax ? 0 : bytes.indexOf(LF) + 1).toString('utf8');
 }
@@ -76,15 +76,15 @@ function linesIn(bytes: Buffer): number {
   return lines;
 }
 
-/** Where the first line begins that is not UTF-8. */
-function oddLineStart(bytes: Buffer): number {
+/** Returns the offset of the first line that is not valid UTF-8. */
+function firstInvalidLineStart(bytes: Buffer): number {
   let at = 0;
   for (let end = bytes.indexOf(LF); end >= 0 && isUtf8(bytes.subarray(at, end)); end = bytes.indexOf(LF, at))
     at = end + 1;
   return at;
 }
 
-/** Bytes of text with each line ended by one LF, and, when asked, each run of blanks turned into a tab. */
+/** Stream that optionally converts line endings to LF, and runs of blanks to single tabs. */
 export class TextLines extends Transform {
   private afterCr = false;
   private inBlank = false;
@@ -107,7 +107,7 @@ export class TextLines extends Transform {
         this.afterCr = byte === 0x0d;
         if (byte === 0x0d) put = 0x0a;
       }
-      // Space, tab, vertical tab, form feed and (where line ends are kept) carriage return.
+      // Blanks are space, tab, vertical tab and form feed.
       if (this.how.tabs && (put === 0x20 || put === 0x09 || put === 0x0b || put === 0x0c)) {
         if (this.inBlank) continue;
         this.inBlank = true;

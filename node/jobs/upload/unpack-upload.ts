@@ -1,6 +1,6 @@
 /**
- * Packed uploads: unpacked where tools want what is in them, kept where they read them so, refused where the file cannot be
- * what it was said to be. What a person is told fits the kind of file.
+ * Handles compressed uploads: decompresses them if tools need the content, leaves them compressed if tools read that
+ * format, and rejects files that contradict their declared datatype. Messages are specific to the kind of file.
  */
 import { rm } from 'node:fs/promises';
 import { Transform } from 'node:stream';
@@ -17,23 +17,23 @@ import type { RunFetch } from '../run-spec.js';
 import { isTextType } from './upload-claims.js';
 
 export interface Unpacked {
-  /** What is to become the dataset: the upload itself, or a temporary file beside the output. */
+  /** Path of the file that becomes the dataset: the upload itself, or a temporary file next to the output. */
   file: string;
-  /** It is still packed so, on purpose. */
+  /** The file's compression format, if it is deliberately left compressed. */
   packing: Packing | undefined;
   notes: string[];
 }
 
 export interface FetchOptions extends RoomOptions {
-  /** What one file may grow to when it is unpacked. */
+  /** Maximum size of one file after decompression. */
   bytesMax: number;
 }
 
-/** A packed file in an archive of one, and one more: deeper is no upload of a person's. */
+/** Maximum number of nested compression layers to remove. Genuine uploads have no more. */
 const LAYERS_MAX = 3;
 const HEAD_BYTES = 512;
 
-/** What holds files and is unpacked by its owner alone. */
+/** Signatures of the archive formats that users must extract themselves. */
 const ARCHIVES: readonly [name: string, offset: number, mark: string][] = [
   ['an xz file', 0, '\u00fd7zXZ\u0000'],
   ['a 7-Zip archive', 0, '7z\u00bc\u00af\u0027\u001c'],
@@ -41,21 +41,24 @@ const ARCHIVES: readonly [name: string, offset: number, mark: string][] = [
   ['a Zstandard file', 0, '\u0028\u00b5\u002f\u00fd'],
   ['a tar archive', 257, 'ustar'],
 ];
-/** Zip archives by construction, which nobody wants unpacked. */
+/** Document formats that are zip archives internally and must not be extracted. */
 const DOCUMENTS: Record<string, { is: string; mend: string }> = {
-  xlsx: { is: 'an Excel workbook', mend: 'Save the sheet as text with tabs, or as CSV, and upload that.' },
+  xlsx: { is: 'an Excel workbook', mend: 'Save the sheet as tab-separated text or CSV, and upload that file.' },
   docx: { is: 'a Word document', mend: 'Save it as plain text, and upload that.' },
   pptx: { is: 'a PowerPoint presentation', mend: 'Upload the data itself.' },
 };
-/** The same of OpenDocument, which are no types of their own, by what they say of themselves. */
+/** OpenDocument formats, which have no datatype and are recognised by their embedded MIME type. */
 const OPEN_DOCUMENTS: typeof DOCUMENTS = {
-  spreadsheet: { is: 'a spreadsheet of OpenDocument', mend: 'Save the sheet as CSV, and upload that.' },
-  text: { is: 'a text document of OpenDocument', mend: 'Save it as plain text, and upload that.' },
-  presentation: { is: 'a presentation of OpenDocument', mend: 'Upload the data itself.' },
+  spreadsheet: { is: 'an OpenDocument spreadsheet', mend: 'Save the sheet as CSV, and upload that.' },
+  text: { is: 'an OpenDocument text document', mend: 'Save it as plain text, and upload that.' },
+  presentation: { is: 'an OpenDocument presentation', mend: 'Upload the data itself.' },
 };
 const OPEN_DOCUMENT = /^application\/vnd\.oasis\.opendocument\.(spreadsheet|text|presentation)(?:-template)?$/;
 
-/** Errors: `PackedDataError`, and plain ones for what is refused. */
+/**
+ * Decompresses an upload where appropriate.
+ * @throws `PackedDataError`, or a user-facing `Error` for a rejected file
+ */
 export async function unpackUpload(
   deps: { datatypes: Datatypes },
   item: RunFetch,
@@ -69,7 +72,7 @@ export async function unpackUpload(
     const content = isZip(head)
       ? await fromZip(deps, item, file, notes)
       : packing === 'gzip' || packing === 'bzip2'
-        ? await fromPacked(deps, item, file, packing, notes)
+        ? await fromCompressed(deps, item, file, packing, notes)
         : undefined;
     if (content === undefined) {
       notes.push(...misnamedNotes(item), ...archiveNotes(deps, item, head));
@@ -84,12 +87,12 @@ export async function unpackUpload(
   return { file, packing: undefined, notes };
 }
 
-/** Removes what `unpackUpload` may have left. */
+/** Removes the temporary files that `unpackUpload` created. */
 export async function removeUnpacked(output: string): Promise<void> {
   for (let layer = 0; layer < LAYERS_MAX; layer++) await rm(`${output}.plain${layer}`, { force: true });
 }
 
-async function fromPacked(
+async function fromCompressed(
   deps: { datatypes: Datatypes },
   item: RunFetch,
   file: string,
@@ -97,7 +100,7 @@ async function fromPacked(
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
   const { extension } = item.output;
-  // A text is none while it is packed, whatever was said of unpacking.
+  // A text datatype always requires decompression, regardless of `autoDecompress`.
   let isWanted = isTextType(deps, extension) || (item.autoDecompress && extension === 'data');
   if (isUndecided(extension) && item.autoDecompress) {
     isWanted = !staysPacked(await deps.datatypes.sniff(file));
@@ -114,7 +117,7 @@ async function fromZip(
   notes: string[],
 ): Promise<AsyncIterable<Buffer> | 'kept'> {
   const { extension } = item.output;
-  // Reads in gzip may be in an archive as well.
+  // Look through the compression suffix, because a zip archive may contain a gzipped text file such as FASTQ.
   const isText = isTextType(deps, unpackedType(extension));
   const { count, first, mimetype = '' } = await zipContent(file);
   const found = await deps.datatypes.sniff(file);
@@ -122,7 +125,7 @@ async function fromZip(
   if (document !== undefined) {
     if (isText) throw new Error(`${item.name} is ${document.is}, not ${extension}. ${document.mend}`);
     if (isUndecided(extension))
-      notes.push(`This is ${document.is}; tools for tables and texts do not read it. ${document.mend}`);
+      notes.push(`This file is ${document.is}, which tools for tables and text cannot read. ${document.mend}`);
     return 'kept';
   }
   const isWanted = isText || (isUndecided(extension) && item.autoDecompress && found === 'zip');
@@ -131,16 +134,18 @@ async function fromZip(
     notes.push(`${first} was unpacked from a zip archive.`);
     return unzipFirst(file);
   }
-  const what = count === 0 ? 'a zip archive without files' : `a zip archive of ${count} files`;
+  const what = count === 0 ? 'an empty zip archive' : `a zip archive of ${count} files`;
   if (isText) throw new Error(`${item.name} is ${what}, not ${extension}. Unpack it and upload the files in it.`);
-  notes.push(`This is ${what}, kept as it is; unpack it and upload the files in it to use them.`);
+  notes.push(`This file is ${what} and was not extracted. To use its files, extract them and upload them.`);
   return 'kept';
 }
 
-/** Many programs read both, as Galaxy's users know it; the others fail with words about gzip. */
+/** Warns if an uncompressed file has a compressed datatype. Many programs accept that; others fail with gzip errors. */
 function misnamedNotes({ output: { extension } }: RunFetch): string[] {
   return /.\.(?:gz|bz2)$/.test(extension)
-    ? [`The file is not compressed, though its type (${extension}) says so. It is kept as it is.`]
+    ? [
+        `The file is not compressed, although its datatype (${extension}) is a compressed format. It was stored unchanged.`,
+      ]
     : [];
 }
 
@@ -152,9 +157,9 @@ function archiveNotes(
   const archive = ARCHIVES.find(([, offset, mark]) => head.toString('latin1', offset, offset + mark.length) === mark);
   if (archive === undefined) return [];
   if (isTextType(deps, extension))
-    throw new Error(`${name} is ${archive[0]}, not ${extension}. Unpack it and upload what is in it.`);
+    throw new Error(`${name} is ${archive[0]}, not ${extension}. Extract it and upload its contents.`);
   return isUndecided(extension)
-    ? [`This is ${archive[0]}, kept as it is; unpack it and upload what is in it to use it.`]
+    ? [`This file is ${archive[0]} and was not extracted. To use its contents, extract them and upload them.`]
     : [];
 }
 
@@ -165,12 +170,12 @@ function isZip(head: Buffer): boolean {
 async function write(content: AsyncIterable<Buffer>, target: string, options: FetchOptions): Promise<void> {
   const { bytesMax, signal } = options;
   let bytes = 0;
-  const bound = new Transform({
+  const limiter = new Transform({
     transform(chunk: Buffer, _encoding, done) {
       bytes += chunk.length;
-      if (bytes > bytesMax) done(new Error(`Decompressed it is larger than ${bytesMax} bytes.`));
+      if (bytes > bytesMax) done(new Error(`The decompressed file exceeds the size limit of ${bytesMax} bytes.`));
       else done(null, chunk);
     },
   });
-  await pipeline(content, bound, (bounded) => writeInRoom(bounded, target, options), { signal });
+  await pipeline(content, limiter, (bounded) => writeInRoom(bounded, target, options), { signal });
 }

@@ -1,6 +1,6 @@
 /**
- * Whether an upload can be what it was said to be. What cannot is refused here, before it lies under a name that tools
- * believe: binary data under a text type, and the page or message that a server sent in place of the file. Pure.
+ * Checks an upload against its declared datatype, which tools will trust. Rejects binary data declared as text, and
+ * error or sign-in pages that a server sent instead of the file.
  */
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { unpackedType } from '../../formats/datatypes/inspect.js';
@@ -12,11 +12,11 @@ import { decodeText, textForm } from '../../formats/datatypes/text-encoding.js';
 import { isUndecided } from '../outputs/collect.js';
 import type { RunFetch } from '../run-spec.js';
 
-/** Types in which a page or a message of a server may well be what was wanted. */
+/** Datatypes for which an HTML page or XML response may be the intended content. */
 const TAKES_ANY_TEXT = /^(?:txt|html|markdown|xml|svg)$/;
-/** None of these is ever written as XML; of other types not everything is known. */
+/** Datatypes that are known never to be XML. */
 const NEVER_XML = ['tabular', 'csv', 'fasta', 'fastq', 'bam', 'cram', 'bcf', 'bigwig', 'bigbed'];
-const IS_OFFICE = Buffer.from('d0cf11e0a1b11ae1', 'hex');
+const OFFICE_SIGNATURE = Buffer.from('d0cf11e0a1b11ae1', 'hex');
 
 export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extension: string): boolean {
   // A compressed type can descend from a text type: `bed_tabix.gz` is an `interval`.
@@ -24,7 +24,9 @@ export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extensio
   return extension === 'txt' || (deps.datatypes.get(extension)?.parents.includes('txt') ?? false);
 }
 
-/** `head`: how it begins, unpacked. What is to be said of it; throws what is wrong with it. */
+/**
+ * Checks the decompressed start of an upload against its declared datatype. Returns warnings, or throws on a mismatch.
+ */
 export function checkClaim(
   deps: { datatypes: Pick<Datatypes, 'get'> },
   { name, output: { extension } }: RunFetch,
@@ -36,17 +38,17 @@ export function checkClaim(
   if (office !== undefined) {
     if (isText) throw new Error(`${name} is ${office.is}, not ${extension}. ${office.mend}`);
     return isUndecided(extension)
-      ? [`This is ${office.is}; tools for tables and texts do not read it. ${office.mend}`]
+      ? [`This file is ${office.is}, which tools for tables and text cannot read. ${office.mend}`]
       : [];
   }
   const type = deps.datatypes.get(base);
-  // Nobody said what it is, or nobody here knows what that would be.
+  // There is nothing to check if no datatype was declared or the datatype is unknown.
   if (isUndecided(extension) || base === 'data' || type === undefined) return [];
   if (isText && isBinary(head)) {
     const found = sniffSample(new Sample({ ...head, size: head.bytes.length }));
     const kind = found === 'data' || found === 'txt' ? '' : ` (${found})`;
     throw new Error(
-      `${name} holds binary data${kind}, not ${extension}, which is text. Upload it with the type that it has, or have the type found.`,
+      `${name} contains binary data${kind}, but ${extension} is a text format. Upload it again with the correct type, or with "Auto-detect".`,
     );
   }
   if (!TAKES_ANY_TEXT.test(base) && textForm(head.bytes) !== undefined) {
@@ -55,23 +57,23 @@ export function checkClaim(
     const isPage = answer === 'page' && !kinds.includes('html');
     if (isPage || answer === 'error' || (answer === 'xml' && NEVER_XML.some((kind) => kinds.includes(kind)))) {
       throw new Error(
-        `${name} is an ${isPage ? 'HTML page' : 'XML document'}, not ${extension}: the address it came from may have asked to sign in, or answered with an error. Download the file itself and upload it.`,
+        `${name} is an ${isPage ? 'HTML page' : 'XML document'}, not ${extension}: the website may have returned a sign-in page or an error. Download the file yourself, then upload it.`,
       );
     }
   }
   return /(?:^|\.)bam$/.test(base) && !head.bytes.toString('latin1', 0, 4).startsWith('BAM\u0001')
-    ? ['This is no BAM: it does not begin as one. Choose the datatype that it has, or have it found.']
+    ? ['This is not a BAM file: it has no BAM header. Choose the correct datatype, or use "Auto-detect".']
     : [];
 }
 
-/** Beyond doubt: texts of some programs have control characters, or a single NUL. */
+/** Whether a file is certainly binary. Tolerates the control characters and stray NULs that some programs write. */
 function isBinary(head: Prefix): boolean {
   if (head.bytes.toString('latin1', 0, 5) === '%PDF-') return true;
   if (textForm(head.bytes) !== undefined || nulNotes(head).length > 0) return false;
   return new Sample({ ...head, size: head.bytes.length }).isBinary;
 }
 
-/** Some programs leave one in a text, and it is none for any tool. */
+/** Warns about stray NUL characters in a text file, which make tools treat it as binary. */
 export function nulNotes({ bytes }: Prefix): string[] {
   const at = bytes.indexOf(0);
   if (at < 0 || textForm(Buffer.from(bytes.filter((byte) => byte !== 0))) === undefined) return [];
@@ -79,23 +81,23 @@ export function nulNotes({ bytes }: Prefix): string[] {
   if (nuls > bytes.length / 20) return [];
   const line = bytes.subarray(0, at).filter((byte) => byte === 0x0a).length + 1;
   return [
-    `Line ${line} holds a NUL character, so the file is taken for binary data. Remove it and upload the text again.`,
+    `Line ${line} contains a NUL character, so the file is treated as binary. Remove the character and upload the file again.`,
   ];
 }
 
 /**
- * Files of Office before 2007 are all of one format. The name of the stream inside says which program wrote them, and may
- * stand far behind the beginning: then the file's own name does.
+ * Recognises pre-2007 Office files, which share one container format. An internal stream name identifies the program;
+ * if it is not within the sampled bytes, the file extension does.
  */
 function oldOffice(bytes: Buffer, name: string): { is: string; mend: string } | undefined {
-  if (!bytes.subarray(0, IS_OFFICE.length).equals(IS_OFFICE)) return undefined;
+  if (!bytes.subarray(0, OFFICE_SIGNATURE.length).equals(OFFICE_SIGNATURE)) return undefined;
   const holds = (stream: string) => bytes.includes(Buffer.from(stream, 'utf16le'));
   if (holds('WordDocument') || /\.doc$/i.test(name)) {
     return { is: 'an old Word document', mend: 'Save it as plain text, and upload that.' };
   }
   const isBook = holds('Workbook') || holds('Book') || /\.xl[st]$/i.test(name);
   return {
-    is: isBook ? 'an old Excel workbook' : 'a document of an old Office program, as an Excel workbook is',
-    mend: 'Save the sheet as text with tabs, or as CSV, and upload that.',
+    is: isBook ? 'an old Excel workbook' : 'an old Microsoft Office file, possibly an Excel workbook',
+    mend: 'Save the sheet as tab-separated text or CSV, and upload that file.',
   };
 }

@@ -1,7 +1,9 @@
 /**
- * The Galaxy web client: an asset of a pinned version and hash, fetched once and served as it is. It is packed by npm
- * (so that the user's own registry, proxy and credentials count), checked against the pin, and unpacked without running
- * anything of it. Rejected: a dependency on the package, whose own dependencies unpack to 900 MB and are not needed.
+ * This folder downloads pinned npm packages that the node serves: the Galaxy web client and its visualisations.
+ *
+ * This file fetches the web client once with `npm pack`, so that the user's registry, proxy and credentials apply. The
+ * archive is checked against the pinned hash and unpacked without running any scripts. It is not a regular dependency,
+ * because its own dependencies take 900 MB and are not needed.
  */
 import { join } from 'node:path';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
@@ -21,26 +23,26 @@ export const clientErrors = defineErrors('client', {
   'no-npm': {
     kind: 'unavailable',
     say: 'The Galaxy web client cannot be fetched: npm could not be run ({reason}).',
-    mend: 'Install npm, or unpack the client yourself and name its folder with the option client.folder.',
+    mend: 'Install npm, or unpack the client yourself and set the option client.folder to its folder.',
   },
   'not-fetched': {
     kind: 'unavailable',
     say: 'The Galaxy web client could not be fetched: {reason}.',
-    mend: 'Check that this machine reaches the npm registry (HTTPS_PROXY, npm_config_registry). The API works meanwhile; `start` tries again.',
+    mend: 'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry). The API works without the client, and `start` retries the download.',
   },
   'too-slow': {
     kind: 'timeout',
     say: 'The Galaxy web client was not fetched within {seconds} s.',
-    mend: 'Check the connection to the npm registry. The API works meanwhile; `start` tries again.',
+    mend: 'Check the connection to the npm registry. The API works without the client, and `start` retries the download.',
   },
   'wrong-hash': {
     kind: 'untrusted',
-    say: 'What was fetched is not the Galaxy web client {version} that this program pins (its hash is {found}).',
-    mend: 'Nothing of it was kept. Check which registry npm uses: something between here and there changes packages.',
+    say: 'The downloaded package does not match the expected checksum of the Galaxy web client {version} (found: {found}).',
+    mend: 'The download was discarded. Check which registry npm uses: a mirror or proxy may be modifying packages.',
   },
   incomplete: {
     kind: 'corrupt',
-    say: 'The folder {folder} does not hold a whole Galaxy web client: {reason}.',
+    say: 'The folder {folder} does not contain a complete Galaxy web client: {reason}.',
     mend: 'Set the option client.folder to the unpacked @galaxyproject/galaxy-client (the folder that contains dist/), or to null.',
   },
   unwritable: {
@@ -58,25 +60,25 @@ export const CLIENT_ASSET = {
 } as const;
 
 export interface ClientPin extends PackagePin {
-  /** What it unpacks to, so that progress knows its end; nothing is checked by it. */
+  /** The package's unpacked size. Used only for progress reporting. */
   bytes?: number;
 }
 
 export interface ClientProgress {
   step: 'fetch' | 'check' | 'unpack';
-  /** Bytes unpacked so far; 0 before. npm does not say how far it is. */
+  /** Bytes unpacked so far. Stays 0 during the download, because npm reports no progress. */
   bytes: number;
-  /** All that there is to unpack; 0 when that is not known. */
+  /** Total number of bytes to unpack, or 0 if unknown. */
   bytesTotal: number;
 }
 
 export interface FetchClientOptions {
   folder: string;
   signal?: AbortSignal;
-  /** For fetching alone. */
+  /** Time limit for the download, excluding unpacking. */
   deadlineMs?: number;
   onProgress?: (progress: ClientProgress) => void;
-  /** For tests: another pin, and another way to get the archive than npm. */
+  /** Overrides the pinned package in tests. `pack` likewise replaces npm. */
   pin?: ClientPin;
   pack?: (pin: ClientPin, folder: string, signal: AbortSignal) => Promise<string>;
 }
@@ -84,30 +86,34 @@ export interface FetchClientOptions {
 const DEADLINE_MS = 60_000;
 const SHAPE: PackageShape = {
   kept: 'dist',
-  // Without these there is no page.
+  // Files without which the client cannot load.
   needed: ['libs.bundled.js', 'analysis.bundled.js', 'base.css'],
   errors: clientErrors,
 };
 
-/** Where this installation keeps its own copy. */
+/** Returns the folder in which this installation caches the web client. */
 export function clientFolder(): string {
   return join(packageRoot(), '.cache', 'galaxy-client', CLIENT_ASSET.version);
 }
 
-/** Whether `folder` holds a whole client, fetched by us (checked against what was written) or put there by hand. */
+/** Whether `folder` contains a complete web client. A downloaded one is also checked against its manifest. */
 export async function hasClient(folder: string): Promise<boolean> {
   return (await lacking(folder, SHAPE)) === undefined;
 }
 
-/** Errors: `client/incomplete`. For a folder that the operator named: it is used as it is, never written. */
+/**
+ * Checks a client folder that the operator configured, without modifying it.
+ * @throws `client/incomplete`
+ */
 export async function requireClient(folder: string): Promise<void> {
   const reason = await lacking(folder, SHAPE);
   if (reason !== undefined) throw clientErrors('incomplete', { folder, reason });
 }
 
 /**
- * Fetches the client into `folder` unless it is there. Safe to call from several processes at once.
- * Errors: `client/no-npm`, `client/not-fetched`, `client/too-slow`, `client/wrong-hash`, `client/unwritable`, `tar/unsafe`.
+ * Downloads the web client into `folder` if it is missing. Safe to call from several processes concurrently.
+ * @throws `client/no-npm`, `client/not-fetched`, `client/too-slow`, `client/wrong-hash`, `client/unwritable`,
+ * `tar/unsafe`
  */
 export async function fetchClient(options: FetchClientOptions): Promise<{ version: string; fetched: boolean }> {
   const pin = options.pin ?? CLIENT_ASSET;
@@ -117,7 +123,9 @@ export async function fetchClient(options: FetchClientOptions): Promise<{ versio
   await withWorkFolder(folder, clientErrors, async (work) => {
     onProgress?.({ step: 'fetch', bytes: 0, bytesTotal });
     const limitMs = options.deadlineMs ?? DEADLINE_MS;
-    const archive = await timed(limitMs, signal, clientErrors, (ends) => (options.pack ?? packed)(pin, work, ends));
+    const archive = await timed(limitMs, signal, clientErrors, (deadline) =>
+      (options.pack ?? packWithNpm)(pin, work, deadline),
+    );
     onProgress?.({ step: 'check', bytes: 0, bytesTotal });
     await checkIntegrity(archive, pin, clientErrors);
     const onBytes = (bytes: number) => onProgress?.({ step: 'unpack', bytes, bytesTotal });
@@ -126,7 +134,7 @@ export async function fetchClient(options: FetchClientOptions): Promise<{ versio
   return { version: pin.version, fetched: true };
 }
 
-async function packed(pin: ClientPin, folder: string, signal: AbortSignal): Promise<string> {
+async function packWithNpm(pin: ClientPin, folder: string, signal: AbortSignal): Promise<string> {
   const [archive = ''] = await npmPack([pin], folder, signal, clientErrors);
   return archive;
 }

@@ -1,6 +1,6 @@
 /**
- * Packages as archives, packed by npm: so that the user's own registry, proxy and credentials count. Nothing of a package
- * is run, and none of what it depends on is fetched. What went wrong is told in the words of whoever needs the package.
+ * Downloads package archives with `npm pack`, so that the user's registry, proxy and credentials apply. Runs no package
+ * scripts and fetches no dependencies. Errors are created by the caller's error factory.
  */
 import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
 
-/** What can go wrong with a pinned package; each kind of package has its own sentences for these. */
+/** Error codes for pinned packages. Each kind of package defines its own messages for them. */
 export type PackageProblem = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
 
 export type PackageErrors = (name: PackageProblem, data?: ErrorData, options?: { cause?: unknown }) => DomainError;
@@ -20,12 +20,14 @@ export interface PackageName {
 }
 
 const NPM_OUTPUT_BYTES_MAX = 2 ** 20;
-/** npm's codes for what it could not read or write here; everything else is between it and the registry. */
+/** npm error codes that indicate a local file system problem. All others are treated as download failures. */
 const DISK_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT', 'ENOENT', 'ENOTDIR', 'EIO']);
 
 const packOutput = z.array(z.object({ filename: z.string().min(1).max(255) }));
 
-/** The archives that npm would install, as files in `folder`, in the order of `wanted`: one run of npm for all. */
+/**
+ * Downloads the packages' archives into `folder` with one npm call, and returns their paths in the order of `wanted`.
+ */
 export async function npmPack(
   wanted: readonly PackageName[],
   folder: string,
@@ -35,19 +37,19 @@ export async function npmPack(
   const names = wanted.map(({ name, version }) => `${name}@${version}`);
   const args = ['pack', ...names, '--fetch-retries=0', '--json', '--ignore-scripts', '--silent'];
   args.push('--no-update-notifier', ...(await cacheFor(folder)));
-  // Under `npm ci` the same npm is used again, wherever it is installed.
+  // When running under `npm ci`, use that same npm installation.
   const within = process.env.npm_execpath;
   const script = within?.endsWith('.js') ? within : undefined;
   const command = script ? process.execPath : 'npm';
   const output = await run(command, script ? [script, ...args] : args, folder, signal, errors);
   const parsed = packOutput.length(wanted.length).safeParse(parseJson(output));
-  if (!parsed.success) throw errors('not-fetched', { reason: 'npm did not say which file it wrote' });
+  if (!parsed.success) throw errors('not-fetched', { reason: 'npm did not report which file it wrote' });
   return parsed.data.map(({ filename }) => join(folder, basename(filename)));
 }
 
 /**
- * npm does nothing without a cache that it can write, and may wait for ever for one. A service has often no home of its
- * own; then the cache is beside the archive, and goes with it.
+ * Returns arguments for a temporary npm cache in `folder` if the usual one is not writable, as is common for service
+ * users. Without a writable cache, npm fails or hangs.
  */
 async function cacheFor(folder: string): Promise<string[]> {
   try {
@@ -69,15 +71,15 @@ function run(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
-    const take = (stream: NodeJS.ReadableStream) => {
+    const capture = (stream: NodeJS.ReadableStream) => {
       let text = '';
       stream.setEncoding('utf8').on('data', (chunk: string) => {
         if (text.length < NPM_OUTPUT_BYTES_MAX) text += chunk;
       });
       return () => text;
     };
-    const out = take(child.stdout);
-    const err = take(child.stderr);
+    const out = capture(child.stdout);
+    const err = capture(child.stderr);
     child.on('error', (cause) => {
       if (signal.aborted) reject(signal.reason);
       else reject(errors('no-npm', { reason: cause.message }, { cause }));
@@ -89,17 +91,17 @@ function run(
   });
 }
 
-/** npm says why in JSON on stdout, or in lines on stderr. */
+/** Builds an error from npm's output: JSON on stdout, or else an error line on stderr. */
 function npmError(out: string, err: string, status: number | null, folder: string, errors: PackageErrors): Error {
-  const said = z.object({ error: z.object({ summary: z.string().optional(), code: z.string().optional() }) });
-  const parsed = said.safeParse(parseJson(out));
+  const errorSchema = z.object({ error: z.object({ summary: z.string().optional(), code: z.string().optional() }) });
+  const parsed = errorSchema.safeParse(parseJson(out));
   const { summary, code } = parsed.success ? parsed.data.error : {};
   const line = err.split('\n').find((candidate) => /npm (ERR!|error)/.test(candidate));
   const text =
-    summary?.split('\n')[0] || code || line?.replace(/^npm (ERR!|error)\s*/, '') || `npm ended with ${status}`;
+    summary?.split('\n')[0] || code || line?.replace(/^npm (ERR!|error)\s*/, '') || `npm exited with status ${status}`;
   const reason = text.replace(/\.+$/, '');
   if (code !== undefined && DISK_CODES.has(code)) {
-    return errors('unwritable', { folder, reason: `npm says ${code}: ${reason}` });
+    return errors('unwritable', { folder, reason: `npm reported ${code}: ${reason}` });
   }
   return errors('not-fetched', { reason, code });
 }

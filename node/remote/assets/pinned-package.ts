@@ -1,9 +1,8 @@
 /**
- * Files of a package that are served as they are: of a pinned version and hash, fetched once, unpacked without running
- * anything of it. Only one folder of the package is kept.
+ * Installs one folder of static files from an npm package with a pinned version and hash, without running its scripts.
  *
- * A folder of one is complete or absent: it is built beside its place and renamed into it. Scripts and styles are stored
- * a second time compressed, because megabytes of them stand between a visitor and her page.
+ * Installation is atomic: the folder is built next to its target and renamed into place. Scripts and styles are also
+ * stored gzipped, to speed up page loads.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -24,11 +23,11 @@ export interface PackagePin {
   integrity: string;
 }
 
-/** What of a package is kept, and what must be in it. */
+/** Which part of a package to install, and which files it must contain. */
 export interface PackageShape {
-  /** The one folder of the package that is kept, under the same name. */
+  /** The package's folder to install, under the same name. */
   kept: string;
-  /** The whole package is kept instead, in a folder named by `kept`. */
+  /** Whether to install the whole package, into the folder named by `kept`. */
   isWhole?: boolean;
   fileBytesMax?: number;
   needed: readonly string[];
@@ -37,7 +36,7 @@ export interface PackageShape {
 
 export interface UnpackOptions {
   signal?: AbortSignal | undefined;
-  /** Bytes unpacked so far. */
+  /** Called with the number of bytes unpacked so far. */
   onBytes?: (bytes: number) => void;
 }
 
@@ -45,7 +44,7 @@ const LIMITS = { filesMax: 5000, fileBytesMax: 64 * 2 ** 20, totalBytesMax: 256 
 const ARCHIVE_BYTES_MAX = 64 * 2 ** 20;
 const COMPRESS_FROM_BYTES = 1024;
 const ABANDONED_AFTER_MS = 3_600_000;
-/** Several processes may replace one damaged copy at the same time. */
+/** Maximum number of attempts to replace a damaged copy, which other processes may be replacing concurrently. */
 const REPLACE_ATTEMPTS_MAX = 10;
 const PARTIAL_PREFIX = '.partial-';
 const MANIFEST = 'asset.json';
@@ -53,13 +52,16 @@ const MANIFEST = 'asset.json';
 const gzip = promisify(gzipCallback);
 const manifestSchema = z.object({ version: z.string(), integrity: z.string(), files: z.number(), bytes: z.number() });
 
-/** Beside `folder`, for `work` alone, and gone afterwards. Errors: `unwritable`. */
+/**
+ * Runs `work` with a temporary folder next to `folder`, and removes it afterwards.
+ * @throws `unwritable`
+ */
 export async function withWorkFolder<T>(
   folder: string,
   errors: PackageErrors,
   work: (place: string) => Promise<T>,
 ): Promise<T> {
-  const place = await writing(folder, errors, () => makeWorkFolder(dirname(folder)));
+  const place = await wrapWriteErrors(folder, errors, () => makeWorkFolder(dirname(folder)));
   try {
     return await work(place);
   } finally {
@@ -70,7 +72,7 @@ export async function withWorkFolder<T>(
 async function makeWorkFolder(parent: string): Promise<string> {
   await mkdir(parent, { recursive: true });
   for (const name of await readdir(parent)) {
-    // What a killed process left. A younger one may still be at work.
+    // Remove work folders left by killed processes. Recent ones may still be in use.
     if (!name.startsWith(PARTIAL_PREFIX)) continue;
     const path = join(parent, name);
     const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: 0 }));
@@ -79,7 +81,10 @@ async function makeWorkFolder(parent: string): Promise<string> {
   return mkdtemp(join(parent, PARTIAL_PREFIX));
 }
 
-/** Errors: `too-slow`, and those of `work`. */
+/**
+ * Runs `work` with a time limit.
+ * @throws `too-slow`, or the errors of `work`
+ */
 export async function timed<T>(
   limitMs: number,
   signal: AbortSignal | undefined,
@@ -99,18 +104,27 @@ export async function timed<T>(
   }
 }
 
-/** Errors: `wrong-hash`, `not-fetched` when there is no archive. */
+/**
+ * Verifies an archive against its pinned hash.
+ * @throws `wrong-hash`, or `not-fetched` if the archive is missing
+ */
 export async function checkIntegrity(archive: string, pin: PackagePin, errors: PackageErrors): Promise<void> {
   const { size } = await stat(archive).catch((cause: Error) => {
     throw errors('not-fetched', { reason: cause.message }, { cause });
   });
   const hash = createHash('sha512');
   if (size <= ARCHIVE_BYTES_MAX) for await (const chunk of createReadStream(archive)) hash.update(chunk as Buffer);
-  const found = size <= ARCHIVE_BYTES_MAX ? `sha512-${hash.digest('base64')}` : `that of ${size} bytes`;
+  const found =
+    size <= ARCHIVE_BYTES_MAX
+      ? `sha512-${hash.digest('base64')}`
+      : `not computed for an oversized archive of ${size} bytes`;
   if (found !== pin.integrity) throw errors('wrong-hash', { name: pin.name, version: pin.version, found });
 }
 
-/** Unpacks a checked archive in `work` and puts it into `folder`. Errors: `incomplete`, `unwritable`, `tar/unsafe`. */
+/**
+ * Unpacks a verified archive in `work` and moves it to `folder`.
+ * @throws `incomplete`, `unwritable`, `tar/unsafe`
+ */
 export async function placePackage(
   archive: string,
   folder: string,
@@ -120,10 +134,10 @@ export async function placePackage(
   options: UnpackOptions = {},
 ): Promise<void> {
   const built = await mkdtemp(join(work, 'built-'));
-  // A temporary folder is its maker's alone, and what root has fetched is served by the user of a service.
-  await writing(folder, shape.errors, () => chmod(built, 0o755));
-  await writing(folder, shape.errors, () => unpack(archive, built, pin, shape, options));
-  await writing(folder, shape.errors, () => putInPlace(built, folder, work, pin, shape));
+  // `mkdtemp` creates a private folder, but the service's user must be able to read files that root downloaded.
+  await wrapWriteErrors(folder, shape.errors, () => chmod(built, 0o755));
+  await wrapWriteErrors(folder, shape.errors, () => unpack(archive, built, pin, shape, options));
+  await wrapWriteErrors(folder, shape.errors, () => putInPlace(built, folder, work, pin, shape));
 }
 
 async function unpack(
@@ -133,8 +147,8 @@ async function unpack(
   shape: PackageShape,
   options: UnpackOptions,
 ): Promise<void> {
-  const kept = join(target, shape.kept);
-  await mkdir(kept, { recursive: true });
+  const contentFolder = join(target, shape.kept);
+  await mkdir(contentFolder, { recursive: true });
   const prefix = shape.isWhole ? 'package/' : `package/${shape.kept}/`;
   let files = 0;
   let bytes = 0;
@@ -142,7 +156,7 @@ async function unpack(
   for await (const file of readTar(source, { ...LIMITS, fileBytesMax: shape.fileBytesMax ?? LIMITS.fileBytesMax })) {
     options.signal?.throwIfAborted();
     if (!file.path.startsWith(prefix) || file.path === prefix) continue;
-    const place = join(kept, file.path.slice(prefix.length));
+    const place = join(contentFolder, file.path.slice(prefix.length));
     await mkdir(dirname(place), { recursive: true });
     await writeFile(place, file.bytes, { flag: 'wx' });
     files += 1;
@@ -178,7 +192,8 @@ async function putInPlace(
     } catch (error) {
       const { code } = error as { code?: string };
       if ((code !== 'ENOTEMPTY' && code !== 'EEXIST') || attempt === REPLACE_ATTEMPTS_MAX) throw error;
-      // Somebody else's whole copy is as good as this one; a damaged one makes room, since a rename replaces nothing.
+      // Accept another process's complete copy. Move a damaged one aside, as `rename` cannot replace a non-empty
+      // folder.
       if ((await lacking(folder, shape, pin)) === undefined) return;
       await rename(folder, await mkdtemp(join(work, 'damaged-'))).catch((gone: { code?: string }) => {
         if (gone.code !== 'ENOENT') throw gone;
@@ -187,15 +202,15 @@ async function putInPlace(
   }
 }
 
-/** What is missing of a package in `folder`, in words; undefined when it is whole. Without a pin, of any version. */
+/** Describes why an installed package is incomplete, or returns undefined. Without a `pin`, any version is accepted. */
 export async function lacking(
   folder: string,
   shape: Pick<PackageShape, 'kept' | 'needed'>,
   pin?: PackagePin,
 ): Promise<string | undefined> {
-  const kept = join(folder, shape.kept);
+  const contentFolder = join(folder, shape.kept);
   for (const name of shape.needed) {
-    const found = await stat(join(kept, name)).catch(() => undefined);
+    const found = await stat(join(contentFolder, name)).catch(() => undefined);
     if (!found?.isFile() || found.size === 0) return `${shape.kept}/${name} is missing`;
   }
   const text = await readFile(join(folder, MANIFEST), 'utf8').catch(() => undefined);
@@ -203,18 +218,18 @@ export async function lacking(
   const manifest = manifestSchema.safeParse(parseJson(text));
   if (!manifest.success) return `${MANIFEST} is damaged`;
   if (pin && manifest.data.integrity !== pin.integrity) return `it is version ${manifest.data.version}`;
-  const { files, bytes } = await measure(kept);
+  const { files, bytes } = await measure(contentFolder);
   if (files !== manifest.data.files || bytes !== manifest.data.bytes) {
-    return `it has ${files} files of ${bytes} bytes instead of ${manifest.data.files} of ${manifest.data.bytes}`;
+    return `its file count and size are ${files} and ${bytes} bytes, but should be ${manifest.data.files} and ${manifest.data.bytes} bytes`;
   }
   return undefined;
 }
 
-/** Our own compressed copies do not count. What is gone before it was looked at (a copy being replaced) is not there. */
-async function measure(kept: string): Promise<{ files: number; bytes: number }> {
+/** Counts a folder's files and bytes, ignoring our gzipped copies and files that disappear during a replacement. */
+async function measure(contentFolder: string): Promise<{ files: number; bytes: number }> {
   let files = 0;
   let bytes = 0;
-  for (const entry of await readdir(kept, { recursive: true, withFileTypes: true }).catch(() => [])) {
+  for (const entry of await readdir(contentFolder, { recursive: true, withFileTypes: true }).catch(() => [])) {
     if (!entry.isFile() || entry.name.endsWith('.gz')) continue;
     const found = await stat(join(entry.parentPath, entry.name)).catch(() => undefined);
     if (found === undefined) continue;
@@ -224,7 +239,7 @@ async function measure(kept: string): Promise<{ files: number; bytes: number }> 
   return { files, bytes };
 }
 
-async function writing<T>(folder: string, errors: PackageErrors, work: () => Promise<T>): Promise<T> {
+async function wrapWriteErrors<T>(folder: string, errors: PackageErrors, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {

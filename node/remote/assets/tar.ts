@@ -1,7 +1,6 @@
 /**
- * Reads a tar archive (ustar, as npm writes it) from a stream, one regular file at a time. Strict: a link, a device, a
- * name that leaves the archive or an extended header that renames or resizes a file ends the reading, because nothing
- * honest contains them.
+ * Streams the regular files of a tar archive (ustar, as npm writes it). Rejects links, devices, paths outside the
+ * archive, and extended headers that change a path or size, none of which occur in genuine packages.
  */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { BLOCK_BYTES, ByteReader, decodeHeader, paddedSize, type TarHeader } from '../../formats/archives/tar.js';
@@ -9,13 +8,13 @@ import { BLOCK_BYTES, ByteReader, decodeHeader, paddedSize, type TarHeader } fro
 const tarErrors = defineErrors('tar', {
   unsafe: {
     kind: 'untrusted',
-    say: 'The archive was refused: {reason}.',
-    mend: 'Nothing of it was kept. Fetch it again, from a source that you trust.',
+    say: 'The archive was rejected: {reason}.',
+    mend: 'The archive was discarded. Download it again from a source that you trust.',
   },
 });
 
 export interface TarFile {
-  /** Relative, with `/`, without `.` or `..` parts. */
+  /** The file's relative path, separated by `/` and without `.` or `..` segments. */
   path: string;
   bytes: Buffer;
 }
@@ -26,12 +25,15 @@ export interface TarLimits {
   totalBytesMax: number;
 }
 
-/** Errors: `tar/unsafe`, and the source's. */
+/**
+ * Yields the regular files of a tar stream.
+ * @throws `tar/unsafe`, or the errors of `source`
+ */
 export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLimits): AsyncGenerator<TarFile> {
   const reader = new ByteReader(source);
   const take = async (length: number) => {
     const bytes = await reader.read(length);
-    if (bytes.length < length) throw refuse('it ends in the middle');
+    if (bytes.length < length) throw refuse('it is truncated');
     return bytes;
   };
   let files = 0;
@@ -43,7 +45,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLim
     files += 1;
     total += size;
     if (files > limits.filesMax) throw refuse(`it has more than ${limits.filesMax} entries`);
-    if (size > limits.fileBytesMax) throw refuse(`an entry has ${size} bytes`);
+    if (size > limits.fileBytesMax) throw refuse(`an entry is too large (${size} bytes)`);
     if (total > limits.totalBytesMax) throw refuse(`it unpacks to more than ${limits.totalBytesMax} bytes`);
     const bytes = (await take(paddedSize(size))).subarray(0, size);
     if (type === '0') {
@@ -51,7 +53,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLim
     } else if (type === 'x' || type === 'g') {
       if (/ (path|linkpath|size)=/.test(bytes.toString('utf8'))) throw refuse('it renames files by extended headers');
     } else if (type !== '5') {
-      throw refuse(`it holds an entry of type ${JSON.stringify(type)}`);
+      throw refuse(`it contains an entry of the unsupported type ${JSON.stringify(type)}`);
     }
   }
 }
@@ -69,7 +71,7 @@ function checkHeader(block: Buffer): TarHeader | undefined {
 function safePath(path: string): string {
   const parts = path.split('/');
   const bad = parts.some((part) => part === '' || part === '.' || part === '..' || /[\\\p{Cc}]/u.test(part));
-  if (bad) throw refuse(`it holds a file named ${JSON.stringify(path.slice(0, 120))}`);
+  if (bad) throw refuse(`it contains the unsafe path ${JSON.stringify(path.slice(0, 120))}`);
   return path;
 }
 

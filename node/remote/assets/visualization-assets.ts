@@ -1,7 +1,7 @@
 /**
- * Galaxy's visualisations: packages of a page's script, its style and an XML that says which datatypes it shows. Each is
- * pinned, checked and unpacked as the web client is, for itself: what a registry does not have keeps no other away.
- * What they depend on is in their scripts already and is not fetched.
+ * Downloads Galaxy's visualisation packages, each with a script, a stylesheet and an XML file that lists its datatypes.
+ * They are pinned, verified and unpacked like the web client. A package that the registry lacks does not block the
+ * others. Their dependencies are already bundled.
  */
 import { join } from 'node:path';
 import { defineErrors, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -13,26 +13,26 @@ export const visualizationErrors = defineErrors('visualizations', {
   'no-npm': {
     kind: 'unavailable',
     say: 'The visualisations cannot be fetched: npm could not be run ({reason}).',
-    mend: 'Install npm. Everything else works meanwhile; `start` tries again.',
+    mend: 'Install npm. Other features are unaffected, and `start` retries the download.',
   },
   'not-fetched': {
     kind: 'unavailable',
     say: 'The visualisations could not be fetched: {reason}.',
-    mend: 'Check that this machine reaches the npm registry (HTTPS_PROXY, npm_config_registry). Everything else works meanwhile; `start` tries again.',
+    mend: 'Check that this machine can reach the npm registry (HTTPS_PROXY, npm_config_registry). Other features are unaffected, and `start` retries the download.',
   },
   'too-slow': {
     kind: 'timeout',
     say: 'The visualisations were not fetched within {seconds} s.',
-    mend: 'Check the connection to the npm registry. Everything else works meanwhile; `start` tries again.',
+    mend: 'Check the connection to the npm registry. Other features are unaffected, and `start` retries the download.',
   },
   'wrong-hash': {
     kind: 'untrusted',
-    say: 'What was fetched is not {name} {version} as this program pins it (its hash is {found}).',
-    mend: 'Nothing of it was kept. Check which registry npm uses: something between here and there changes packages.',
+    say: 'The downloaded package does not match the expected checksum of {name} {version} (found: {found}).',
+    mend: 'The download was discarded. Check which registry npm uses: a mirror or proxy may be modifying packages.',
   },
   incomplete: {
     kind: 'corrupt',
-    say: 'The folder {folder} does not hold a whole visualisation: {reason}.',
+    say: 'The folder {folder} does not contain a complete visualisation: {reason}.',
     mend: 'Remove the folder; it is fetched again at the next start.',
   },
   unwritable: {
@@ -43,7 +43,7 @@ export const visualizationErrors = defineErrors('visualizations', {
 });
 
 export interface VisualizationPin extends PackagePin {
-  /** Its name for Galaxy, and of the XML in it. */
+  /** The visualisation's name in Galaxy, which is also the name of its XML file. */
   id: string;
 }
 
@@ -90,12 +90,12 @@ export const VISUALIZATION_ASSETS: readonly VisualizationPin[] = PINS.map(([id, 
 }));
 
 export interface FetchVisualizationsOptions {
-  /** Each has a folder of its own in it. */
+  /** The parent folder, in which each visualisation gets a subfolder. */
   folder: string;
   signal?: AbortSignal;
-  /** For fetching alone. */
+  /** Time limit for the download, excluding unpacking. */
   deadlineMs?: number;
-  /** For tests: other pins, and another way to get archives than npm. */
+  /** Overrides the pinned packages in tests. `pack` likewise replaces npm. */
   pins?: readonly VisualizationPin[];
   pack?: (pins: readonly VisualizationPin[], folder: string, signal: AbortSignal) => Promise<string[]>;
 }
@@ -104,7 +104,7 @@ const DEADLINE_MS = 60_000;
 /** npm's codes for a package or version that a registry does not have. */
 const ABSENT_CODES: ReadonlySet<unknown> = new Set(['E404', 'ETARGET']);
 
-/** Where this installation keeps its own copies. */
+/** Returns the folder in which this installation caches visualisations. */
 export function visualizationsFolder(): string {
   return join(packageRoot(), '.cache', 'visualizations');
 }
@@ -118,8 +118,9 @@ export async function hasVisualization(folder: string, pin: VisualizationPin): P
 }
 
 /**
- * Fetches those that are not there. Safe to call from several processes at once.
- * Errors: `visualizations/…`, `tar/unsafe`; what came before stays.
+ * Downloads the missing visualisations. Safe to call from several processes concurrently. Those installed before an
+ * error remain.
+ * @throws `visualizations/…`, `tar/unsafe`
  */
 export async function fetchVisualizations(options: FetchVisualizationsOptions): Promise<{ fetched: number }> {
   const wanted: VisualizationPin[] = [];
@@ -136,7 +137,7 @@ export async function fetchVisualizations(options: FetchVisualizationsOptions): 
   return { fetched: wanted.length };
 }
 
-/** For a registry that has not all of them. */
+/** Downloads the packages individually, skipping those that the registry does not have. */
 async function fetchOneByOne(
   wanted: readonly VisualizationPin[],
   options: FetchVisualizationsOptions,
@@ -157,9 +158,9 @@ async function fetchOneByOne(
 }
 
 async function fetchTogether(pins: readonly VisualizationPin[], options: FetchVisualizationsOptions): Promise<void> {
-  const { folder, signal, deadlineMs = DEADLINE_MS, pack = packed } = options;
+  const { folder, signal, deadlineMs = DEADLINE_MS, pack = packWithNpm } = options;
   await withWorkFolder(join(folder, 'new'), visualizationErrors, async (work) => {
-    const archives = await timed(deadlineMs, signal, visualizationErrors, (ends) => pack(pins, work, ends));
+    const archives = await timed(deadlineMs, signal, visualizationErrors, (deadline) => pack(pins, work, deadline));
     for (const [index, pin] of pins.entries()) {
       const archive = archives[index] ?? '';
       await checkIntegrity(archive, pin, visualizationErrors);
@@ -168,7 +169,7 @@ async function fetchTogether(pins: readonly VisualizationPin[], options: FetchVi
   });
 }
 
-function packed(pins: readonly VisualizationPin[], folder: string, signal: AbortSignal): Promise<string[]> {
+function packWithNpm(pins: readonly VisualizationPin[], folder: string, signal: AbortSignal): Promise<string[]> {
   return npmPack(pins, folder, signal, visualizationErrors);
 }
 
