@@ -1,7 +1,6 @@
 /**
- * How deep and how wide a JSON value from elsewhere may be. Schemas, folding and `JSON.stringify` follow a value as deep as
- * it goes, so a message of nothing but brackets would end the stack; and a schema looks at every field of a record before it
- * says what is wrong with the first.
+ * Depth and width limits for untrusted JSON. Schemas, reducers and `JSON.stringify` recurse, so deep nesting could
+ * overflow the stack, and a schema visits every field of an object before it reports an error.
  */
 import { defineErrors } from './errors.js';
 
@@ -9,21 +8,21 @@ const jsonErrors = defineErrors('json', {
   'too-deep': {
     kind: 'bad-request',
     say: '{what} is nested deeper than {max} levels.',
-    mend: 'Put fewer lists and objects within each other.',
+    mend: 'Reduce the nesting of lists and objects.',
   },
 });
 
-/** For what a user brings in a file or a text: room for workflows within workflows, and far less than ends the stack. */
+/** Maximum nesting depth of users' documents: enough for nested subworkflows, and far below the stack limit. */
 export const DOCUMENT_DEPTH_MAX = 256;
 
 export interface JsonBounds {
-  /** Objects and lists within each other. */
+  /** Maximum nesting depth of objects and arrays. */
   depthMax: number;
-  /** Fields of one object. Lists have bounds in their schemas. */
+  /** Maximum number of fields in one object. Array lengths are limited by their schemas. */
   fieldsMax?: number;
 }
 
-/** Looks no further than the first place that is out of bounds. */
+/** Whether a value is within the depth and width limits. Stops at the first violation. */
 export function isWithin(value: unknown, { depthMax, fieldsMax = Number.POSITIVE_INFINITY }: JsonBounds): boolean {
   if (typeof value !== 'object' || value === null) return true;
   if (depthMax === 0) return false;
@@ -32,19 +31,23 @@ export function isWithin(value: unknown, { depthMax, fieldsMax = Number.POSITIVE
   return inner.every((one) => isWithin(one, { depthMax: depthMax - 1, fieldsMax }));
 }
 
-/** `what` begins the sentence. */
+/** Creates a `json/too-deep` error. `what` is the subject of its message. */
 export function tooDeep(what: string, depthMax = DOCUMENT_DEPTH_MAX): Error {
   return jsonErrors('too-deep', { what, max: depthMax });
 }
 
-/** Error: `json/too-deep`. */
+/**
+ * Checks a value's nesting depth.
+ * @throws `json/too-deep`
+ */
 export function refuseDeep(value: unknown, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
   if (!isWithin(value, { depthMax })) throw tooDeep(what, depthMax);
 }
 
 /**
- * For a text before it is parsed: `JSON.parse` takes seconds over some megabytes of brackets. Whether the text is JSON at all is
- * left to the parser. Error: `json/too-deep`.
+ * Checks nesting depth before parsing, since `JSON.parse` takes seconds on megabytes of brackets. Does not check
+ * syntax.
+ * @throws `json/too-deep`
  */
 export function refuseDeepText(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
   if (text.length <= depthMax || !/^\s*[[{]/.test(text)) return;
@@ -57,7 +60,7 @@ export function refuseDeepText(text: string, what: string, depthMax = DOCUMENT_D
   }
 }
 
-/** Where the quote is that closes the one at `start`: the next with an even number of backslashes before it. */
+/** Returns the index of the unescaped quote that closes the JSON string starting at `start`. */
 export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let before = end - 1;

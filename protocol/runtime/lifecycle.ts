@@ -1,7 +1,6 @@
 /**
- * Starting in order, stopping in reverse. A part is anything with optional `start` and `stop`; a start that fails stops
- * what had started; both are idempotent. After `stop` nothing of the process runs: background work is tracked here and
- * awaited, never left to a sleep or an exit.
+ * Starts services in order and stops them in reverse. A failed start stops the services that have started, and both
+ * operations are idempotent. Background tasks are tracked and awaited, so nothing runs after `stop`.
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from './logging/logger.js';
@@ -14,19 +13,22 @@ export interface Part {
 
 export class Lifecycle {
   private readonly started: { name: string; part: Part }[] = [];
-  private parts: { name: string; part: Part }[] = [];
+  private services: { name: string; part: Part }[] = [];
   private starting: Promise<void> = Promise.resolve();
   private stopping: Promise<void> | undefined;
 
   constructor(private readonly deps: { log: Logger }) {}
 
-  /** Registers a part; parts start in the order of registration. */
-  add<T extends Part>(name: string, part: T): T {
-    this.parts.push({ name, part });
-    return part;
+  /** Registers a service. Services start in registration order. */
+  add<T extends Part>(name: string, service: T): T {
+    this.services.push({ name, part: service });
+    return service;
   }
 
-  /** Starts what was added since; one start at a time. A `stop` meanwhile ends it after the part that is just starting. */
+  /**
+   * Starts the services that have not started yet. Calls are serialised. A concurrent `stop` takes effect after the
+   * current service.
+   */
   start(): Promise<void> {
     const run = this.starting.then(() => this.startWaiting());
     this.starting = run.catch(() => {});
@@ -40,14 +42,14 @@ export class Lifecycle {
 
   private async startWaiting(): Promise<void> {
     for (;;) {
-      if (this.stopping !== undefined) throw new Error('what was stopped does not start again');
-      const next = this.parts.shift();
+      if (this.stopping !== undefined) throw new Error('cannot start after stop was called');
+      const next = this.services.shift();
       if (next === undefined) return;
       try {
         await next.part.start?.();
         this.started.push(next);
       } catch (error) {
-        // Not through `stop`, which waits for this very start.
+        // Do not call `stop`, which waits for this start and would deadlock.
         const undone = this.stopAll();
         this.stopping ??= undone;
         await undone;
@@ -57,24 +59,26 @@ export class Lifecycle {
   }
 
   private async stopAll(): Promise<void> {
-    this.parts = [];
+    this.services = [];
     for (const { name, part } of this.started.splice(0).reverse()) {
       try {
         await part.stop?.();
       } catch (error) {
-        this.deps.log.error({ part: name, err: error }, 'a part failed to stop');
+        this.deps.log.error({ part: name, err: error }, 'failed to stop a service');
       }
     }
   }
 }
 
-/** Background work that a part must await before it has stopped. Errors go to the log, with the work's name. */
+/**
+ * Tracks a service's background tasks, so that `stop` can abort and await them. Errors are logged with the task's name.
+ */
 export class Background {
   private readonly running = new Set<Promise<void>>();
   private readonly controller = new AbortController();
 
   constructor(private readonly deps: { log: Logger }) {
-    // Each piece of work may listen, and there may be many: that is no leak to warn of on the terminal.
+    // Many tasks may listen to this signal, so disable Node's listener leak warning.
     setMaxListeners(0, this.controller.signal);
   }
 
@@ -87,7 +91,7 @@ export class Background {
     markWork(name, 'runs');
     const promise: Promise<void> = (async () => work(this.controller.signal))()
       .catch((error: unknown) => {
-        if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background work failed');
+        if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background task failed');
       })
       .finally(() => {
         this.running.delete(promise);

@@ -1,14 +1,14 @@
-/** How fast something goes: over the last half minute, so that neither a burst nor an old pause decides. */
+/** Measures a rate of progress over the last 30 seconds, which smooths out bursts and ignores old pauses. */
 const WINDOW_MS = 30_000;
 const SAMPLE_MS = 500;
 
 export class Pace {
   private samples: { at: number; done: number }[] = [];
 
-  /** `at`: monotonic ms. */
+  /** Records the total amount done at the monotonic time `at`, in milliseconds. */
   record(at: number, done: number): void {
     const last = this.samples.at(-1);
-    // Less than before: another round of work, measured anew.
+    // A lower total means that a new round of work has started, so restart the measurement.
     if (last !== undefined && done < last.done) this.samples = [];
     if (last !== undefined && at - last.at < SAMPLE_MS && this.samples.length > 1) this.samples.pop();
     this.samples.push({ at, done });
@@ -19,7 +19,7 @@ export class Pace {
     this.samples = [];
   }
 
-  /** Undefined while there is nothing to measure. Not rounded: a few steps a minute are a rate too. */
+  /** Returns the unrounded rate per second, or undefined if there is no measurable progress yet. */
   perSecond(): number | undefined {
     const first = this.samples[0];
     const last = this.samples.at(-1);

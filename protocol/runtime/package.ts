@@ -1,4 +1,4 @@
-/** Where this package is on disk, from sources and from dist/ alike, and which version it is. */
+/** Finds this package's root folder and version, whether it runs from source or from dist/. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ export function packageRoot(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package.json'))) {
     const parent = dirname(folder);
-    if (parent === folder) throw new Error('package.json is missing above the program');
+    if (parent === folder) throw new Error('package.json was not found in any parent folder of the program');
     folder = parent;
   }
   return folder;

@@ -1,19 +1,21 @@
-/** Chance as an argument. Identities, nonces and tie-breaks draw from here; tests pass a seeded one. */
+/** The injectable source of randomness for identities, nonces and tie-breaks. Tests pass a seeded one. */
 import { randomBytes, randomFillSync } from 'node:crypto';
 
 export interface Random {
   bytes(length: number): Uint8Array;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   float(): number;
 }
 
-/** Asking the system costs the same for a few bytes as for thousands, and every request draws its id. */
+/**
+ * A pool of random bytes. Every request needs an id, and a system call costs the same for a few bytes as for thousands.
+ */
 const pool = new Uint8Array(4096);
 const POOLED_BYTES_MAX = 16;
 let drawn = pool.length;
 
 function bytes(length: number): Uint8Array {
-  // Keys are longer, and do not lie in memory before their time.
+  // Bypass the pool for keys, so that key material is not generated in advance.
   if (length > POOLED_BYTES_MAX) return new Uint8Array(randomBytes(length));
   if (drawn + length > pool.length) {
     randomFillSync(pool);

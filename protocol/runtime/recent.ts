@@ -1,31 +1,31 @@
-/** What was used last, up to a number: a value that is asked for stays, and the one that nobody asked for longest goes. */
+/** A least-recently-used cache with a maximum number of entries. */
 export class Recent<K, V> {
-  private readonly held = new Map<K, V>();
+  private readonly entries = new Map<K, V>();
 
   constructor(private readonly max: number) {}
 
   get size(): number {
-    return this.held.size;
+    return this.entries.size;
   }
 
   get(key: K): V | undefined {
-    const value = this.held.get(key);
+    const value = this.entries.get(key);
     if (value !== undefined) this.set(key, value);
     return value;
   }
 
   set(key: K, value: V): void {
-    this.held.delete(key);
-    this.held.set(key, value);
-    for (const oldest of this.held.keys()) {
-      if (this.held.size <= this.max) break;
-      this.held.delete(oldest);
+    this.entries.delete(key);
+    this.entries.set(key, value);
+    for (const oldest of this.entries.keys()) {
+      if (this.entries.size <= this.max) break;
+      this.entries.delete(oldest);
     }
   }
 
-  /** Made where it is not held. What cannot be made is not remembered. */
-  getOrMake(key: K, make: () => V): V {
-    const value = this.held.get(key) ?? make();
+  /** Returns the cached value, or creates and caches it. Nothing is cached if the factory throws. */
+  getOrMake(key: K, create: () => V): V {
+    const value = this.entries.get(key) ?? create();
     this.set(key, value);
     return value;
   }

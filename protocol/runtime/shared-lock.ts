@@ -1,11 +1,11 @@
-/** Many share it at a time, or one has it alone. For local work only, which always ends. */
+/** A readers-writer lock. It has no timeouts, so use it only for local work that always finishes. */
 export class SharedLock {
   private readonly sharing = new Set<Promise<unknown>>();
-  private alone: Promise<unknown> | undefined;
+  private exclusive: Promise<unknown> | undefined;
 
-  /** Begins at once when nobody has it alone, and then costs no turn. */
+  /** Runs work under the shared lock. Starts synchronously if the lock is not held exclusively. */
   share<T>(work: () => Promise<T>): Promise<T> {
-    if (this.alone !== undefined) return this.alone.then(() => this.share(work));
+    if (this.exclusive !== undefined) return this.exclusive.then(() => this.share(work));
     const run = work();
     const leave = () => this.sharing.delete(run);
     this.sharing.add(run);
@@ -14,13 +14,13 @@ export class SharedLock {
   }
 
   exclude<T>(work: () => Promise<T>): Promise<T> {
-    if (this.alone !== undefined) return this.alone.then(() => this.exclude(work));
+    if (this.exclusive !== undefined) return this.exclusive.then(() => this.exclude(work));
     const run = Promise.allSettled(this.sharing).then(work);
     const leave = () => {
-      this.alone = undefined;
+      this.exclusive = undefined;
     };
-    // Failures are told to whoever asked for the work, not to those who wait for it.
-    this.alone = run.then(leave, leave);
+    // Only the caller sees a failure. Other waiters just proceed.
+    this.exclusive = run.then(leave, leave);
     return run;
   }
 }

@@ -1,22 +1,22 @@
 /**
- * Long work in memory, cut so that others have their turn (docs/decisions/051-slices.md). Slices are counted and not timed,
- * so the same work is cut at the same places on every machine and in the simulator.
+ * Splits long computations into batches that yield to the event loop (docs/decisions/051-slices.md). Batches are
+ * counted in steps and not timed, so they are the same on every machine and in the simulator.
  */
 import { nextTurn } from './clock.js';
 import { markWork } from './work-marks.js';
 
-/** A step may read a record from the disk. So many of those take some 8 ms. */
+/** Number of steps between yields. If each step reads a record from disk, a batch takes about 8 ms. */
 export const STEPS_PER_TURN = 100;
-/** A comparison in memory costs about a twentieth of such a step. */
+/** Number of sort comparisons between yields. A comparison costs about a twentieth of a step. */
 const COMPARISONS_PER_TURN = 20 * STEPS_PER_TURN;
 
 export class Slices {
   private steps = 0;
 
-  /** `name` is a fixed text: the log gives it when a slice was too long. */
+  /** `name` is a constant label, which is logged if a batch blocks the event loop for too long. */
   constructor(private readonly name: string) {}
 
-  /** Counts steps. True means that it is time for `pause`. */
+  /** Counts steps and returns whether the caller should now await `pause`. */
   isDue(steps = 1): boolean {
     this.steps += steps;
     return this.steps >= STEPS_PER_TURN;
@@ -28,7 +28,7 @@ export class Slices {
     markWork(this.name, 'runs');
   }
 
-  /** A lazy iterable does its own work in the slices too. */
+  /** Visits each item, yielding regularly. The work of a lazy iterable is spread out too. */
   async each<T>(items: Iterable<T>, visit: (item: T) => void): Promise<void> {
     for (const item of items) {
       visit(item);
@@ -44,7 +44,7 @@ export class Slices {
     }
   }
 
-  /** A stable merge sort. It gives the order that `Array.prototype.sort` gives. */
+  /** A stable merge sort that yields regularly. The order equals that of `Array.prototype.sort`. */
   async sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Promise<T[]> {
     let runs: T[][] = [];
     for (let first = 0; first < items.length; first += STEPS_PER_TURN) {

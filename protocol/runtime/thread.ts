@@ -1,20 +1,19 @@
 /**
- * A thread for work that would hold up all others of its process: requests are answered one after the other. It begins
- * with the first request and ends when none is left, so nothing has to be stopped and nothing idles.
- *
- * A request: waiting → being answered → answered | given up after `wallMs`, and the next one gets a new thread.
+ * Runs blocking work on a worker thread, one request at a time. The thread starts with the first request and exits when
+ * the queue is empty, so it needs no shutdown. A request that exceeds `wallMs` is abandoned, and the next one gets a
+ * new thread.
  */
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { type Clock, nextTurn } from './clock.js';
 
 export interface ThreadOptions {
-  /** The thread's script. It answers each message with one. */
+  /** Path of the worker script, which must send exactly one response per message. */
   entry: string;
   wallMs: number;
   resourceLimits: NonNullable<WorkerOptions['resourceLimits']>;
 }
 
-interface Waiting<Request, Answer> {
+interface QueuedRequest<Request, Answer> {
   request: Request;
   answer(result: Answer | string): void;
 }
@@ -22,7 +21,7 @@ interface Waiting<Request, Answer> {
 const QUEUE_MAX = 1000;
 
 export class Thread<Request, Answer extends object> {
-  private readonly queue: Waiting<Request, Answer>[] = [];
+  private readonly queue: QueuedRequest<Request, Answer>[] = [];
   private working = false;
 
   constructor(
@@ -30,14 +29,14 @@ export class Thread<Request, Answer extends object> {
     private readonly options: ThreadOptions,
   ) {}
 
-  /** No further request is taken now. */
+  /** Whether the queue is full, so that new requests are rejected. */
   get isFull(): boolean {
     return this.queue.length >= QUEUE_MAX;
   }
 
-  /** Without an answer the reason, in words. */
+  /** Sends a request to the worker. Resolves with its response, or with a string that describes the failure. */
   async ask(request: Request): Promise<Answer | string> {
-    if (this.isFull) return 'too many others wait';
+    if (this.isFull) return 'too many other requests are waiting';
     return new Promise((answer) => {
       this.queue.push({ request, answer });
       if (this.working) return;
@@ -49,32 +48,32 @@ export class Thread<Request, Answer extends object> {
   private async work(): Promise<void> {
     let worker: Worker | undefined;
     for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) {
-      worker ??= this.begin();
-      const result = await this.answerOf(worker, next.request);
+      worker ??= this.startWorker();
+      const result = await this.send(worker, next.request);
       if (typeof result === 'string') {
         await worker.terminate();
         worker = undefined;
       }
       next.answer(result);
-      // Who asks for one thing after the other has the next request ready by then, and needs no new thread for it.
+      // Yield once, so that a caller's follow-up request can reuse this thread.
       await nextTurn();
     }
     this.working = false;
     await worker?.terminate();
   }
 
-  private begin(): Worker {
+  private startWorker(): Worker {
     const { entry, resourceLimits } = this.options;
-    // What the thread writes of its own end is for nobody.
+    // Capture and discard the worker's output, such as crash messages.
     const worker = new Worker(entry, { resourceLimits, env: {}, argv: [], stdout: true, stderr: true });
     worker.stdout.resume();
     worker.stderr.resume();
-    // What happens between two requests is seen by the next one.
+    // Ignore errors between requests. The next request fails instead.
     worker.on('error', () => {});
     return worker;
   }
 
-  private answerOf(worker: Worker, request: Request): Promise<Answer | string> {
+  private send(worker: Worker, request: Request): Promise<Answer | string> {
     return new Promise((resolve) => {
       const end = (result: Answer | string) => {
         cancel();
@@ -83,8 +82,8 @@ export class Thread<Request, Answer extends object> {
         worker.off('exit', died);
         resolve(result);
       };
-      const died = () => end('it ended the thread in which it was evaluated');
-      const cancel = this.deps.clock.after(this.options.wallMs, () => end('it does not come to an end'));
+      const died = () => end('it crashed the worker thread that was evaluating it');
+      const cancel = this.deps.clock.after(this.options.wallMs, () => end('it did not finish within the time limit'));
       worker.on('message', end);
       worker.on('error', died);
       worker.on('exit', died);

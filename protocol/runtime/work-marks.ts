@@ -1,12 +1,11 @@
 /**
- * Work says here when it runs, so that the watch of the event loop (monitor/loop-watch.ts) can name what held it. The loop
- * belongs to the process and not to a part, so the marks travel on one of Node's diagnostics channels. They cost nothing
- * while nobody listens.
+ * Tasks announce when they run, so that the event loop monitor (monitor/loop-watch.ts) can name the task that blocked
+ * the loop. The marks use a process-wide diagnostics channel, and cost nothing without subscribers.
  */
 import { channel } from 'node:diagnostics_channel';
 
 export interface WorkMark {
-  /** A fixed text, at most with ids of peers or files in it. It goes into the log. */
+  /** The task's label for the log: constant text, optionally with peer or file ids. */
   name: string;
   edge: 'runs' | 'ends';
 }
@@ -17,9 +16,9 @@ export function markWork(name: string, edge: WorkMark['edge']): void {
   if (marks.hasSubscribers) marks.publish({ name, edge } satisfies WorkMark);
 }
 
-/** What it returns ends the listening. */
+/** Subscribes to task activity marks. Returns a function that unsubscribes. */
 export function onWorkMark(listener: (mark: WorkMark) => void): () => void {
-  const heard = (mark: unknown) => listener(mark as WorkMark);
-  marks.subscribe(heard);
-  return () => void marks.unsubscribe(heard);
+  const onMessage = (mark: unknown) => listener(mark as WorkMark);
+  marks.subscribe(onMessage);
+  return () => void marks.unsubscribe(onMessage);
 }

@@ -1,23 +1,26 @@
 /**
- * Bytes on a stream, with backpressure: what `it-pipe` takes as source and sink, and frames (an unsigned varint length,
- * then that many bytes) that may be followed by raw bytes on the same stream without losing one.
+ * Stream I/O with backpressure: `it-pipe` sources and sinks, and varint length-prefixed frames that can be mixed with
+ * raw bytes.
  */
 import { asError } from '../runtime/errors.js';
 import type { ByteStream } from '../runtime/p2p/host.js';
 import { wireErrors } from './errors.js';
 
-/** Bytes that wait in more pieces than this are copied together. */
+/** Number of buffered chunks above which further input is coalesced. */
 const PARTS_MAX = 256;
-/** Into buffers of this size. */
+/** Size of the buffers into which small chunks are coalesced. */
 const GATHERED_BYTES = 64 * 1024;
-const NOTHING = new Uint8Array();
+const EMPTY = new Uint8Array();
 
-/** An it-pipe source. */
+/** Returns a stream's incoming data as an it-pipe source. */
 export function receive(stream: ByteStream): AsyncGenerator<Uint8Array> {
   return stream.source();
 }
 
-/** An it-pipe sink. At the end the writing side is closed (unless `end` is false); a failing source aborts the stream. */
+/**
+ * Returns an it-pipe sink that writes to the stream and then half-closes it, unless `end` is false. An error aborts the
+ * stream.
+ */
 export function send(
   stream: ByteStream,
   options: { end?: boolean } = {},
@@ -33,7 +36,7 @@ export function send(
   };
 }
 
-/** Aborts the stream when the signal does. The function returned ends the watch. */
+/** Aborts the stream when the signal aborts. Returns a function that removes the listener. */
 export function abortOn(stream: ByteStream, signal: AbortSignal | undefined): () => void {
   if (signal === undefined) return () => {};
   const onAbort = () => stream.abort(asError(signal.reason));
@@ -42,7 +45,7 @@ export function abortOn(stream: ByteStream, signal: AbortSignal | undefined): ()
   return () => signal.removeEventListener('abort', onAbort);
 }
 
-/** Length and bytes in one buffer, so that a small message is one packet. */
+/** Prefixes a body with its varint length, in one buffer so that a small message needs one packet. */
 export function encodeFrame(body: Uint8Array): Uint8Array {
   const head: number[] = [];
   let length = body.byteLength;
@@ -61,15 +64,15 @@ export function writeFrame(stream: ByteStream, body: Uint8Array): Promise<void> 
   return stream.write(encodeFrame(body));
 }
 
-/** Reads one stream's frames and raw bytes in whatever order the protocol says. One call at a time. */
+/** Reads any mix of length-prefixed frames and raw bytes from a stream. Calls must not overlap. */
 export class FrameReader {
   private readonly source: AsyncGenerator<Uint8Array>;
   private readonly protocol: string;
   private readonly from: Pick<ByteStream, 'giveBack'>;
-  /** Received and not yet handed out, oldest first. */
+  /** Received chunks that have not been read yet, oldest first. */
   private chunks: Uint8Array[] = [];
-  /** What is free behind the last of them, when that is a buffer of ours. */
-  private room: Uint8Array = NOTHING;
+  /** The unused end of the current coalescing buffer, if the last chunk is in one. */
+  private spare: Uint8Array = EMPTY;
   private held = 0;
   private ended = false;
 
@@ -84,14 +87,14 @@ export class FrameReader {
     this.from = stream;
   }
 
-  /** What was read here and is not looked at any more, once: a stream with buffers of its own fills them again. */
+  /** Returns buffers to the stream for reuse. Call at most once per buffer, when it is no longer referenced. */
   giveBack(parts: readonly Uint8Array[]): void {
     for (const part of parts) this.from.giveBack?.(part);
   }
 
   /**
-   * The next frame, or undefined at a proper end between frames.
-   * Errors: `wire/too-large` (before the body is read), `wire/truncated`, `wire/malformed`.
+   * Reads the next frame. Returns undefined if the stream ends cleanly between frames.
+   * @throws `wire/too-large` (before reading the body), `wire/truncated`, `wire/malformed`
    */
   async readFrame(bytesMax: number): Promise<Uint8Array | undefined> {
     let length = 0;
@@ -110,12 +113,13 @@ export class FrameReader {
       }
       if (byte < 0x80) break;
       scale *= 0x80;
-      if (read === 7) throw wireErrors('malformed', { protocol: this.protocol, reason: 'its length has no end' });
+      if (read === 7)
+        throw wireErrors('malformed', { protocol: this.protocol, reason: 'its length prefix is too long' });
     }
     return this.readExactly(length);
   }
 
-  /** The next frame without a wait, if it has 1 to 127 bytes and all of them are here. Any other is left for `readFrame`. */
+  /** Returns the next frame synchronously if it has 1 to 127 bytes and is fully buffered. Otherwise use `readFrame`. */
   heldFrame(): Uint8Array | undefined {
     const length = this.chunks[0]?.[0];
     if (length === undefined || length === 0 || length >= 0x80 || length >= this.held) return undefined;
@@ -123,7 +127,10 @@ export class FrameReader {
     return this.take(length);
   }
 
-  /** Errors: `wire/truncated` when the stream ends first. */
+  /**
+   * Reads exactly the given number of bytes.
+   * @throws `wire/truncated` if the stream ends first
+   */
   async readExactly(bytes: number): Promise<Uint8Array> {
     while (this.held < bytes) {
       if (!(await this.pull())) {
@@ -133,7 +140,7 @@ export class FrameReader {
     return this.take(bytes);
   }
 
-  /** The same in the pieces in which it came, without a copy. For bytes that are only hashed and written on. */
+  /** Like `readExactly`, but returns the received chunks without copying them. */
   async readParts(bytes: number): Promise<Uint8Array[]> {
     while (this.held < bytes) {
       if (!(await this.pull())) {
@@ -150,7 +157,10 @@ export class FrameReader {
     return parts;
   }
 
-  /** The next `bytes` bytes as they come, for what is too large to hold. Errors: `wire/truncated`. */
+  /**
+   * Yields the next `bytes` bytes as they arrive, without buffering them all.
+   * @throws `wire/truncated`
+   */
   async *stream(bytes: number): AsyncGenerator<Uint8Array> {
     let left = bytes;
     while (left > 0) {
@@ -164,7 +174,7 @@ export class FrameReader {
     }
   }
 
-  /** Everything up to the end. */
+  /** Yields all remaining data until the stream ends. */
   async *rest(): AsyncGenerator<Uint8Array> {
     while (this.held > 0 || (await this.pull())) yield this.take((this.chunks[0] as Uint8Array).byteLength);
   }
@@ -178,7 +188,7 @@ export class FrameReader {
         this.held += next.value.byteLength;
         if (this.chunks.length < PARTS_MAX) {
           this.chunks.push(next.value);
-          this.room = NOTHING;
+          this.spare = EMPTY;
         } else this.gather(next.value);
         return true;
       }
@@ -186,18 +196,18 @@ export class FrameReader {
     return false;
   }
 
-  /** A sender of tiny packets must not make the bookkeeping larger, nor slower, than the bytes. */
+  /** Coalesces a chunk into a larger buffer, so that tiny packets cannot cause excessive overhead. */
   private gather(bytes: Uint8Array): void {
     for (let left = bytes; left.byteLength > 0; ) {
-      if (this.room.byteLength === 0) {
-        this.room = new Uint8Array(GATHERED_BYTES);
-        this.chunks.push(this.room.subarray(0, 0));
+      if (this.spare.byteLength === 0) {
+        this.spare = new Uint8Array(GATHERED_BYTES);
+        this.chunks.push(this.spare.subarray(0, 0));
       }
-      const part = left.subarray(0, this.room.byteLength);
+      const part = left.subarray(0, this.spare.byteLength);
       const { buffer, byteOffset, byteLength } = this.chunks.pop() as Uint8Array;
-      this.room.set(part);
+      this.spare.set(part);
       this.chunks.push(new Uint8Array(buffer, byteOffset, byteLength + part.byteLength));
-      this.room = this.room.subarray(part.byteLength);
+      this.spare = this.spare.subarray(part.byteLength);
       left = left.subarray(part.byteLength);
     }
   }
@@ -228,7 +238,7 @@ export class FrameReader {
   }
 }
 
-/** The first `bytes` bytes of a source and an iterable of what follows them. */
+/** Reads the first `bytes` bytes of a stream, and returns them with a reader for the rest. */
 export async function readExactly(stream: ByteStream, bytes: number): Promise<{ head: Uint8Array; rest: FrameReader }> {
   const rest = new FrameReader(stream);
   return { head: await rest.readExactly(bytes), rest };

@@ -1,6 +1,6 @@
 /**
- * A long conversation on one stream: typed messages in both directions, in order, with backpressure. Registration is
- * one. Messages are JSON in frames, as in rpc.ts, from which it differs in that neither side waits for an answer.
+ * A long-lived, bidirectional stream of typed messages with backpressure, as used for registration. Messages are framed
+ * JSON as in rpc.ts, but are not paired as requests and responses.
  */
 
 import type { z } from 'zod';
@@ -17,9 +17,9 @@ import { decode, encode, parse } from './rpc.js';
 
 export interface ChannelDef<Up extends z.ZodType = z.ZodType, Down extends z.ZodType = z.ZodType> {
   protocol: ProtocolName;
-  /** What the side that opens sends. */
+  /** Schema of the messages that the client sends. */
   up: Up;
-  /** What the side that serves sends. */
+  /** Schema of the messages that the server sends. */
   down: Down;
 }
 
@@ -50,9 +50,9 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   }
 
   /**
-   * In order of the calls. Resolves when the message has left or may wait in the stream's own bounded buffer; a peer that
-   * takes nothing for the protocol's deadline loses the channel.
-   * Errors: `wire/too-many` past 256 waiting messages, `wire/too-large`, `wire/malformed`, `stream/closed`.
+   * Sends a message, in call order. Resolves once it is written or buffered. The channel is aborted if the peer does
+   * not read within the protocol's deadline.
+   * @throws `wire/too-many` (over 256 queued), `wire/too-large`, `wire/malformed`, `stream/closed`
    */
   send(message: z.input<Out>): Promise<void> {
     const { protocol, sends } = this.options;
@@ -75,9 +75,9 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   }
 
   /**
-   * The next message; undefined when the other side has ended properly. One call at a time. Without a signal it waits as
-   * long as the stream is open: who needs a deadline gives one, and then the channel is over.
-   * Errors: `wire/too-large`, `wire/malformed`, `wire/truncated`, `stream/closed`; the signal's reason.
+   * Receives the next message, or undefined after a clean close. Calls must not overlap. There is no default timeout,
+   * and aborting `signal` aborts the channel.
+   * @throws `wire/too-large`, `wire/malformed`, `wire/truncated`, `stream/closed`, or the signal's reason
    */
   async receive(signal?: AbortSignal): Promise<z.output<In> | undefined> {
     const { protocol, receives } = this.options;
@@ -93,14 +93,14 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
     }
   }
 
-  /** Messages until the other side ends. */
+  /** Yields messages until the peer closes its side. */
   async *messages(signal?: AbortSignal): AsyncGenerator<z.output<In>> {
     for (let message = await this.receive(signal); message !== undefined; message = await this.receive(signal)) {
       yield message;
     }
   }
 
-  /** No more of ours; theirs may still come. */
+  /** Closes the sending side. Messages can still be received. */
   async close(): Promise<void> {
     await this.sending.run(() => this.limited(() => this.stream.closeWrite()));
   }
@@ -116,7 +116,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   private async limited(work: () => Promise<void>): Promise<void> {
     const { deadlineMs } = LIMITS[this.options.protocol];
     const cancel = this.options.clock.after(deadlineMs, () =>
-      this.abort(new Error(`nothing taken for ${deadlineMs} ms`)),
+      this.abort(new Error(`the peer did not read any data for ${deadlineMs} ms`)),
     );
     try {
       await work();
@@ -126,7 +126,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   }
 }
 
-/** The peer must be connected. The caller ends it: `close` and read to the end, or `abort`. */
+/** Opens a channel to a connected peer. The caller must either `close` it and read to the end, or `abort` it. */
 export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
   host: Pick<Host, 'openStream'> & Partial<Pick<Host, 'clock'>>,
   peer: string,
@@ -144,13 +144,13 @@ export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
 }
 
 /**
- * Serves conversations: each ends when `converse` resolves, and is aborted when it throws. Opening one counts as a call
- * against the peer's quota.
+ * Serves inbound channels. Each is closed when its handler resolves and aborted if it throws. Opening one counts
+ * against the peer's rate limit.
  */
 export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>(
   deps: { host: Pick<Host, 'handle'>; clock: Clock },
   def: ChannelDef<Up, Down>,
-  converse: (channel: MessageChannel<Down, Up>) => Promise<void>,
+  handleChannel: (channel: MessageChannel<Down, Up>) => Promise<void>,
 ): Promise<void> {
   const limits = LIMITS[def.protocol];
   const quota = new Quota({ perMinute: limits.callsPerMinuteMax });
@@ -159,6 +159,6 @@ export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>
       throw wireErrors('too-many', { protocol: def.protocol, limit: limits.callsPerMinuteMax, unit: 'a minute' });
     }
     const { protocol, up, down } = def;
-    await converse(new MessageChannel(stream, { protocol, sends: down, receives: up, clock: deps.clock }));
+    await handleChannel(new MessageChannel(stream, { protocol, sends: down, receives: up, clock: deps.clock }));
   });
 }

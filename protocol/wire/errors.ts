@@ -1,50 +1,50 @@
-/** What can go wrong between two processes that talk. A call that fails on the other side brings that side's own code. */
+/** Errors of framing and RPC between peers. An error thrown by a remote handler keeps its own code. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const wireErrors = defineErrors('wire', {
   'too-large': {
     kind: 'too-large',
-    say: 'A message of {bytes} bytes passes the limit of {limit} on {protocol}.',
-    mend: 'The other side runs an older version with smaller limits, or is faulty.',
+    say: 'A message of {bytes} bytes exceeds the limit of {limit} for the {protocol} protocol.',
+    mend: 'The peer may run a version with different limits, or be faulty. Compare the versions of both peers.',
   },
   malformed: {
     kind: 'bad-request',
-    say: 'A message on {protocol} is not valid: {reason}.',
-    mend: 'The other side runs another version, or is faulty. Compare the versions.',
+    say: 'A message of the {protocol} protocol is invalid: {reason}.',
+    mend: 'The peer runs a different version or is faulty. Compare the versions of both peers.',
   },
   'unknown-method': {
     kind: 'not-implemented',
-    say: 'The call {method} is not known on {protocol}.',
-    mend: 'The other side runs an older version. Update it.',
+    say: 'The peer does not support the call {method} of the {protocol} protocol.',
+    mend: 'The peer runs an older version. Upgrade it.',
   },
   'too-many': {
     kind: 'too-many',
-    say: 'Too many calls on {protocol}: at most {limit} {unit}.',
-    mend: 'It is tried again by itself after a pause.',
+    say: 'Too many calls on the {protocol} protocol: the limit is {limit} {unit}.',
+    mend: 'The call is retried automatically after a delay.',
   },
   timeout: {
     kind: 'timeout',
-    say: 'The call {method} on {protocol} had no answer within {ms} ms.',
-    mend: 'It is tried again by itself where that is safe. Check that the other side is not overloaded.',
+    say: 'The call {method} of the {protocol} protocol got no response within {ms} ms.',
+    mend: 'The call is retried automatically if that is safe. Check that the peer is not overloaded.',
   },
   truncated: {
     kind: 'unavailable',
-    say: 'A message on {protocol} ended after {bytes} bytes of {expected}.',
-    mend: 'The connection was lost; it is tried again by itself where that is safe.',
+    say: 'A message on {protocol} was truncated after {bytes} of {expected} bytes.',
+    mend: 'The connection was lost. The operation is retried automatically if that is safe.',
   },
   closed: {
     kind: 'unavailable',
-    say: 'The peer {peer} ended the conversation on {protocol} without an answer.',
-    mend: 'It is tried again by itself where that is safe.',
+    say: 'The peer {peer} closed the {protocol} stream without a response.',
+    mend: 'The call is retried automatically if that is safe.',
   },
   internal: {
     kind: 'internal',
-    say: 'The call {method} on {protocol} failed on the other side.',
-    mend: "The cause is in that side's log.",
+    say: 'The call {method} of the {protocol} protocol failed with an internal error on the peer.',
+    mend: "See the peer's log for the cause.",
   },
   'ids-exhausted': {
     kind: 'unavailable',
-    say: 'No new ids can be given out, because the store has not confirmed the next ones.',
-    mend: 'Check the disk; the node goes on by itself.',
+    say: 'No new ids can be issued, because the next range of ids has not been saved to disk yet.',
+    mend: 'Check whether the disk is full or slow. The node resumes automatically.',
   },
 });

@@ -1,10 +1,10 @@
 /**
- * Hands one request to a node over `/galaxy/http/1` and its answer back, both streamed, never buffered.
- *
- * What happened is told apart exactly, because it decides whether another node may be asked: `unreached` means that not
- * one byte of the request left; `broken` that it may have taken effect and no answer came; `moved` that the node says
- * that the account is at home elsewhere, or does not know yet that it is at home there, and that it has done nothing;
- * `answered` that the client has got at least the head of an answer.
+ * Proxies one HTTP request to a node over `/galaxy/http/1`, streaming in both directions. The outcome determines
+ * whether the request can be retried on another node:
+ * - `unreached`: nothing was sent;
+ * - `broken`: the request may have taken effect, but no response arrived;
+ * - `moved`: the node did nothing, because it is not, or does not yet know that it is, the account's home;
+ * - `answered`: the client has received at least the response headers.
  */
 
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
@@ -25,7 +25,7 @@ export type ProxyOutcome =
 
 export interface ProxyTarget {
   peerId: string;
-  /** For `X-Galaxy-Node`, when the node does not say it. */
+  /** The node's name, used for the `X-Galaxy-Node` header if the response lacks it. */
   name: string;
 }
 
@@ -38,13 +38,13 @@ export interface ForwardedFor {
 }
 
 export interface ProxyOptions {
-  /** More headers of the answer: the affinity cookie. */
+  /** Additional response headers, such as the affinity cookie. */
   extra?: Record<string, string>;
-  /** Keep an answer `moved` back from the client, who then knows nothing of it. */
+  /** Whether to withhold a "moved" response from the client, so that the caller can retry on another node. */
   holdMoved?: boolean;
-  /** The target is the coordinator, which needs the network's cookies. */
+  /** Whether the target is the coordinator, which needs the network's cookies. */
   isRelay?: boolean;
-  /** To be sent again by the caller when the outcome allows it; left out, it streams through. */
+  /** A replayable request body, for retries. By default the body is streamed without buffering. */
   body?: Pick<SentBody, 'sendTo' | 'stop' | 'release'>;
 }
 
@@ -54,7 +54,7 @@ export interface ProxyDeps {
   clock: Clock;
 }
 
-/** Headers for one hop (RFC 9110, section 7.6.1), and what only a trusted proxy may say. */
+/** Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP = new Set([
   'connection',
   'keep-alive',
@@ -66,9 +66,9 @@ const HOP_BY_HOP = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-const KEEP_NOTHING = new KeptShare({ eachMax: 0, allMax: 0 });
+const NO_BUFFERING = new KeptShare({ eachMax: 0, allMax: 0 });
 const ENTRANCE_HEADER = 'x-galaxy-entrance';
-const OURS = new Set([
+const PROXY_HEADERS = new Set([
   ENTRANCE_HEADER,
   'forwarded',
   'x-forwarded-for',
@@ -87,11 +87,11 @@ export function proxy(
   options: ProxyOptions = {},
 ): Promise<ProxyOutcome> {
   const { clock, places } = deps;
-  // Only a request that has to wait needs a deadline, which is dear to make.
-  const place = places.hasRoom(target.peerId)
+  // Deadlines are costly, so create one only if the request has to wait for a slot.
+  const slot = places.hasRoom(target.peerId)
     ? places.take(target.peerId)
     : within(clock, LIMITS.http.deadlineMs / 2, undefined, (limit) => places.take(target.peerId, limit));
-  return place.then(
+  return slot.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
     (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
   );
@@ -103,7 +103,7 @@ function send(
   response: ServerResponse,
   target: ProxyTarget,
   forwarded: ForwardedFor,
-  { extra = {}, holdMoved = false, isRelay = false, body = new SentBody(request, KEEP_NOTHING) }: ProxyOptions,
+  { extra = {}, holdMoved = false, isRelay = false, body = new SentBody(request, NO_BUFFERING) }: ProxyOptions,
 ): Promise<ProxyOutcome> {
   return new Promise((resolve) => {
     let reached = false;
@@ -115,10 +115,10 @@ function send(
       path: request.url,
       headers: headersForNode(request, forwarded, isRelay),
       setHost: false,
-      // Counts silence in both directions; a long job is answered by polling, not by a silent connection.
+      // This is an idle timeout for both directions. Long jobs are polled, so they never hold a silent connection.
       timeout: LIMITS.http.deadlineMs * 2,
     });
-    const abandon = () => response.writableFinished || upstream.destroy(new Error('the client went away'));
+    const abandon = () => response.writableFinished || upstream.destroy(new Error('the client disconnected'));
     response.once('close', abandon);
     const settle = (outcome: ProxyOutcome) => {
       isSettled = true;
@@ -128,32 +128,32 @@ function send(
 
     upstream.once('socket', () => {
       reached = true;
-      // What becomes of the client is seen at `response`.
+      // A client disconnect is handled through `response`, not through the body stream.
       body.sendTo(upstream);
     });
-    upstream.on('timeout', () => upstream.destroy(new Error('the node was silent for too long')));
+    upstream.on('timeout', () => upstream.destroy(new Error('the node did not respond in time')));
     upstream.on('information', () => {});
-    upstream.once('response', (answer) => {
-      if (holdMoved && saysMoved(answer) && (isSafe(request) || hadNoEffect(answer))) {
+    upstream.once('response', (upstreamResponse) => {
+      if (holdMoved && isMovedResponse(upstreamResponse) && (isSafe(request) || hadNoEffect(upstreamResponse))) {
         body.stop(upstream);
-        answer.on('error', () => {}).resume();
-        // The connection is good for another request only when this one was sent to its end.
+        upstreamResponse.on('error', () => {}).resume();
+        // The connection can be reused only if the request was sent completely.
         if (!upstream.writableEnded) upstream.destroy();
         return settle({ kind: 'moved' });
       }
       body.release();
-      const passed = headersForClient(answer, target, extra);
+      const passed = headersForClient(upstreamResponse, target, extra);
       const policy = passed[POLICY_HEADER];
       if (typeof policy === 'string') passed[POLICY_HEADER] = proxiedPolicy(policy, request.url ?? '/');
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, passed);
-      if (answer.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
-      passOn(answer, response, () => {
+      response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.statusMessage, passed);
+      if (upstreamResponse.headers['content-type']?.startsWith('text/event-stream')) response.flushHeaders();
+      pipeResponse(upstreamResponse, response, () => {
         upstream.destroy();
         settle({ kind: 'answered' });
       });
     });
     upstream.on('error', (error) => {
-      // By now the client may be getting the answer of another node.
+      // Leave the response alone: another node may be answering the client by now.
       if (isSettled) return;
       if (response.headersSent) {
         response.destroy();
@@ -168,22 +168,22 @@ function send(
 }
 
 /**
- * What breaks off on one side breaks off on the other, so half an answer never looks whole. Rejected: `pipeline`, which
- * makes an abort signal and two errors with their stacks for every answer that goes well.
+ * Pipes the upstream response to the client and propagates aborts, so that a truncated response never looks complete.
+ * Avoids `pipeline`, which creates an abort signal and two errors even on success.
  */
-function passOn(answer: IncomingMessage, response: ServerResponse, onOver: () => void): void {
-  answer.on('error', () => response.destroy());
-  // No `close` follows when the client has gone already.
-  if (response.destroyed) onOver();
-  else answer.pipe(response.on('error', () => response.destroy()).once('close', onOver));
+function pipeResponse(upstreamResponse: IncomingMessage, response: ServerResponse, onDone: () => void): void {
+  upstreamResponse.on('error', () => response.destroy());
+  // If the client has already disconnected, no `close` event will follow.
+  if (response.destroyed) onDone();
+  else upstreamResponse.pipe(response.on('error', () => response.destroy()).once('close', onDone));
 }
 
-/** By the header, which a node adds to its redirect of a page and to its 410 for everything else. */
-function saysMoved({ statusCode, headers }: IncomingMessage): boolean {
+/** Whether a response says that the account has moved: a 307 (pages) or 410 with the `x-galaxy-moved` header. */
+function isMovedResponse({ statusCode, headers }: IncomingMessage): boolean {
   return (statusCode === 410 || statusCode === 307) && headers['x-galaxy-moved'] !== undefined;
 }
 
-/** The node's own word, which it gives for each request: it knows what was done before the account left. */
+/** Whether the node reports that the request had no effect before the account moved. */
 function hadNoEffect({ headers }: IncomingMessage): boolean {
   return headers['x-galaxy-effect'] === 'none';
 }
@@ -192,12 +192,12 @@ function headersForNode(request: IncomingMessage, forwarded: ForwardedFor, isRel
   const headers: http.OutgoingHttpHeaders = {};
   const named = namedByConnection(request.headers.connection);
   for (const [name, value] of Object.entries(request.headers)) {
-    if (!HOP_BY_HOP.has(name) && !OURS.has(name) && !named.has(name)) headers[name] = value;
+    if (!HOP_BY_HOP.has(name) && !PROXY_HEADERS.has(name) && !named.has(name)) headers[name] = value;
   }
   if (request.headers['transfer-encoding'] !== undefined) headers['transfer-encoding'] = 'chunked';
   const cookie = isRelay ? request.headers.cookie : cookiesForNode(request.headers.cookie);
   if (cookie !== undefined) headers.cookie = cookie;
-  // The door has settled it; a client that names it in `Connection` does not take it away.
+  // Always forward the request id, even if the client lists it in `Connection`.
   const id = request.headers[REQUEST_ID_HEADER];
   if (id !== undefined) headers[REQUEST_ID_HEADER] = id;
   headers['x-forwarded-for'] = forwarded.client;
@@ -208,16 +208,16 @@ function headersForNode(request: IncomingMessage, forwarded: ForwardedFor, isRel
 }
 
 function headersForClient(
-  answer: IncomingMessage,
+  upstreamResponse: IncomingMessage,
   target: ProxyTarget,
   extra: Record<string, string>,
 ): http.OutgoingHttpHeaders {
   const headers: http.OutgoingHttpHeaders = {};
-  const named = namedByConnection(answer.headers.connection);
-  for (const [name, value] of Object.entries(answer.headers)) {
+  const named = namedByConnection(upstreamResponse.headers.connection);
+  for (const [name, value] of Object.entries(upstreamResponse.headers)) {
     if (!HOP_BY_HOP.has(name) && !named.has(name)) headers[name] = value;
   }
-  // With it a node's service worker could take over the whole origin, and so the operator's page.
+  // This header would let a node's service worker control the whole origin, including the operator's dashboard.
   delete headers['service-worker-allowed'];
   headers['x-galaxy-node'] ??= encodeURI(target.name);
   for (const [name, value] of Object.entries(extra)) {
@@ -232,10 +232,7 @@ function namedByConnection(value: string | undefined): Set<string> {
   return new Set((value ?? '').split(',').map((name) => name.trim().toLowerCase()));
 }
 
-/**
- * Whether it may be sent twice. Behind strict proxies clients name another method in a header (TUS), which the node obeys;
- * the method of the request says nothing then.
- */
+/** Whether a request is safe to retry: a GET or HEAD without a method override header, which TUS clients use. */
 export function isSafe({
   method,
   headers,
@@ -246,7 +243,7 @@ export function isSafe({
   return (method === 'GET' || method === 'HEAD') && headers['x-http-method-override'] === undefined;
 }
 
-/** The `Cookie` header as a node may see it: without the network's own cookies. */
+/** Removes the network's own cookies from a `Cookie` header before it is forwarded to a node. */
 export function cookiesForNode(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
   const kept = header.split(';').filter((pair) => !pair.trim().startsWith('galaxy_network'));
@@ -254,12 +251,15 @@ export function cookiesForNode(header: string | undefined): string | undefined {
   return text === '' ? undefined : text;
 }
 
-/** The peer through whose tunnel a request came, as proven by the connection. */
+/** Returns the authenticated PeerId of the peer that tunnelled a request, if any. */
 export function tunnelPeerOf({ socket }: IncomingMessage): string | undefined {
   return (socket as { remotePeer?: string }).remotePeer;
 }
 
-/** The peers that can read a request and its response. The header is not proven, so it may only restrict access. */
+/**
+ * Returns the peers that proxied a request and can read it. The entrance is unauthenticated, so use it only to restrict
+ * access.
+ */
 export function proxiesOf(request: IncomingMessage): string[] {
   const peer = tunnelPeerOf(request);
   const entrance = request.headers[ENTRANCE_HEADER];

@@ -1,10 +1,8 @@
 /**
- * HTTP/1.1 over a stream of `/galaxy/http/1`, without a parser of our own: the stream becomes a `node:stream` Duplex that
- * looks enough like a socket for Node's own HTTP client and server. Requests and answers stream both ways, with
- * backpressure end to end; keep-alive reuses a stream for the next request.
- *
- * Requests must take a place in `Places` first: `http.Agent` counts a connection only once it is open, and opening a
- * stream is asynchronous, so a burst would open more streams than the muxer allows.
+ * Tunnels HTTP/1.1 over `/galaxy/http/1` streams, by wrapping each in a socket-like Duplex for Node's HTTP client and
+ * server. Bodies stream with end-to-end backpressure, and keep-alive reuses streams.
+ * Requests must first acquire a slot from `Places`. `http.Agent` counts only connections that are already open, so a
+ * burst would otherwise exceed the muxer's stream limit.
  */
 import http from 'node:http';
 import { Duplex } from 'node:stream';
@@ -18,22 +16,22 @@ import { LIMITS, PROTOCOLS } from './limits.js';
 export const tunnelErrors = defineErrors('tunnel', {
   busy: {
     kind: 'too-many',
-    say: 'Too many requests to this node are under way (at most {max}).',
+    say: 'Too many requests to this node are in progress (the limit is {max}).',
     mend: 'Try again in a few seconds.',
   },
 });
 
-/** What Node's HTTP calls on a socket besides the stream's own methods. */
+/** The socket members, beyond those of Duplex, that Node's HTTP module uses. */
 interface SocketLike {
   setTimeout(ms: number, listener?: () => void): Duplex;
   setNoDelay(): Duplex;
   setKeepAlive(): Duplex;
   ref(): Duplex;
   unref(): Duplex;
-  /** Read by Agent and by the server's log lines. */
+  /** The idle timeout in milliseconds, which `http.Agent` reads. */
   timeout: number;
   remoteAddress: string;
-  /** PeerId of the other end, proven by the connection. */
+  /** The authenticated PeerId of the remote peer. */
   remotePeer: string;
   encrypted: boolean;
 }
@@ -79,7 +77,7 @@ export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSock
       touch();
       stream.write(chunk).then(() => callback(), callback);
     },
-    // The head of a message and its body come as several pieces, and each write is a frame that is encrypted by itself.
+    // Combine headers and body into one write, since each write becomes a separately encrypted frame.
     writev(pieces, callback) {
       touch();
       stream.write(Buffer.concat(pieces.map(({ chunk }) => chunk as Buffer))).then(() => callback(), callback);
@@ -89,7 +87,7 @@ export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSock
     },
     destroy(error, callback) {
       idle?.();
-      // After both halves have ended there is nothing left to abort; abort() is idempotent and then does nothing.
+      // If both directions have already closed, `abort` does nothing.
       stream.abort(error ?? new Error('the HTTP tunnel was closed'));
       callback(error);
     },
@@ -115,7 +113,7 @@ export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSock
   const same = () => socket;
   const socket: TunnelSocket = Object.assign(duplex, {
     setTimeout: (ms: number, listener?: () => void) => {
-      // As of a socket: 0 takes the listener back. Node's client counts on that when it reuses a connection.
+      // As on a real socket, 0 removes the listener. Node's client relies on this when it reuses a connection.
       if (listener && ms > 0) socket.once('timeout', listener);
       else if (listener) socket.off('timeout', listener);
       watch(ms);
@@ -152,9 +150,9 @@ export class TunnelAgent extends http.Agent {
     super({
       keepAlive: true,
       maxSockets: options.streamsPerPeerMax,
-      // Answers come in bursts, one for each commit of the node: a stream that is closed then is needed a moment later.
+      // Keep all idle streams: responses arrive in bursts, one per commit, and the streams are needed again right away.
       maxFreeSockets: options.streamsPerPeerMax,
-      // Shorter than the server keeps an idle connection, so that a request rarely meets one that is just being closed.
+      // Shorter than the server's keep-alive timeout, so that requests rarely reuse a closing connection.
       timeout: options.idleMs ?? 4000,
     });
   }
@@ -175,13 +173,16 @@ export class TunnelAgent extends http.Agent {
   }
 }
 
-/** So many at a time per key; the next wait in line, and the line has an end too. */
+/** A semaphore per key, each with a bounded wait queue. */
 export class Places {
   private readonly keys = new Map<string, Limit>();
 
   constructor(private readonly options: { placesMax: number; waitingMax: number }) {}
 
-  /** Resolves with the function that gives the place back (idempotent). Error: `tunnel/busy`, or the signal's reason. */
+  /**
+   * Acquires a slot and returns an idempotent release function.
+   * @throws `tunnel/busy`, or the signal's reason
+   */
   async take(key: string, signal?: AbortSignal): Promise<() => void> {
     signal?.throwIfAborted();
     const { placesMax, waitingMax } = this.options;
@@ -189,16 +190,16 @@ export class Places {
     const limit = this.keys.get(key) ?? new Limit(placesMax, { max: waitingMax, full });
     this.keys.set(key, limit);
     await limit.enter(signal);
-    let given = false;
+    let isReleased = false;
     return () => {
-      if (given) return;
-      given = true;
+      if (isReleased) return;
+      isReleased = true;
       limit.leave();
       if (limit.taken === 0) this.keys.delete(key);
     };
   }
 
-  /** Whether `take` would give a place at once. */
+  /** Whether `take` would acquire a slot without waiting. */
   hasRoom(key: string): boolean {
     return this.taken(key) < this.options.placesMax;
   }

@@ -1,12 +1,11 @@
 /**
- * Entity ids: 16 lower-case hex digits, unique in the whole network without asking anyone. 41 bits milliseconds since
- * 2024-01-01, 18 bits node number, 5 bits sequence. They are strings, never numbers: 64 bits do not fit one.
- *
- * A horizon some seconds ahead is persisted before any id below it is given out, and a start begins above it and never
- * below the clock, so a crash or a clock set back repeats nothing. Ids are given out synchronously; the horizon moves in
- * the background once half of it is used, and also while nobody asks: the first id after a quiet hour carries its own
- * time and not that of the last one before. A burst borrows the milliseconds to come, and the clock is never followed into the
- * last of them before the horizon, so a burst finds ids also while the disk is slow. Rejected: UUIDs, because Galaxy's clients and tools expect 16 hex digits.
+ * Entity ids: strings of 16 lower-case hex digits, unique in the network without coordination. They hold 41 bits of
+ * milliseconds since 2024-01-01, an 18-bit node number and a 5-bit sequence. UUIDs were rejected, because Galaxy's
+ * clients expect 16 hex digits.
+ * Ids are issued synchronously below a persisted upper limit, the horizon, which is some seconds ahead. A new process
+ * starts above it, so neither a crash nor a clock reset repeats an id. The horizon is renewed in the background, even
+ * when idle, so that ids carry the current time. Bursts borrow future milliseconds, from a reserve that lasts through
+ * slow disk writes.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -25,7 +24,7 @@ export const ID_EPOCH_MS = Date.UTC(2024, 0, 1);
 const NODE_NUMBERS = 2 ** 18;
 const SEQUENCES = 32;
 const HORIZON_MS = 10_000;
-/** Beyond HORIZON_MS, for bursts alone: 160,000 ids. */
+/** Additional milliseconds reserved for bursts, which is enough for 160,000 ids. */
 const RESERVE_MS = 5000;
 const RETRY_MS = 1000;
 
@@ -37,16 +36,16 @@ export interface IdSourceDeps {
 }
 
 export interface IdSourceOptions {
-  /** The store's namespace for the horizon. */
+  /** The store namespace in which the reserved id range is saved. */
   namespace: string;
-  /** Given at admission; undefined while the node belongs to no network. */
+  /** The node number assigned on joining a network. Undefined for a standalone node. */
   nodeNumber: number | undefined;
 }
 
 interface Persisted {
-  /** No id with a later millisecond was given out before this was replaced. */
+  /** The upper limit of the timestamps in all issued ids. */
   horizonMs: number;
-  /** Drawn once, used until a number is given. */
+  /** A random node number, used until the network assigns one. */
   drawnNumber: number;
 }
 
@@ -54,7 +53,7 @@ const KEY = 'horizon';
 const LAST_DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
 export class IdSource {
-  /** Millisecond (since ID_EPOCH_MS) and sequence of the last id. */
+  /** The timestamp of the last id, in milliseconds since `ID_EPOCH_MS`. */
   private lastMs = 0;
   private sequence = SEQUENCES - 1;
   private horizonMs = -1;
@@ -79,14 +78,14 @@ export class IdSource {
     this.drawnNumber =
       before?.drawnNumber ?? NODE_NUMBERS / 2 + Math.floor(this.deps.random.float() * (NODE_NUMBERS / 2));
     if (this.number < 0) this.number = this.drawnNumber;
-    // The first id is above everything that an earlier process may have given out, and not below the present.
+    // Start above any id that an earlier process may have issued, and not before the current time.
     this.lastMs = Math.max(before?.horizonMs ?? 0, this.nowMs() - 1, 0);
     this.sequence = SEQUENCES - 1;
     await this.persist(this.wantedHorizon());
     this.cancelTick = this.deps.clock.every(HORIZON_MS / 4, () => this.renewInTime(this.lastMs));
   }
 
-  /** Gives back what was not used, so that quick restarts do not run ahead of the clock. */
+  /** Releases the unused id range, so that quick restarts do not run ahead of the clock. */
   async stop(): Promise<void> {
     this.cancelTick?.();
     await this.background.stop();
@@ -96,10 +95,10 @@ export class IdSource {
     await this.write(last);
   }
 
-  /** From now on ids carry this number: the node has joined a network. */
+  /** Sets the node number for future ids, after the node has joined a network. */
   setNodeNumber(nodeNumber: number): void {
     if (!Number.isInteger(nodeNumber) || nodeNumber < 0 || nodeNumber >= NODE_NUMBERS) {
-      throw new Error(`node number ${nodeNumber} does not fit 18 bits`);
+      throw new Error(`node number ${nodeNumber} does not fit in 18 bits`);
     }
     this.number = nodeNumber;
     this.prefix = undefined;
@@ -109,16 +108,19 @@ export class IdSource {
     return this.number;
   }
 
-  /** Whether this node gave the id out, before or after it joined a network. Meaningless for a derived id. */
+  /** Whether this node issued the id, before or after it joined a network. Meaningless for a derived id. */
   isOwn(id: EntityId): boolean {
     return [this.number, this.drawnNumber].includes(nodeNumberOf(id));
   }
 
-  /** Strictly rising within one node number. Errors: `wire/ids-exhausted`, only when the disk has not answered for long. */
+  /**
+   * Returns a new id. Ids with the same node number are strictly increasing.
+   * @throws `wire/ids-exhausted` if the disk has been unresponsive for a long time
+   */
   next(): EntityId {
-    if (this.horizonMs < 0) throw new Error('ids are given out between start and stop');
+    if (this.horizonMs < 0) throw new Error('ids can be issued only between start and stop');
     const now = this.nowMs();
-    // A clock set back, or one that jumped past what is persisted (a machine that slept): time goes on from the last id.
+    // If the clock went back or jumped past the reserved range (after a suspend), continue from the last id.
     let ms = now > this.lastMs && now <= this.horizonMs - RESERVE_MS ? now : this.lastMs;
     let sequence = ms === this.lastMs ? this.sequence + 1 : 0;
     if (sequence === SEQUENCES) {
@@ -129,7 +131,7 @@ export class IdSource {
       this.renew();
       throw wireErrors('ids-exhausted');
     }
-    if (ms !== this.lastMs || this.prefix === undefined) this.prefix = prefixOf(ms, this.number);
+    if (ms !== this.lastMs || this.prefix === undefined) this.prefix = getIdPrefix(ms, this.number);
     this.lastMs = ms;
     this.sequence = sequence;
     this.renewInTime(ms, now);
@@ -151,16 +153,16 @@ export class IdSource {
   private renew(): void {
     if (this.renewing) return;
     this.renewing = true;
-    this.background.run('renewing the horizon of ids', async (signal) => {
+    this.background.run('reserving the next id range', async (signal) => {
       try {
         await this.persist(this.wantedHorizon());
       } catch (error) {
-        this.deps.log.warn({ err: error }, 'the horizon of ids could not be saved');
+        this.deps.log.warn({ err: error }, 'failed to save the reserved id range');
         await sleep(this.deps.clock, RETRY_MS, signal);
       } finally {
         this.renewing = false;
       }
-      // A disk that was slow, or a machine that slept: the time it was for may be over.
+      // After a slow write or a suspend, the new range may already need renewal.
       this.renewInTime(this.lastMs);
     });
   }
@@ -176,17 +178,17 @@ export class IdSource {
   }
 }
 
-/** The id of a thing that follows from another: the same parent and position give the same id, on every node. */
+/** Derives a deterministic id from a parent id and a position, so that all nodes compute the same one. */
 export function derivedId(parent: EntityId, ...position: (string | number)[]): EntityId {
   return hash('sha256', JSON.stringify([parent, ...position])).slice(0, 16);
 }
 
-/** All but the last byte of an id, which holds 3 bits of the node number and the sequence. */
-function prefixOf(ms: number, nodeNumber: number): string {
+/** Returns an id without its last byte, which holds the sequence and 3 bits of the node number. */
+function getIdPrefix(ms: number, nodeNumber: number): string {
   return ((BigInt(ms) << 15n) | BigInt(nodeNumber >> 3)).toString(16).padStart(14, '0');
 }
 
-/** The number of the node that gave an id out; meaningless for a derived id. */
+/** Returns the number of the node that issued an id. Meaningless for a derived id. */
 export function nodeNumberOf(id: EntityId): number {
   return Number((BigInt(`0x${id}`) >> 5n) % BigInt(NODE_NUMBERS));
 }

@@ -1,6 +1,6 @@
 /**
- * A bound for everything that a peer or a client can make grow, and the deadline of every wait. A protocol without an
- * entry here does not compile. Sizes in bytes, times in milliseconds.
+ * Protocol ids, and the limits and timeouts on everything that a peer or client can consume. The compiler requires
+ * limits for every protocol. Sizes are in bytes and times in milliseconds.
  */
 
 export const PROTOCOLS = {
@@ -27,13 +27,13 @@ export const PROTOCOLS = {
 export type ProtocolName = keyof typeof PROTOCOLS;
 
 export interface ProtocolLimits {
-  /** One framed message. */
+  /** Maximum size of one framed message. */
   messageBytesMax: number;
   inboundStreamsMax: number;
   outboundStreamsMax: number;
-  /** One call, or one step of a conversation. */
+  /** Timeout for one call, or for one step of a longer exchange. */
   deadlineMs: number;
-  /** Calls one peer may make in a minute; past it `wire/too-many`. */
+  /** Maximum calls per peer per minute. Further calls fail with `wire/too-many`. */
   callsPerMinuteMax: number;
 }
 
@@ -169,77 +169,82 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
   },
 };
 
-/** One chunk of a blob, for ever. */
+/** The size of a blob chunk. It must never change, because blob ids depend on it. */
 export const CHUNK_BYTES = 1 * MiB;
-/** Payload of a log entry, as JSON. */
+/** Maximum size of a log entry's JSON payload. */
 export const ENTRY_PAYLOAD_BYTES_MAX = 64 * KiB;
-/** Objects and lists within each other in a message: what a log entry may have, and what is around it. */
+/** Maximum nesting depth of a message: that of a log entry plus its envelope. */
 export const MESSAGE_DEPTH_MAX = 128;
-/** Fields of one object in a message: more positions of segments than fit the largest. */
+/** Maximum number of fields per object in a message. It exceeds the largest version vector that fits in one. */
 export const MESSAGE_FIELDS_MAX = 32_768;
-/** A JSON request body of the HTTP API. */
+/** Maximum size of a JSON request body in the HTTP API. */
 export const API_BODY_BYTES_MAX = 16 * MiB;
-/** Clocks further apart than this do not register. */
+/** Maximum clock difference at which a node can still register with the coordinator. */
 export const CLOCK_SKEW_MAX_MS = 60_000;
 
-/** An idle stream that calls share is closed by the caller after this, and by the server after twice as long. */
+/** Idle time after which the client closes a pooled RPC stream. The server waits twice as long. */
 export const CALL_STREAM_IDLE_MS = 30_000;
-/** Calls that wait for a free stream to one peer and protocol; more are refused. */
+/** Maximum number of calls waiting for a free stream, per peer and protocol. */
 export const CALLS_WAITING_MAX = 1000;
-/** Messages of a channel that wait to be sent; a producer past it is told so. */
+/** Maximum number of messages queued for sending on a channel. Further sends are rejected. */
 export const CHANNEL_SENDS_MAX = 256;
-/** One gossiped message. */
+/** Maximum size of a gossip message. */
 export const GOSSIP_BYTES_MAX = 16 * KiB;
-/** A heartbeat's digest. */
+/** Maximum size of the status digest in a heartbeat. */
 export const DIGEST_BYTES_MAX = 2 * KiB;
-/** Peers whose digests or quotas are remembered. */
+/** Maximum number of peers whose status digests or rate limits are tracked. */
 export const PEERS_MAX = 10_000;
 
-/** Bundles of tools and reference data that one node holds. */
+/** Maximum number of tool and reference data bundles on one node. */
 export const BUNDLES_MAX = 10_000;
 export const BUNDLES_PER_MESSAGE = 100;
 export const BUNDLE_MANIFEST_BYTES_MAX = 8 * MiB;
 
-/** Blobs in one offer. */
+/** Maximum number of blobs in one push offer. */
 export const BLOB_OFFER_ITEMS_MAX = 512;
-/** Chunks of all blobs in one offer: those of 16 TiB, so that the bitmaps of the reply fit one frame. */
+/** Maximum total chunks in one offer (16 TiB), so that the reply's bitmaps fit in one frame. */
 export const BLOB_OFFER_CHUNKS_MAX = 2 ** 24;
-/** Bytes of all blobs in one offer, unless it is a single one: an offer reserves that much at the holder. */
+/** Maximum total size of an offer with several blobs. The holder reserves that much space. */
 export const BLOB_OFFER_BYTES_MAX = 8 * 1024 * MiB;
-/** Manifests inside the frame of an offer; those beyond follow raw. */
+/** Maximum total size of the manifests inside an offer frame. Further ones follow as raw bytes. */
 export const BLOB_OFFER_MANIFEST_BYTES_MAX = 1 * MiB;
-/** Chunks that one request for a blob may ask for. */
+/** Maximum number of chunks per get request. */
 export const BLOB_GET_CHUNKS_MAX = 16;
-/** Requests for chunks under way to one source. */
+/** Number of pipelined chunk requests per source. */
 export const BLOB_GETS_AT_ONCE = 2;
-/** Ids in one question whether blobs are held. */
+/** Maximum number of blob ids per have request. */
 export const BLOB_HAVE_IDS_MAX = 4096;
-/** Received and not yet written, per stream: bytes, and chunks. */
+/** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_MAX` limits the chunks. */
 export const BLOB_UNWRITTEN_BYTES_MAX = 8 * MiB;
 export const BLOB_UNWRITTEN_MAX = 128;
-/** Written and not yet fsynced and recorded, per stream: bytes of complete blobs, and blobs. Many share a sync. */
+/** Maximum bytes of complete blobs per stream that await their fsync. `BLOB_UNSYNCED_MAX` limits the blobs. */
 export const BLOB_UNSYNCED_BYTES_MAX = 64 * MiB;
 export const BLOB_UNSYNCED_MAX = 512;
-/** Read and not yet sent, per stream: bytes, and chunks. */
+/** Maximum bytes per stream that are read but not yet sent. `BLOB_READ_AHEAD_MAX` limits the chunks. */
 export const BLOB_READ_AHEAD_BYTES_MAX = 4 * MiB;
 export const BLOB_READ_AHEAD_MAX = 32;
-/** Sources that one fetch uses at the same time, those that it knows, and how long it waits for one before it asks the next. */
+/** Maximum number of sources that one fetch uses concurrently. */
 export const BLOB_SOURCES_AT_ONCE = 4;
+/** Maximum number of candidate sources per fetch. */
 export const BLOB_SOURCES_MAX = 64;
+/** Time without progress after which a fetch also tries the next source. */
 export const BLOB_HEDGE_MS = 1000;
-/** Fetches under way at the same time; more wait, up to the second number. */
+/** Maximum number of concurrent fetches. More are queued, up to `BLOB_FETCHES_MAX` in total. */
 export const BLOB_FETCHES_AT_ONCE = 24;
 export const BLOB_FETCHES_MAX = 10_000;
-/** Fetches of small blobs share streams: the largest such blob, those under way besides the others, and the streams to one source. */
+/** Maximum size of a blob that is fetched over a shared, pipelined stream. */
 export const BLOB_BATCHED_BYTES_MAX = 256 * KiB;
+/** Maximum number of concurrent small blob fetches, in addition to ordinary fetches. */
 export const BLOB_BATCHED_AT_ONCE = 512;
+/** Maximum number of shared streams for small blobs per source. */
 export const BLOB_BATCHED_STREAMS_MAX = 4;
-/** How long the end of a conversation is waited for when everything was said. */
+/** Time allowed for a peer to close a blob stream after the last exchange. */
 export const BLOB_CLOSE_MS = 2000;
-/** With less than this to move, a fast lane costs more round trips than it saves. */
+/** Minimum transfer size for a fast channel. Below it, the setup costs more time than it saves. */
 export const LANE_BYTES_MIN = 8 * MiB;
-/** Connecting and the handshake of one side's try. */
+/** Timeout for one side's attempt to connect a fast channel, including the handshake. */
 export const LANE_DIAL_MS = 3000;
-/** How long a try that failed is not repeated with that peer; and how long after a lane broke. */
+/** Back-off period after a fast channel to a peer failed to open. */
 export const LANE_REST_MS = 10 * 60_000;
+/** Back-off period after an open fast channel to a peer broke. */
 export const LANE_BROKEN_MS = 60_000;

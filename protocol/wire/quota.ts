@@ -1,4 +1,4 @@
-/** How many calls a peer may still make: a bucket per peer that refills evenly. Pure but for its own memory. */
+/** A token bucket rate limiter per peer. */
 import { PEERS_MAX } from './limits.js';
 
 export class Quota {
@@ -6,13 +6,13 @@ export class Quota {
 
   constructor(private readonly options: { perMinute: number; peersMax?: number }) {}
 
-  /** Takes one call of the peer's allowance; false when there is none left. `nowMs` never goes back. */
+  /** Consumes one token, and returns false if the peer has none left. `nowMs` must be monotonic. */
   take(peer: string, nowMs: number): boolean {
     const { perMinute } = this.options;
     const bucket = this.buckets.get(peer) ?? { left: perMinute, at: nowMs };
     const left = Math.min(perMinute, bucket.left + ((nowMs - bucket.at) / 60_000) * perMinute);
     const allowed = left >= 1;
-    // Taken out and put back, so that the map stays in order of use and the oldest is the first.
+    // Reinsert the bucket, so that the map stays in least-recently-used order.
     this.buckets.delete(peer);
     this.buckets.set(peer, { left: allowed ? left - 1 : left, at: nowMs });
     if (this.buckets.size > (this.options.peersMax ?? PEERS_MAX)) {

@@ -1,10 +1,10 @@
 /**
- * Calls between two processes: a request, an answer, a deadline, a size limit, a quota per peer. Bodies are JSON in a
- * frame, checked by zod on both sides; binary fields are base64. A stream carries one call at a time and is kept for the
- * next one. Rejected: many calls interleaved on one stream, which would be a second multiplexer on top of yamux; and
- * protobuf for small control messages, which would say every shape twice.
- *
- * A call is never repeated here: only its caller knows whether that is safe.
+ * This folder defines how peers communicate: framing, RPC, the HTTP tunnel, ids and limits. This file implements RPC
+ * with deadlines, size limits and per-peer rate limits. Bodies are framed JSON, validated with zod on both sides, with
+ * binary fields in base64. A stream carries one call at a time and is reused. Calls are never retried here, since only
+ * the caller knows whether that is safe.
+ * Rejected alternatives: interleaving calls on a stream (a second multiplexer on top of yamux), and protobuf (every
+ * shape would be declared twice).
  */
 
 import { z } from 'zod';
@@ -32,7 +32,7 @@ import { Quota } from './quota.js';
 
 export interface CallDef<Req extends z.ZodType = z.ZodType, Res extends z.ZodType = z.ZodType> {
   protocol: ProtocolName;
-  /** Unique within its protocol. */
+  /** The method name, unique within its protocol. */
   name: string;
   request: Req;
   response: Res;
@@ -43,13 +43,13 @@ export function defineCall<Req extends z.ZodType, Res extends z.ZodType>(def: Ca
 }
 
 export interface CallContext {
-  /** PeerId of the caller, proven by the connection. */
+  /** The authenticated PeerId of the caller. */
   peer: string;
-  /** Ends with the call's deadline, or when the caller has gone. */
+  /** Aborts when the call's deadline passes or the caller disconnects. */
   signal: AbortSignal;
 }
 
-/** A call with its handler; made by `answer`, which keeps the two's types together. */
+/** An RPC method with its handler. Create it with `answer`, which checks that their types match. */
 export interface AnsweredCall {
   def: CallDef;
   handle(request: unknown, context: CallContext): Promise<unknown>;
@@ -62,7 +62,7 @@ export function answer<Req extends z.ZodType, Res extends z.ZodType>(
   return { def, handle: (request, context) => handle(request as z.output<Req>, context) };
 }
 
-/** The same calls, each refused if `checkCaller` throws. */
+/** Wraps RPC handlers so that each call is rejected if `checkCaller` throws. */
 export function withCallerCheck(calls: readonly AnsweredCall[], checkCaller: (peer: string) => void): AnsweredCall[] {
   return calls.map(({ def, handle }) => ({
     def,
@@ -74,7 +74,7 @@ export function withCallerCheck(calls: readonly AnsweredCall[], checkCaller: (pe
 }
 
 const requestFrame = z.object({ call: z.string().max(100), body: z.unknown() });
-const answerFrame = z.union([
+const responseFrame = z.union([
   z.object({ ok: z.unknown() }).refine((frame) => 'ok' in frame),
   z.object({
     error: z.object({
@@ -85,7 +85,7 @@ const answerFrame = z.union([
   }),
 ]);
 
-/** Serves calls of one protocol on a host. An error that is not a `DomainError` stays here, in the log. */
+/** Serves the RPC methods of one protocol. Errors other than `DomainError` are logged and not exposed to the caller. */
 export async function serveCalls(
   deps: { host: Pick<Host, 'handle'>; clock: Clock; log: Logger },
   protocol: ProtocolName,
@@ -93,8 +93,9 @@ export async function serveCalls(
 ): Promise<void> {
   const limits = LIMITS[protocol];
   const byName = new Map(calls.map((call) => [call.def.name, call]));
-  if (byName.size !== calls.length) throw new Error(`a call of ${protocol} is served twice`);
-  for (const { def } of calls) if (def.protocol !== protocol) throw new Error(`${def.name} is not of ${protocol}`);
+  if (byName.size !== calls.length) throw new Error(`duplicate RPC handler for protocol ${protocol}`);
+  for (const { def } of calls)
+    if (def.protocol !== protocol) throw new Error(`${def.name} does not belong to protocol ${protocol}`);
   const quota = new Quota({ perMinute: limits.callsPerMinuteMax });
 
   const respond = async (frame: Uint8Array, peer: string, ended: AbortSignal): Promise<Uint8Array> => {
@@ -128,7 +129,7 @@ export async function serveCalls(
       }
       return bytes;
     } catch (error) {
-      if (!(error instanceof DomainError)) deps.log.error({ protocol, method, err: error }, 'a call failed');
+      if (!(error instanceof DomainError)) deps.log.error({ protocol, method, err: error }, 'RPC handler failed');
       const known = error instanceof DomainError ? error : wireErrors('internal', { protocol, method });
       return encode({ error: { code: known.code, message: known.message, data: withoutUndefined(known.data) } });
     }
@@ -137,13 +138,13 @@ export async function serveCalls(
   await deps.host.handle(PROTOCOLS[protocol], limits, async (stream, ended) => {
     const reader = new FrameReader(stream);
     while (true) {
-      // The caller drops an idle stream first, so that none of its calls meets a stream that is being closed.
+      // Wait twice as long as the client, so that it never sends a call on a stream that the server is closing.
       const cancelIdle = deps.clock.after(2 * CALL_STREAM_IDLE_MS, () => stream.abort(new Error('idle')));
       let frame: Uint8Array | undefined;
       try {
         frame = await reader.readFrame(limits.messageBytesMax);
       } catch (error) {
-        // Whoever sends too much gets told why; the stream cannot go on, its next frame is not to be found.
+        // Report the framing error to the caller, then stop, since the next frame boundary is unknown.
         if (!(error instanceof DomainError) || stream.closed) throw error;
         await writeFrame(
           stream,
@@ -155,7 +156,9 @@ export async function serveCalls(
       }
       if (frame === undefined) return;
       const reply = await respond(frame, stream.remotePeer, ended);
-      const cancelWrite = deps.clock.after(limits.deadlineMs, () => stream.abort(new Error('the answer is not taken')));
+      const cancelWrite = deps.clock.after(limits.deadlineMs, () =>
+        stream.abort(new Error('the caller did not read the response')),
+      );
       try {
         await writeFrame(stream, reply);
       } finally {
@@ -166,9 +169,9 @@ export async function serveCalls(
 }
 
 /**
- * Calls a peer that is connected.
- * Errors: what the other side threw, by its code; `wire/timeout`, `wire/closed`, `wire/too-large`, `wire/malformed`,
- * `wire/too-many`, and the host's. When `signal` aborts, its reason.
+ * Calls an RPC method on a connected peer.
+ * @throws The remote error, `wire/timeout`, `wire/closed`, `wire/too-large`, `wire/malformed`, `wire/too-many`, host
+ * errors, or the signal's reason
  */
 export async function call<Req extends z.ZodType, Res extends z.ZodType>(
   host: Pick<Host, 'openStream'> & Partial<Pick<Host, 'clock'>>,
@@ -189,15 +192,15 @@ export async function call<Req extends z.ZodType, Res extends z.ZodType>(
     signal?.aborted ? signal.reason : wireErrors('timeout', { protocol, method, ms: limits.deadlineMs }, { cause });
   let bytes: Uint8Array | undefined;
   try {
-    const pool = poolOf(host, peer, protocol, clock);
-    const lane = await pool.take(limit.signal);
-    const unwatch = abortOn(lane.stream, limit.signal);
+    const pool = getPool(host, peer, protocol, clock);
+    const pooled = await pool.take(limit.signal);
+    const unwatch = abortOn(pooled.stream, limit.signal);
     try {
-      await writeFrame(lane.stream, frame);
-      bytes = await lane.reader.readFrame(limits.messageBytesMax);
+      await writeFrame(pooled.stream, frame);
+      bytes = await pooled.reader.readFrame(limits.messageBytesMax);
     } finally {
       unwatch();
-      pool.give(lane, bytes !== undefined && lane.reader.buffered === 0);
+      pool.give(pooled, bytes !== undefined && pooled.reader.buffered === 0);
     }
   } catch (error) {
     throw limit.signal.aborted ? ended(error) : error;
@@ -205,21 +208,21 @@ export async function call<Req extends z.ZodType, Res extends z.ZodType>(
     limit.cancel();
   }
   if (bytes === undefined) throw wireErrors('closed', { protocol, peer });
-  const reply = parse(protocol, answerFrame, decode(protocol, bytes));
+  const reply = parse(protocol, responseFrame, decode(protocol, bytes));
   if ('error' in reply) throw errorFromCode(reply.error.code, reply.error.data as ErrorData, reply.error.message);
   return parse(protocol, def.response, reply.ok);
 }
 
-interface Lane {
+interface PooledStream {
   stream: ByteStream;
   reader: FrameReader;
   cancelIdle?: Cancel;
 }
 
-/** The streams from one host to one peer for one protocol: idle ones are used again, and no more are open than allowed. */
-class LanePool {
-  private readonly idle: Lane[] = [];
-  private readonly turns: Limit;
+/** A size-limited pool of reusable streams to one peer for one protocol. */
+class StreamPool {
+  private readonly idle: PooledStream[] = [];
+  private readonly permits: Limit;
 
   constructor(
     private readonly host: Pick<Host, 'openStream'>,
@@ -229,14 +232,14 @@ class LanePool {
     private readonly onEmpty: () => void,
   ) {
     const full = () => wireErrors('too-many', { protocol, limit: CALLS_WAITING_MAX, unit: 'waiting' });
-    this.turns = new Limit(LIMITS[protocol].outboundStreamsMax, { max: CALLS_WAITING_MAX, full });
+    this.permits = new Limit(LIMITS[protocol].outboundStreamsMax, { max: CALLS_WAITING_MAX, full });
   }
 
-  async take(signal: AbortSignal): Promise<Lane> {
-    await this.turns.enter(signal);
-    for (let lane = this.idle.pop(); lane !== undefined; lane = this.idle.pop()) {
-      lane.cancelIdle?.();
-      if (!lane.stream.closed) return lane;
+  async take(signal: AbortSignal): Promise<PooledStream> {
+    await this.permits.enter(signal);
+    for (let pooled = this.idle.pop(); pooled !== undefined; pooled = this.idle.pop()) {
+      pooled.cancelIdle?.();
+      if (!pooled.stream.closed) return pooled;
     }
     try {
       const stream = await this.host.openStream(this.peer, PROTOCOLS[this.protocol], signal);
@@ -247,33 +250,33 @@ class LanePool {
     }
   }
 
-  give(lane: Lane, reusable: boolean): void {
-    if (!reusable || lane.stream.closed) {
-      lane.stream.abort(new Error('the call did not end properly'));
+  give(pooled: PooledStream, reusable: boolean): void {
+    if (!reusable || pooled.stream.closed) {
+      pooled.stream.abort(new Error('the call did not complete cleanly'));
     } else {
-      lane.cancelIdle = this.clock.after(CALL_STREAM_IDLE_MS, () => {
-        this.idle.splice(this.idle.indexOf(lane), 1);
-        lane.stream.abort(new Error('idle'));
+      pooled.cancelIdle = this.clock.after(CALL_STREAM_IDLE_MS, () => {
+        this.idle.splice(this.idle.indexOf(pooled), 1);
+        pooled.stream.abort(new Error('idle'));
         this.forgetIfEmpty();
       });
-      this.idle.push(lane);
+      this.idle.push(pooled);
     }
     this.free();
   }
 
   private free(): void {
-    this.turns.leave();
+    this.permits.leave();
     this.forgetIfEmpty();
   }
 
   private forgetIfEmpty(): void {
-    if (this.turns.taken === 0 && this.idle.length === 0) this.onEmpty();
+    if (this.permits.taken === 0 && this.idle.length === 0) this.onEmpty();
   }
 }
 
-const pools = new WeakMap<object, Map<string, LanePool>>();
+const pools = new WeakMap<object, Map<string, StreamPool>>();
 
-function poolOf(host: Pick<Host, 'openStream'>, peer: string, protocol: ProtocolName, clock: Clock): LanePool {
+function getPool(host: Pick<Host, 'openStream'>, peer: string, protocol: ProtocolName, clock: Clock): StreamPool {
   let ofHost = pools.get(host);
   if (ofHost === undefined) {
     ofHost = new Map();
@@ -282,21 +285,24 @@ function poolOf(host: Pick<Host, 'openStream'>, peer: string, protocol: Protocol
   const key = `${protocol} ${peer}`;
   let pool = ofHost.get(key);
   if (pool === undefined) {
-    const made: LanePool = new LanePool(host, peer, protocol, clock, () => {
-      if (ofHost.get(key) === made) ofHost.delete(key);
+    const created: StreamPool = new StreamPool(host, peer, protocol, clock, () => {
+      if (ofHost.get(key) === created) ofHost.delete(key);
     });
-    ofHost.set(key, made);
-    pool = made;
+    ofHost.set(key, created);
+    pool = created;
   }
   return pool;
 }
 
-/** Bytes of a JSON message. */
+/** Serialises a message as UTF-8 JSON. */
 export function encode(value: unknown): Uint8Array {
   return Buffer.from(JSON.stringify(value));
 }
 
-/** Errors: `wire/malformed`. */
+/**
+ * Parses a JSON message and checks its depth and width.
+ * @throws `wire/malformed`
+ */
 export function decode(protocol: ProtocolName, bytes: Uint8Array): unknown {
   let value: unknown;
   try {
@@ -308,7 +314,10 @@ export function decode(protocol: ProtocolName, bytes: Uint8Array): unknown {
   throw wireErrors('malformed', { protocol, reason: 'it is nested too deeply, or has too many fields' });
 }
 
-/** Errors: `wire/malformed`, which names the field. */
+/**
+ * Validates a message against a schema.
+ * @throws `wire/malformed`, naming the invalid field
+ */
 export function parse<S extends z.ZodType>(protocol: ProtocolName, schema: S, value: unknown): z.output<S> {
   const { data, problem } = check(schema, value);
   if (problem === undefined) return data;

@@ -1,22 +1,22 @@
 /**
- * The body of a request on its way to a node, so that it can go to another one when the first has refused it before any
- * effect: what came of it is kept as long as it is small. Large ones stream through, and so do all once the kept ones
- * together take their share of memory; their senders are asked to repeat them.
+ * Buffers small request bodies while they are proxied, so that they can be replayed to another node if the first
+ * rejects the request without effect. Large bodies, and all bodies once the shared memory budget is used up, are only
+ * streamed, and the client must retry.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Writable } from 'node:stream';
 
 export interface KeptBytes {
-  /** The most that is kept of one body. */
+  /** Maximum number of buffered bytes per request body. */
   eachMax: number;
-  /** The most that is kept of all bodies under way together. */
+  /** Maximum number of buffered bytes across all requests in progress. */
   allMax: number;
 }
 
 export const KEPT_BYTES: KeptBytes = { eachMax: 2 ** 20, allMax: 64 * 2 ** 20 };
 const FIRST_BYTES = 4096;
 
-/** What all bodies together may still take. */
+/** The memory budget that all buffered request bodies share. */
 export class KeptShare {
   private taken = 0;
 
@@ -38,66 +38,66 @@ export class KeptShare {
 }
 
 export class SentBody {
-  /** Copied into one buffer: a piece of a few bytes would hold the whole buffer that it was read into. */
-  private kept: Buffer = Buffer.alloc(0);
+  /** A copy of the body so far. Retaining the original chunks would pin their much larger read buffers. */
+  private buffer: Buffer = Buffer.alloc(0);
   private length = 0;
-  /** Everything that was read of the body is in `kept`. */
-  private isKept: boolean;
+  /** Whether all data read from the body so far is buffered. */
+  private isBuffered: boolean;
   private isRead = false;
 
   constructor(
     private readonly request: IncomingMessage,
-    private readonly share: KeptShare,
+    private readonly budget: KeptShare,
   ) {
-    this.isKept = Number(request.headers['content-length'] ?? 0) <= share.limits.eachMax;
+    this.isBuffered = Number(request.headers['content-length'] ?? 0) <= budget.limits.eachMax;
   }
 
-  /** `sendTo` can send all of it. */
+  /** Whether `sendTo` can still send the complete body. */
   get isWhole(): boolean {
-    return this.isKept || !this.isRead;
+    return this.isBuffered || !this.isRead;
   }
 
-  /** From its beginning. Once more after `stop`, while it is whole. */
+  /** Sends the body from its start. It can be called again after `stop` while `isWhole` is true. */
   sendTo(node: Writable): void {
     if (!hasBody(this.request)) return void node.end();
-    if (this.isKept && !this.isRead) this.request.on('data', this.keep);
+    if (this.isBuffered && !this.isRead) this.request.on('data', this.onData);
     this.isRead = true;
-    if (this.length > 0) node.write(this.kept.subarray(0, this.length));
-    // Not `pipeline`, which would close the client's connection when the node answers before it has taken the whole body.
+    if (this.length > 0) node.write(this.buffer.subarray(0, this.length));
+    // Avoid `pipeline`, which would close the client's connection if the node responds before reading the whole body.
     this.request.pipe(node);
   }
 
-  /** The rest is held back until it is sent to another node. */
+  /** Stops sending to a node, and pauses the rest of the body until the next `sendTo`. */
   stop(node: Writable): void {
     this.request.unpipe(node);
   }
 
-  /** It has been taken, or refused for good: nothing of it is needed any more. */
+  /** Frees the buffer, once the body will not be replayed. */
   release(): void {
-    this.request.off('data', this.keep);
-    this.isKept = false;
-    this.share.give(this.kept.length);
-    this.kept = Buffer.alloc(0);
+    this.request.off('data', this.onData);
+    this.isBuffered = false;
+    this.budget.give(this.buffer.length);
+    this.buffer = Buffer.alloc(0);
     this.length = 0;
   }
 
-  private readonly keep = (piece: Buffer): void => {
+  private readonly onData = (piece: Buffer): void => {
     const length = this.length + piece.length;
     if (this.grow(length)) {
-      piece.copy(this.kept, this.length);
+      piece.copy(this.buffer, this.length);
       this.length = length;
     } else this.release();
   };
 
   private grow(length: number): boolean {
-    const { eachMax } = this.share.limits;
+    const { eachMax } = this.budget.limits;
     if (length > eachMax) return false;
-    if (length <= this.kept.length) return true;
-    const size = Math.min(eachMax, Math.max(FIRST_BYTES, length, this.kept.length * 2));
-    if (!this.share.take(size - this.kept.length)) return false;
+    if (length <= this.buffer.length) return true;
+    const size = Math.min(eachMax, Math.max(FIRST_BYTES, length, this.buffer.length * 2));
+    if (!this.budget.take(size - this.buffer.length)) return false;
     const larger = Buffer.allocUnsafeSlow(size);
-    this.kept.copy(larger, 0, 0, this.length);
-    this.kept = larger;
+    this.buffer.copy(larger, 0, 0, this.length);
+    this.buffer = larger;
     return true;
   }
 }

@@ -1,22 +1,27 @@
 /**
- * Which versions work together. Each side names its own version and the oldest that it works with; they work together when
- * neither is older than the other's oldest. Pure. See docs/PROTOCOL.md, "Versions".
+ * Version compatibility. Each peer states its version and the oldest that it supports; they are compatible if each
+ * satisfies the other's minimum. See docs/PROTOCOL.md, "Versions".
  */
 
-/** The oldest version that this program works with. A release may raise it up to the release before, and no further. */
+/** The oldest supported peer version. A release may raise it to the previous release at most. */
 export const OLDEST_PEER_VERSION = '0.1.0';
-/** The only version that names no oldest, and as a coordinator not even itself. */
+/**
+ * The first release. It reports no minimum peer version, and its coordinator does not report its own version either.
+ */
 export const FIRST_VERSION = '0.1.0';
 
-/** The first version that knows placement rules, institution logs and the ranking of good results above failures. */
+/** The first version that supports placement rules, institution logs and ranking successful results above failures. */
 const UPGRADED_VERSION = '0.3.0';
 
-/** An unknown version counts as an older one. */
+/** Whether a version is 0.3.0 or later. An unknown version counts as older. */
 export function isUpgradedVersion(version: string | undefined): boolean {
   return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
 }
 
-/** Whether a member allows the network to use the entries of 0.3.0. One that never registered or has left reads no log. */
+/**
+ * Whether a member is compatible with the log entries of 0.3.0. Members that never registered or have left do not
+ * matter.
+ */
 export function allowsUpgrade(member: { state: string; version?: string | undefined } | undefined): boolean {
   if (member === undefined) return false;
   return ['joined', 'drained', 'revoked'].includes(member.state) || isUpgradedVersion(member.version);
@@ -24,18 +29,18 @@ export function allowsUpgrade(member: { state: string; version?: string | undefi
 
 export interface VersionRange {
   version: string;
-  /** Undefined: it works with whoever takes it. */
+  /** The oldest supported peer version. Undefined means no minimum. */
   oldest?: string | undefined;
 }
 
-/** Who has to upgrade, from which version, and to which at least. */
+/** A version incompatibility: the side that must upgrade, its version and the minimum version required. */
 export interface Mismatch {
   behind: 'own' | 'other';
   version: string;
   needed: string;
 }
 
-/** Undefined: they work together. */
+/** Returns the incompatibility between two peers' versions, or undefined if they are compatible. */
 export function mismatchOf(own: VersionRange, other: VersionRange): Mismatch | undefined {
   if (own.oldest !== undefined && compareVersions(other.version, own.oldest) < 0) {
     return { behind: 'other', version: other.version, needed: own.oldest };
@@ -46,7 +51,7 @@ export function mismatchOf(own: VersionRange, other: VersionRange): Mismatch | u
   return undefined;
 }
 
-/** Numeric parts of dotted versions; anything after a hyphen is ignored. A text without numbers is the oldest. */
+/** Compares dotted versions numerically, ignoring anything after a hyphen. Non-numeric parts count as 0. */
 export function compareVersions(a: string, b: string): number {
   const parts = (text: string) =>
     (text.split('-')[0] as string).split('.').map((part) => (/^\d{1,9}$/.test(part) ? Number(part) : 0));

@@ -1,6 +1,7 @@
 /**
- * Options of a process: one YAML file, the environment over it, flags over both. Each option is declared once, with its
- * schema, default and documentation; what is not declared is refused by name, because a misspelt limit is no limit.
+ * This folder loads and changes a process's options. This file merges the YAML file, environment variables and flags,
+ * in increasing precedence. Each option is declared with its schema, default and documentation. Unknown options are
+ * rejected, so that a misspelt one is not silently ignored.
  */
 import { chmodSync, chownSync, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -22,7 +23,7 @@ export const configErrors = defineErrors('config', {
   'not-yaml': {
     kind: 'bad-request',
     say: '{file} is not valid YAML: {reason}.',
-    mend: 'Mend the line named; `config show` prints every option with its documentation.',
+    mend: 'Fix the syntax error in the file. `config show` prints every option with its documentation.',
   },
   'unknown-option': {
     kind: 'bad-request',
@@ -31,39 +32,39 @@ export const configErrors = defineErrors('config', {
   },
   twice: {
     kind: 'bad-request',
-    say: 'Option "{option}" stands twice in {file}, nested and dotted.',
+    say: 'Option "{option}" appears twice in {file}, in nested and in dotted form.',
     mend: 'Remove one of the two.',
   },
   'bad-value': {
     kind: 'bad-request',
     say: 'Option "{option}" in {source}: {reason}.',
-    mend: '`config show` says what it takes.',
+    mend: 'Run `config show` to see which values the option accepts.',
   },
   'not-text': {
     kind: 'bad-request',
-    say: 'The configuration file {file} is no text in UTF-8, UTF-16 or Windows-1252.',
+    say: 'The configuration file {file} is not UTF-8, UTF-16 or Windows-1252 text.',
     mend: 'Save it as UTF-8.',
   },
   busy: {
     kind: 'unavailable',
-    say: 'The process takes no change of options at the moment: it is stopping, or too many changes wait.',
+    say: 'Options cannot be changed now: the process is stopping, or too many changes are pending.',
     mend: 'Try again in a moment.',
   },
   slow: {
     kind: 'timeout',
-    say: 'The files that the options name could not be read within {seconds} s.',
-    mend: 'Check the disks and shares that they are on, and try again.',
+    say: 'The files that the options refer to could not be read within {seconds} s.',
+    mend: 'Check the disks and network shares that hold those files, then try again.',
   },
 });
 
 export interface OptionSpec<S extends z.ZodType = z.ZodType> {
   schema: S;
   default: z.output<S>;
-  /** One or two plain sentences, shown by `config show` and written into a new configuration file. */
+  /** The option's description, shown by `config show` and written to new configuration files. */
   doc: string;
-  /** Never shown by `config show`, never taken from the command line. */
+  /** Whether the value is secret: hidden by `config show` and not accepted on the command line. */
   secret?: boolean;
-  /** A running process takes a new value (live-options.ts). Other options wait for a restart. */
+  /** Whether a change takes effect without a restart (live-options.ts). */
   live?: boolean;
 }
 
@@ -87,33 +88,33 @@ export function liveOption<S extends z.ZodType>(...declared: Parameters<typeof o
 
 export interface ConfigSources {
   file?: string;
-  /** There was no file at the start; one that is made later counts. */
+  /** Whether the file may be missing, as it was at startup. It is read if it is created later. */
   mayLackFile?: boolean;
   environment: Record<string, string | undefined>;
   environmentPrefix: string;
-  /** Dotted option → value, from the command line. */
+  /** Values from the command line, keyed by dotted option name. */
   flags: Record<string, unknown>;
 }
 
 export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'run time';
 
 export interface ReadConfig<T extends OptionSpecs> {
-  /** What is wrong is left out of them. */
+  /** The merged option values. Invalid values are skipped. */
   values: OptionValues<T>;
   origins: Record<string, Origin>;
-  /** The file has another value for these than the flag or variable that wins. */
+  /** Options whose value in the file is overridden by a flag or environment variable. */
   overruled: string[];
   problems: DomainError[];
 }
 
-/** Merges the sources and checks every value. The first thing wrong is thrown, with its source and option. */
+/** Merges the sources and validates every value. Throws the first problem, naming its source and option. */
 export function loadConfig<T extends OptionSpecs>(specs: T, sources: ConfigSources): OptionValues<T> {
   const { values, problems } = readConfig(specs, sources);
   if (problems[0] !== undefined) throw problems[0];
   return values;
 }
 
-/** Like `loadConfig`, but it goes on after a problem, and says where each value comes from. */
+/** Like `loadConfig`, but collects problems instead of throwing, and reports the source of each value. */
 export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSources): ReadConfig<T> {
   const values: Record<string, unknown> = {};
   const origins: Record<string, Origin> = {};
@@ -122,7 +123,7 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
     values[name] = structuredClone(spec.default);
     origins[name] = 'default';
   }
-  const noting = (work: () => void) => {
+  const collectProblem = (work: () => void) => {
     try {
       work();
     } catch (error) {
@@ -130,15 +131,15 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
       problems.push(error);
     }
   };
-  const take = (name: string, raw: unknown, origin: Origin, source: string) =>
-    noting(() => {
+  const accept = (name: string, raw: unknown, origin: Origin, source: string) =>
+    collectProblem(() => {
       values[name] = checkedValue(specs, name, raw, source);
       origins[name] = origin;
     });
   const { file, environmentPrefix: prefix } = sources;
   if (file !== undefined && (!sources.mayLackFile || existsSync(file))) {
-    noting(() => {
-      for (const [name, raw] of entriesOf(file, readText(file).text, specs)) take(name, raw, 'file', file);
+    collectProblem(() => {
+      for (const [name, raw] of parseEntries(file, readText(file).text, specs)) accept(name, raw, 'file', file);
     });
   }
   const inFile = Object.entries(values).filter(([name]) => origins[name] === 'file');
@@ -147,16 +148,20 @@ export function readConfig<T extends OptionSpecs>(specs: T, sources: ConfigSourc
     const name = Object.keys(specs).find((known) => environmentName(prefix, known) === variable);
     if (name === undefined) {
       problems.push(configErrors('unknown-option', { option: variable, source: 'the environment', hint: '' }));
-    } else take(name, fromText(specs[name] as OptionSpec, text), 'environment', `the environment variable ${variable}`);
+    } else
+      accept(name, fromText(specs[name] as OptionSpec, text), 'environment', `the environment variable ${variable}`);
   }
   for (const [name, raw] of Object.entries(sources.flags)) {
-    if (raw !== undefined) take(name, raw, 'flag', 'the command line');
+    if (raw !== undefined) accept(name, raw, 'flag', 'the command line');
   }
   const overruled = inFile.filter(([name, value]) => !isDeepStrictEqual(value, values[name])).map(([name]) => name);
   return { values: values as OptionValues<T>, origins, overruled, problems };
 }
 
-/** The value as the option's schema has it. Errors: `config/unknown-option`, `config/bad-value`. */
+/**
+ * Validates and parses an option's value.
+ * @throws `config/unknown-option`, `config/bad-value`
+ */
 export function checkedValue(specs: OptionSpecs, name: string, raw: unknown, source: string): unknown {
   const spec = Object.hasOwn(specs, name) ? specs[name] : undefined;
   if (spec === undefined) {
@@ -168,7 +173,7 @@ export function checkedValue(specs: OptionSpecs, name: string, raw: unknown, sou
   throw configErrors('bad-value', { option: name, source, reason: sentenceOf(problem, '').trim() });
 }
 
-/** `jobs.slots` → `GALAXY_NODE_JOBS_SLOTS`; `masterApiKey` → `GALAXY_NODE_MASTER_API_KEY`. */
+/** Returns an option's environment variable name, for example `GALAXY_NODE_JOBS_SLOTS` for `jobs.slots`. */
 export function environmentName(prefix: string, name: string): string {
   return (
     prefix +
@@ -179,39 +184,41 @@ export function environmentName(prefix: string, name: string): string {
   );
 }
 
-/** A text from the environment or a flag, as the option's type: YAML's own reading, unless the option is a text. */
+/**
+ * Converts a flag or environment string to the option's type. Parses it as YAML unless the schema accepts it as it is.
+ */
 export function fromText(spec: OptionSpec, text: string): unknown {
   if (spec.schema.safeParse(text).success) return text;
   const document = parseDocument(text);
-  // The schema says best what it wants; half of a broken text must not pass for the whole.
+  // For invalid YAML, let the schema report the raw text instead of using a partial parse.
   if (document.errors.length > 0) return text;
   let value: unknown;
   try {
     value = document.toJS();
   } catch {
-    // It begins with an asterisk, which YAML takes for a reference.
+    // The text starts with an asterisk, which YAML reads as an alias.
     return text;
   }
-  // Neither fits: what is said of a text is clearer than that it is a number.
+  // If a string option rejects both forms, return the text, which gives the clearer error message.
   return typeof spec.default === 'string' && !spec.schema.safeParse(value).success ? text : value;
 }
 
-/** The lines that explain an option: its documentation, the bounds of a number, and whether it needs a restart. */
+/** Returns an option's help lines: its description, its numeric range and whether it needs a restart. */
 export function describeOption({ doc, schema, live }: OptionSpec): string[] {
   const inner = schema instanceof z.ZodNullable ? schema.unwrap() : schema;
   const { minValue = null, maxValue = null } = inner instanceof z.ZodNumber ? inner : {};
   const isBound = (bound: number | null): bound is number => Math.abs(bound ?? Infinity) < Number.MAX_SAFE_INTEGER;
-  const facts = [
+  const notes = [
     ...(isBound(minValue)
       ? [`${inner instanceof z.ZodNumber && inner.safeParse(minValue).success ? 'At least' : 'More than'} ${minValue}.`]
       : []),
     ...(isBound(maxValue) ? [`At most ${maxValue}.`] : []),
     ...(live ? [] : ['A change needs a restart.']),
   ];
-  return [...doc.split('\n'), ...(facts.length === 0 ? [] : [facts.join(' ')])];
+  return [...doc.split('\n'), ...(notes.length === 0 ? [] : [notes.join(' ')])];
 }
 
-/** The configuration as a commented YAML file. Secrets are shown as set or not. */
+/** Renders the configuration as commented YAML. By default, secrets are shown only as set or unset. */
 export function renderConfig<T extends OptionSpecs>(specs: T, values: OptionValues<T>, showSecrets = false): string {
   const lines: string[] = [];
   for (const [name, spec] of Object.entries(specs)) {
@@ -224,34 +231,36 @@ export function renderConfig<T extends OptionSpecs>(specs: T, values: OptionValu
 }
 
 /**
- * The file's text with one option set, everything else (comments too) as it was. The value is checked first.
- * Errors: as `loadConfig`.
+ * Validates a value and sets it in the YAML text, preserving everything else, including comments.
+ * @throws The errors of `loadConfig`
  */
 export function setInConfig<T extends OptionSpecs>(specs: T, text: string, name: string, value: unknown): string {
   checkedValue(specs, name, value, 'the command line');
   const document = parseDocument(text);
   const nested = name.split('.');
-  // Where the option stands already, in either spelling; else as one dotted line.
+  // Update the option in place, in nested or dotted form. A new option is added in dotted form.
   const path = !document.has(name) && nested.length > 1 && document.hasIn(nested) ? nested : [name];
-  // An empty document has no map to set anything in; its comments stay.
+  // Give an empty document a root map, without losing its comments.
   if (document.contents === null) (document as { contents: unknown }).contents = document.createNode({});
   document.setIn(path, value);
   return document.toString({ lineWidth: 0 });
 }
 
 /**
- * Sets one option in the file, which is made when it is not there. A link, the owner and the permissions stay as they are.
- * The file is written in UTF-8; returns what it was in before. Errors: as `loadConfig`, and `folder/unwritable`.
+ * Sets an option in the file, creating it if necessary and preserving a symbolic link, the owner and the permissions.
+ * Writes UTF-8 and returns the previous encoding.
+ * @throws `folder/unwritable`, or the errors of `loadConfig`
  */
 export function writeToConfig(specs: OptionSpecs, file: string, name: string, value: unknown): Encoding {
   const before = existsSync(file) ? statSync(file) : undefined;
   const { text, encoding } = before ? readText(file) : { text: '', encoding: 'UTF-8' as const };
-  // What cannot be read as a whole would not be written back as a whole.
-  entriesOf(file, text, specs);
+  // Check that the whole file parses, since rewriting an invalid file could lose content.
+  parseEntries(file, text, specs);
   const target = before ? realpathSync(file) : file;
   writeDurably(dirname(target), basename(target), setInConfig(specs, text, name, value));
   if (before === undefined) return encoding;
-  // A service often reads root's file by its group. Where the group cannot be kept, nobody else gains access.
+  // Preserve the group, through which a service often reads a root-owned file. If that is impossible, remove group
+  // access.
   if (process.getuid?.() === 0 || process.getgroups?.().includes(before.gid)) {
     chownSync(target, statSync(target).uid, before.gid);
   }
@@ -272,8 +281,8 @@ function readText(file: string): { text: string; encoding: Encoding } {
   return decoded;
 }
 
-/** The parser quotes what it stumbled over, which may be a password: only its own words and the place are passed on. */
-function rootOf(file: string, document: Document): unknown {
+/** Returns the document's value. Errors omit the parser's source excerpt, which could contain a password. */
+function getRootValue(file: string, document: Document): unknown {
   const [problem] = document.errors;
   if (problem !== undefined) {
     const words = problem.message.split(/: | at line |\n/)[0];
@@ -286,16 +295,19 @@ function rootOf(file: string, document: Document): unknown {
   try {
     return document.toJS();
   } catch {
-    throw configErrors('not-yaml', { file, reason: 'a value that begins with * refers to nothing; put it in quotes' });
+    throw configErrors('not-yaml', {
+      file,
+      reason: 'a value that starts with * is read as an undefined alias; put it in quotes',
+    });
   }
 }
 
-/** Nested or dotted keys alike: `jobs: {slots: 4}` is `jobs.slots: 4`. */
-function entriesOf(file: string, text: string, specs: OptionSpecs): [string, unknown][] {
-  const root = rootOf(file, parseDocument(text, { prettyErrors: true, logLevel: 'error' }));
+/** Parses the file into pairs of dotted name and value. `jobs: {slots: 4}` equals `jobs.slots: 4`. */
+function parseEntries(file: string, text: string, specs: OptionSpecs): [string, unknown][] {
+  const root = getRootValue(file, parseDocument(text, { prettyErrors: true, logLevel: 'error' }));
   if (root === null || root === undefined) return [];
   if (typeof root !== 'object' || Array.isArray(root)) {
-    throw configErrors('not-yaml', { file, reason: 'it must be a list of `option: value`' });
+    throw configErrors('not-yaml', { file, reason: 'it must consist of `option: value` lines' });
   }
   const found = new Map<string, unknown>();
   const walk = (prefix: string, node: Record<string, unknown>) => {

@@ -1,9 +1,8 @@
 /**
- * The options of a running process, and the one way to change them (docs/decisions/043-live-options.md).
- *
- * A change has two steps. First everything that can refuse is done: schemas, the files that options name, the write of the
- * configuration file. Then the values, the settings that follow them and what was prepared change in one turn of the event
- * loop. So a bad change leaves nothing behind, and no request sees half of a good one.
+ * The options of a running process, and the only way to change them (docs/decisions/043-live-options.md).
+ * A change has two phases. First comes everything that can fail: validation, reading referenced files and writing the
+ * configuration file. Then all values and derived settings are switched synchronously. A rejected change has no effect,
+ * and no request sees a partial one.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../clock.js';
@@ -23,40 +22,43 @@ import {
   writeToConfig,
 } from './config.js';
 
-/** A process that was given its values directly has no file: its changes last until it stops. */
+/** The sources of a process that was configured in code. It has no file, so changes last until it stops. */
 export const NO_SOURCES: ConfigSources = { environment: {}, environmentPrefix: '-', flags: {} };
 
-/** A file on a share that has gone away must not hold up every later change. */
+/** Time limit for preparing a change, so that a hung network share cannot block all later changes. */
 const PREPARE_MS = 30_000;
 const WAITING_MAX = 32;
 
 export interface OptionSet {
   option: string;
   value: unknown;
-  /** Null when the process has no configuration file. */
+  /** The configuration file's path, or null if the process has none. */
   file: string | null;
-  /** False when the option waits for a restart. */
+  /** Whether the value takes effect immediately. False if it needs a restart. */
   taken: boolean;
-  /** A flag or a variable that wins over the file at the next reload or start. */
+  /** Set if a flag or environment variable will override the file at the next reload or start. */
   overruledBy?: Origin;
 }
 
 export interface Reloaded {
   changed: string[];
   needRestart: string[];
-  /** The file has another value for these, but a flag or a variable wins. */
+  /** Options whose value in the file is overridden by a flag or environment variable. */
   overruled: string[];
 }
 
 export interface InForce {
   file: string | null;
-  /** A secret that is set is `true` here. `next` is what a reload or restart would take, where that differs. */
+  /**
+   * Each option's effective value, with secrets shown as `true`. `next` is the value after a reload or restart, if
+   * different.
+   */
   options: Record<string, { value: unknown; origin: Origin; next?: { value: unknown }; overruled?: boolean }>;
-  /** Why the file would be refused. */
+  /** Why the configuration file would be rejected on reload, or null if it is valid. */
   problem: string | null;
 }
 
-/** What puts a prepared change in force. It does not fail; what it cannot do at once, it returns as a promise. */
+/** Applies a prepared option change. It must not throw, and may return a promise for follow-up work. */
 export type Apply = () => unknown;
 
 interface Preparer<V> {
@@ -65,61 +67,66 @@ interface Preparer<V> {
 }
 
 export class LiveOptions<T extends OptionSpecs> implements Part {
-  /** As they were given: a program may resolve one in `values`, such as a URL with port 0. */
-  private readonly given: Record<string, unknown>;
+  /** The values as configured. The program may resolve some in `values`, such as a URL with port 0. */
+  private readonly configured: Record<string, unknown>;
   private readonly origins: Record<string, Origin>;
   private readonly followers: (() => void)[] = [];
   private readonly preparers: Preparer<OptionValues<T>>[] = [];
   private readonly listeners: { names: readonly (keyof T)[]; tell: Apply }[] = [];
-  private readonly turn = new Limit(1, { max: WAITING_MAX, full: () => configErrors('busy') });
+  private readonly mutex = new Limit(1, { max: WAITING_MAX, full: () => configErrors('busy') });
   private readonly stopping = new AbortController();
 
-  /** `values` is changed in place: whoever reads an option when it is needed has the one in force. */
+  /** `values` is updated in place, so code that reads an option on demand gets the current value. */
   constructor(
     private readonly deps: { log: Logger; clock: Clock },
     private readonly specs: T,
     private readonly values: OptionValues<T>,
     private readonly sources: ConfigSources = NO_SOURCES,
   ) {
-    this.given = structuredClone(values);
+    this.configured = structuredClone(values);
     this.origins = readConfig(specs, sources).origins;
     if ('logLevel' in specs) this.onChange(['logLevel'], () => deps.log.setLevel?.(String(values.logLevel)));
   }
 
-  /** The settings of a part, as one object that is kept up to date. The part must read them when it needs them. */
-  follow<S extends object>(settingsOf: () => S): S {
-    const settings = settingsOf();
-    this.followers.push(() => Object.assign(settings, settingsOf()));
+  /**
+   * Returns a settings object that is recomputed in place whenever options change. Consumers must not cache its fields.
+   */
+  follow<S extends object>(computeSettings: () => S): S {
+    const settings = computeSettings();
+    this.followers.push(() => Object.assign(settings, computeSettings()));
     return settings;
   }
 
-  /** `tell` is called after one of these has changed, for a part that must wake up or work something out again. */
-  onChange(names: readonly (keyof T)[], tell: Apply): void {
-    this.listeners.push({ names, tell });
+  /** Registers a listener that is called after any of the named options has changed. */
+  onChange(names: readonly (keyof T)[], listener: Apply): void {
+    this.listeners.push({ names, tell: listener });
   }
 
   /**
-   * For options that name files or must fit together. `prepare` is called before one of them changes, and at every reload,
-   * because a file may have changed under its name. It changes nothing, and throws to refuse.
+   * Registers a hook for options that refer to files or depend on each other. It runs before they change, and at every
+   * reload since the files may have changed. It must have no side effects, and throws to reject the change.
    */
   prepare(names: readonly (keyof T)[], prepare: (next: OptionValues<T>) => Promise<Apply>): void {
     this.preparers.push({ names, prepare });
   }
 
   /**
-   * Checks the value, writes it durably into the configuration file, and puts it in force if the option is live.
-   * `by` says in the log who did it. Errors: `config/*`, `folder/unwritable`, and those of the parts that prepare.
+   * Validates a value, saves it durably in the configuration file and applies it if the option is live. `by` names the
+   * actor in the log.
+   * @throws `config/*`, `folder/unwritable`, or the errors of `prepare` hooks
    */
   set(name: string, value: unknown, by?: string): Promise<OptionSet> {
     return this.change(name, value, 'write', by);
   }
 
-  /** Like `set`, for a command that writes the file itself: it asks for a `check` before, and for a `take` after. */
+  /**
+   * Like `set`, for a command that writes the file itself: it calls with `check` before writing and `take` afterwards.
+   */
   change(name: string, raw: unknown, how: 'check' | 'take' | 'write', by?: string): Promise<OptionSet> {
-    return this.inTurn(async () => {
+    return this.serialise(async () => {
       const value = checkedValue(this.specs, name, raw, 'this change');
       const taken = this.specs[name]?.live === true;
-      const changes = taken && !isDeepStrictEqual(value, this.given[name]) ? { [name]: value } : {};
+      const changes = taken && !isDeepStrictEqual(value, this.configured[name]) ? { [name]: value } : {};
       const prepared = await this.prepared(changes, false);
       const { file = null } = this.sources;
       if (how === 'write' && file !== null) writeToConfig(this.specs, file, name, raw);
@@ -127,22 +134,28 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
       const overruledBy = origins[name] === 'flag' || origins[name] === 'environment' ? origins[name] : undefined;
       if (how !== 'check') {
         if (taken) this.origins[name] = origins[name] === 'file' ? 'file' : 'run time';
-        else this.deps.log.info({ options: [name], by }, 'changed options wait for a restart');
+        else this.deps.log.info({ options: [name], by }, 'changed options take effect after a restart');
         await this.apply(changes, prepared, by);
       }
-      return { option: name, value: this.shown(name, value), file, taken, ...(overruledBy ? { overruledBy } : {}) };
+      return {
+        option: name,
+        value: this.maskSecret(name, value),
+        file,
+        taken,
+        ...(overruledBy ? { overruledBy } : {}),
+      };
     });
   }
 
-  /** Reads all sources again as the start did. What is refused changes nothing, and is both logged and thrown. */
+  /** Reloads all sources. If the result is invalid, nothing changes, and the error is logged and thrown. */
   reload(): Promise<Reloaded> {
     const { log } = this.deps;
-    const reloading = this.inTurn(async () => {
+    const reloading = this.serialise(async () => {
       const hasFile = this.sources.file !== undefined;
       const { values, origins, overruled, problems } = readConfig(this.specs, this.sources);
       if (problems[0] !== undefined) throw problems[0];
       const names = hasFile ? Object.keys(this.specs) : [];
-      const differing = names.filter((name) => !isDeepStrictEqual(values[name], this.given[name]));
+      const differing = names.filter((name) => !isDeepStrictEqual(values[name], this.configured[name]));
       const changed = differing.filter((name) => this.specs[name]?.live);
       const needRestart = differing.filter((name) => !changed.includes(name));
       const changes = Object.fromEntries(changed.map((name) => [name, values[name]]));
@@ -150,11 +163,11 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
       for (const name of names) if (!needRestart.includes(name)) this.origins[name] = origins[name] ?? 'default';
       await this.apply(changes, prepared, 'reload');
       log.info({ file: this.sources.file, changed, overruled }, 'the configuration was reloaded');
-      if (needRestart.length > 0) log.warn({ options: needRestart }, 'changed options wait for a restart');
+      if (needRestart.length > 0) log.warn({ options: needRestart }, 'changed options take effect after a restart');
       return { changed, needRestart, overruled };
     });
     return reloading.catch((error: unknown) => {
-      log.error({ reason: describeError(error) }, 'the configuration was not reloaded; nothing has changed');
+      log.error({ reason: describeError(error) }, 'failed to reload the configuration; nothing was changed');
       throw error;
     });
   }
@@ -164,25 +177,25 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
     const { values, overruled, problems } = readConfig(this.specs, this.sources);
     const options: InForce['options'] = {};
     for (const name of Object.keys(this.specs)) {
-      const differs = file !== null && problems.length === 0 && !isDeepStrictEqual(values[name], this.given[name]);
+      const differs = file !== null && problems.length === 0 && !isDeepStrictEqual(values[name], this.configured[name]);
       options[name] = {
-        value: this.shown(name, this.given[name]),
+        value: this.maskSecret(name, this.configured[name]),
         origin: this.origins[name] ?? 'default',
-        ...(differs ? { next: { value: this.shown(name, values[name]) } } : {}),
+        ...(differs ? { next: { value: this.maskSecret(name, values[name]) } } : {}),
         ...(overruled.includes(name) ? { overruled: true } : {}),
       };
     }
     return { file, options, problem: problems[0] === undefined ? null : describeError(problems[0]) };
   }
 
-  /** Waits for the change that is under way, and refuses all others. */
+  /** Waits for the change in progress and rejects all others. */
   async stop(): Promise<void> {
     this.stopping.abort(configErrors('busy'));
-    await this.turn.run(async () => {});
+    await this.mutex.run(async () => {});
   }
 
-  private inTurn<R>(work: () => Promise<R>): Promise<R> {
-    return this.turn.run(async () => {
+  private serialise<R>(work: () => Promise<R>): Promise<R> {
+    return this.mutex.run(async () => {
       this.stopping.signal.throwIfAborted();
       return work();
     });
@@ -190,31 +203,33 @@ export class LiveOptions<T extends OptionSpecs> implements Part {
 
   private async prepared(changes: Record<string, unknown>, isReload: boolean): Promise<Apply[]> {
     const next = { ...this.values, ...changes };
-    const asked = this.preparers.filter(({ names }) => isReload || names.some((name) => name in changes));
-    if (asked.length === 0) return [];
+    const affected = this.preparers.filter(({ names }) => isReload || names.some((name) => name in changes));
+    if (affected.length === 0) return [];
     const { signal } = this.stopping;
     const late = () => (signal.aborted ? signal.reason : configErrors('slow', { seconds: PREPARE_MS / 1000 }));
     return within(this.deps.clock, PREPARE_MS, signal, (limit) =>
-      orAborted(Promise.all(asked.map(({ prepare }) => prepare(next))), limit, late),
+      orAborted(Promise.all(affected.map(({ prepare }) => prepare(next))), limit, late),
     );
   }
 
   private async apply(changes: Record<string, unknown>, prepared: Apply[], by: string | undefined): Promise<void> {
     const { log } = this.deps;
     const lines = Object.entries(changes).map(([option, to]) =>
-      this.specs[option]?.secret ? { option, by } : { option, from: this.given[option], to, by },
+      this.specs[option]?.secret ? { option, by } : { option, from: this.configured[option], to, by },
     );
-    Object.assign(this.given, structuredClone(changes));
+    Object.assign(this.configured, structuredClone(changes));
     Object.assign(this.values, changes);
-    const told = this.listeners.filter(({ names }) => names.some((name) => name in changes)).map(({ tell }) => tell);
-    const ends = Promise.allSettled([...this.followers, ...prepared, ...told].map(async (step) => step()));
+    const notified = this.listeners
+      .filter(({ names }) => names.some((name) => name in changes))
+      .map(({ tell }) => tell);
+    const ends = Promise.allSettled([...this.followers, ...prepared, ...notified].map(async (step) => step()));
     for (const line of lines) log.info(line, 'an option was changed');
     for (const end of await ends) {
-      if (end.status === 'rejected') log.error({ err: end.reason }, 'a part did not take a changed option');
+      if (end.status === 'rejected') log.error({ err: end.reason }, 'a service failed to apply a changed option');
     }
   }
 
-  private shown(name: string, value: unknown): unknown {
+  private maskSecret(name: string, value: unknown): unknown {
     return this.specs[name]?.secret && value !== null ? true : value;
   }
 }

@@ -1,15 +1,14 @@
 /**
- * Which connections a web door keeps when more come than it has room for. Pure but for its own memory.
- *
- * A connection is idle while it has no request under way, also when it has not yet sent a whole one. Only idle ones are
- * closed for a newcomer, the longest idle first: their clients open another without anybody noticing. The last quarter of the
- * room is for clients that have less than their share, so one client alone never shuts the others out. The rest is anybody's,
- * because a whole institute may stand behind one address.
+ * Decides which connections an HTTP server closes when it is at capacity, without I/O.
+ * A connection is idle if it has no complete request in progress. Only idle connections are closed for a new one,
+ * longest idle first, since their clients reconnect transparently. The last quarter of the capacity is reserved for
+ * clients below their share, so one client cannot lock out others. The rest has no per-client limit, because a whole
+ * institute may share one address.
  */
 
 export interface RoomLimits {
   connectionsMax: number;
-  /** The share of one client. It holds only while room is scarce. */
+  /** Maximum connections per client. Enforced only when the server is near capacity. */
   perClientMax: number;
 }
 
@@ -22,45 +21,45 @@ interface Client<T> {
 }
 
 export class ConnectionRoom<T> {
-  private readonly seats = new Map<T, { client: Client<T> | undefined; requests: number }>();
-  /** Holds only clients with a connection. */
+  private readonly connections = new Map<T, { client: Client<T> | undefined; requests: number }>();
+  /** The clients that have at least one open connection. */
   private readonly clients = new Map<string, Client<T>>();
-  /** The longest idle first. */
+  /** Idle connections, longest idle first. */
   private readonly idle = new Set<T>();
 
   constructor(private readonly limits: RoomLimits) {}
 
-  /** Whether each client is held to its share. */
+  /** Whether the server is near capacity, so that per-client limits apply. */
   get isScarce(): boolean {
-    return this.seats.size >= this.limits.connectionsMax * SCARCE_FROM;
+    return this.connections.size >= this.limits.connectionsMax * SCARCE_FROM;
   }
 
   has(connection: T): boolean {
-    return this.seats.has(connection);
+    return this.connections.has(connection);
   }
 
   /**
-   * Returns the connection that must be closed, if any: an idle one, or the newcomer itself. A connection without the `name`
-   * of a client is bound by no share.
+   * Admits a connection. Returns the one to close, if any: an idle connection or the new one. Without a client `name`,
+   * no per-client limit applies.
    */
   enter(connection: T, name: string | undefined): T | undefined {
-    const candidates = this.whoMakesRoom(name);
-    const [leaving] = candidates ?? [];
-    if (leaving !== undefined) this.leave(leaving);
+    const candidates = this.getEvictionCandidates(name);
+    const [evicted] = candidates ?? [];
+    if (evicted !== undefined) this.leave(evicted);
     else if (candidates !== undefined) return connection;
     const client = name === undefined ? undefined : (this.clients.get(name) ?? { name, count: 0, idle: new Set<T>() });
     if (client !== undefined) {
       this.clients.set(client.name, client);
       client.count++;
     }
-    this.seats.set(connection, { client, requests: 0 });
+    this.connections.set(connection, { client, requests: 0 });
     this.count(connection, 0);
-    return leaving;
+    return evicted;
   }
 
   leave(connection: T): void {
-    const client = this.seats.get(connection)?.client;
-    this.seats.delete(connection);
+    const client = this.connections.get(connection)?.client;
+    this.connections.delete(connection);
     this.idle.delete(connection);
     if (client === undefined) return;
     client.idle.delete(connection);
@@ -75,25 +74,25 @@ export class ConnectionRoom<T> {
     this.count(connection, -1);
   }
 
-  /** Undefined while there is room. */
-  private whoMakesRoom(name: string | undefined): ReadonlySet<T> | undefined {
+  /** Returns the idle connections of which one must be closed, or undefined if there is spare capacity. */
+  private getEvictionCandidates(name: string | undefined): ReadonlySet<T> | undefined {
     const { connectionsMax, perClientMax } = this.limits;
     if (!this.isScarce) return undefined;
     const client = name === undefined ? undefined : this.clients.get(name);
     if (client !== undefined && client.count >= perClientMax) return client.idle;
-    return this.seats.size < connectionsMax ? undefined : this.idle;
+    return this.connections.size < connectionsMax ? undefined : this.idle;
   }
 
   private count(connection: T, change: number): void {
-    const seat = this.seats.get(connection);
-    if (seat === undefined) return;
-    seat.requests += change;
-    if (seat.requests === 0) {
+    const state = this.connections.get(connection);
+    if (state === undefined) return;
+    state.requests += change;
+    if (state.requests === 0) {
       this.idle.add(connection);
-      seat.client?.idle.add(connection);
+      state.client?.idle.add(connection);
     } else {
       this.idle.delete(connection);
-      seat.client?.idle.delete(connection);
+      state.client?.idle.delete(connection);
     }
   }
 }

@@ -47,8 +47,9 @@ export function addDefaultPolicy(_request: unknown, reply: Reply, _payload: unkn
 const OLD_CLIENT_POLICY = "frame-ancestors 'self'";
 
 /**
- * The policy of a response that is passed on from a node. An older node's pages need inline scripts whose hashes are not known
- * here, so only event handlers, plugins and `<base>` can be forbidden. An interactive tool keeps its own policy.
+ * Returns the Content-Security-Policy for a response proxied from a node. An older node's pages need inline scripts
+ * with unknown hashes, so only event handlers, plugins and `<base>` are forbidden. Interactive tools keep their own
+ * policy.
  */
 export function proxiedPolicy(policy: string, path: string): string {
   if (policy !== OLD_CLIENT_POLICY || path.startsWith('/interactivetool/')) return policy;

@@ -1,6 +1,6 @@
 /**
- * What a web door says before there is a request to answer: written straight to the socket, in Galaxy's error shape. What the
- * client goes on sending is read and thrown away for a while, for the reason that rest-of-body.ts gives.
+ * Error responses that an HTTP server writes directly to the socket, in Galaxy's format, before it has parsed a
+ * request. Further input is discarded for a while; rest-of-body.ts explains why.
  */
 import { maxHeaderSize, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -31,19 +31,19 @@ export const doorErrors = defineErrors('door', {
   },
   stopping: {
     kind: 'unavailable',
-    say: 'This server is stopping, and did not carry out the request.',
+    say: 'This server is shutting down and did not process the request.',
     mend: 'Send it again in a few seconds.',
   },
   'no-room': {
     kind: 'unavailable',
-    say: 'This server has no room for another connection from your address: too many requests are under way.',
+    say: 'This server cannot accept another connection from your address: too many requests are in progress.',
     mend: 'Try again in a few seconds, with fewer requests at a time.',
   },
 });
 
 const RETRY_AFTER_SECONDS = 5;
 
-/** For the event `clientError` of an HTTP server. */
+/** Handles an HTTP server's `clientError` event by sending a suitable error response. */
 export function refuseUnreadable(
   error: Error & { code?: string; rawPacket?: unknown },
   socket: Duplex,
@@ -53,17 +53,20 @@ export function refuseUnreadable(
   if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
   else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') refuse(socket, clock, 408, 408001, doorErrors('too-slow'));
   else if (error.code !== 'HPE_HEADER_OVERFLOW') refuse(socket, clock, 400, 400008, doorErrors('not-http'));
-  else if (isAllAddress(error.rawPacket)) refuse(socket, clock, 414, 400008, doorErrors('address-too-long', size));
+  else if (isUrlTooLong(error.rawPacket)) refuse(socket, clock, 414, 400008, doorErrors('address-too-long', size));
   else refuse(socket, clock, 431, 400008, doorErrors('headers-too-large', size));
 }
 
-/** For a connection that has just come. No request of it is served. */
+/** Rejects a new connection with status 503, without serving any request. */
 export function refuseConnection(socket: Duplex, clock: Clock): void {
   refuse(socket, clock, 503, 503001, doorErrors('no-room'));
 }
 
-/** The parser hands over only the last piece that it read. A URL that came in several is told of as a part of the headers. */
-function isAllAddress(packet: unknown): boolean {
+/**
+ * Whether the URL alone caused a header overflow. Only the last packet is available, so a URL split across packets
+ * counts as headers.
+ */
+function isUrlTooLong(packet: unknown): boolean {
   if (!Buffer.isBuffer(packet) || packet.length < maxHeaderSize) return false;
   return /^[A-Z]+ \/[^\n]*$/.test(packet.toString('latin1', 0, maxHeaderSize));
 }
@@ -77,7 +80,7 @@ function refuse(socket: Duplex, clock: Clock, status: number, code: number, erro
     'Connection: close',
     ...(status === 503 ? [`Retry-After: ${RETRY_AFTER_SECONDS}`] : []),
   ];
-  // With its listener gone and another in its place, the server's parser gets no further byte.
+  // Replace the server's data listener, so that its parser receives no more input.
   socket.removeAllListeners('data');
   let left = REST_BYTES_MAX;
   socket.on('data', (chunk: Buffer) => {

@@ -1,4 +1,7 @@
-/** Refuses requests that a server cannot take now. The refusals pass through its error handler, so they have its usual format. */
+/**
+ * Rejects requests while a server is overloaded or stopping. Rejections go through its error handler, so they have the
+ * usual format.
+ */
 import type { IncomingMessage } from 'node:http';
 import { doorErrors } from './early-replies.js';
 import { exceedsShare } from './web-connections.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** How many files and sockets this process may have open. Undefined where the system does not tell: only Linux does. */
+/** Returns the process's file descriptor limit. Undefined on systems other than Linux. */
 export function openFilesMax(): number | undefined {
   try {
     const limit = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));

@@ -1,25 +1,25 @@
-/** What an operator can do when the coordinator's check of a node's public URL has failed. Pure. */
+/** Hints for operators when the coordinator's check of a node's public URL fails. */
 
-const MENDS: readonly [RegExp, string][] = [
+const HINTS: readonly [RegExp, string][] = [
   [/no public URL|loopback/, "Set the node's publicUrl to the HTTPS address at which other machines reach it."],
-  [/not checked yet/, 'Look again in a few seconds.'],
+  [/not checked yet/, 'Check again in a few seconds.'],
   [
     /self.signed|unable to (verify|get)|local issuer/i,
-    'Use a certificate that browsers trust, and send its whole chain. For an authority of your own, the coordinator and `doctor` each need NODE_EXTRA_CA_CERTS=FILE.',
+    'Use a certificate that browsers trust, and serve its full chain. For a private certificate authority, the coordinator and `doctor` each need NODE_EXTRA_CA_CERTS=FILE.',
   ],
   [/expired|not yet valid/i, 'Renew the certificate.'],
-  [/altnames|hostname/i, 'The certificate must name the host of the option publicUrl.'],
-  [/plain http/, 'Serve it by https, or have the coordinator set allowPlainHttp.'],
+  [/altnames|hostname/i, 'Use a certificate that covers the host name in the publicUrl option.'],
+  [/plain http/, 'Serve the public URL over HTTPS, or set allowPlainHttp on the coordinator.'],
   [
     /another (node|server|nonce)|too long|status \d+|redirect|token|JSON/,
-    'Let the reverse proxy pass every path of that address to this node.',
+    'Configure the reverse proxy to forward every path of the public URL to this node.',
   ],
 ];
 
-/** `reason` is the coordinator's own sentence. */
+/** Returns the hint that matches the coordinator's reason for rejecting a public URL. */
 export function publicUrlMend(reason: string): string {
   return (
-    MENDS.find(([pattern]) => pattern.test(reason))?.[1] ??
-    'Check the option publicUrl, its name in the DNS, and that the firewall lets the coordinator in.'
+    HINTS.find(([pattern]) => pattern.test(reason))?.[1] ??
+    'Check the publicUrl option, its DNS record, and that the firewall allows connections from the coordinator.'
   );
 }

@@ -1,21 +1,20 @@
 /**
- * What is left of a request body that was answered before all of it came: too large, not signed in, no room. A server that
- * then closes the connection resets it, and whoever was still sending sees a broken pipe in place of the answer. So the
- * rest is read and thrown away, for a while: who goes on sending for longer than that wants something else.
- *
- * Rejected: reading the rest before answering; a client that listens while it sends would learn later what it waits for.
+ * Drains the rest of a request body after an early response (too large, not signed in, no space). Closing the
+ * connection would reset it, and a client that is still sending would see a broken pipe instead of the response.
+ * Draining is limited in size and time.
+ * Reading the body before responding was rejected, because it delays clients that read while they send.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../clock.js';
 
 export const REST_BYTES_MAX = 64 * 1024 ** 2;
 export const REST_MS_MAX = 10_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
-/** Call it when a request comes: it acts when the answer is out and the request is not all here. */
+/** Call for each new request. Drains the body if the response finishes before the request is complete. */
 export function readRestOfBody(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
   response.once('finish', () => {
-    // Undefined where there is no connection at all.
+    // `complete` is undefined for requests without a real connection.
     if (request.complete !== false || request.destroyed) return;
     discardRest(request, clock);
   });
@@ -25,16 +24,16 @@ function discardRest(request: IncomingMessage, clock: Clock): void {
   const { socket } = request;
   const before = socket.bytesRead ?? 0;
   const until = clock.monotonic() + REST_MS_MAX;
-  // Whoever was to read it must not hold it back: a web stream around it pauses it at every chunk that nobody takes.
+  // Detach the original consumer: a web stream wrapper would pause the request at each unread chunk.
   request.unpipe();
   request.removeAllListeners('data');
   request.removeAllListeners('readable');
-  // Without a listener of its own a stream that flowed already stops when the last one that listened for 'readable' goes.
+  // Without a 'data' listener, the stream stops flowing when its last 'readable' listener is removed.
   request.on('data', () => {});
   request.resume();
   let stop: Cancel = () => {};
   const ended = () => stop();
-  stop = clock.every(LOOK_MS, () => {
+  stop = clock.every(POLL_MS, () => {
     const isTooMuch = (socket.bytesRead ?? 0) - before > REST_BYTES_MAX;
     if (!isTooMuch && clock.monotonic() < until) return;
     stop();

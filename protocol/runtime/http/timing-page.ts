@@ -8,12 +8,12 @@ import { contentPolicy, POLICY_HEADER, scriptHash } from './content-policy.js';
 
 export const TIMINGS_COOKIE = 'galaxy_network_rtt';
 export const CANDIDATES_MAX = 8;
-/** This leaves a tenth of the promised second for starting and leaving the page. */
+/** Time limit for the measurements. It leaves 100 ms of the one-second target for loading and leaving the page. */
 const BUDGET_MS = 900;
 const PARAMETER = 'galaxy_rtt';
 const KEY_LENGTH = 10;
 const REMEMBER_SECONDS = 12 * 3600;
-/** A browser that measured nothing is not asked again for this long. */
+/** Delay before a browser that got no measurements is shown the timing page again. */
 const RETRY_SECONDS = 60;
 
 /** Round trips in milliseconds by `timingKey`. Infinity stands for a node that did not answer. */
@@ -25,13 +25,13 @@ export interface TimingTarget {
   url: string;
 }
 
-/** A PeerId's last characters identify a node well enough, and keep the cookie small. */
+/** Returns a node's key in the timings cookie: the end of its PeerId, which is unique enough and short. */
 export const timingKey = (peerId: string): string => peerId.slice(-KEY_LENGTH);
 
 /**
- * The first sample includes DNS, TCP and TLS, and any sample may meet a busy machine. Both only add time, so the smallest sample
- * counts. Near nodes are sampled further while far ones finish. `no-cors` lets the page time nodes of earlier releases.
- * Each sample has its own URL, so that no cache in front of a node answers it.
+ * The browser script that measures latency. It uses the smallest sample, since DNS, TCP, TLS and load only add time.
+ * Near nodes get more samples while far ones finish. `no-cors` supports nodes of earlier releases, and a unique URL per
+ * sample bypasses caches.
  */
 const SCRIPT = `
 const SAMPLES_MIN = 3, SAMPLES_MAX = 10;
@@ -78,7 +78,7 @@ export function wantsTiming({ method, url, headers }: PageLoad): boolean {
   return mode === undefined ? headers['upgrade-insecure-requests'] === '1' : mode === 'navigate';
 }
 
-/** Browsers read `//host` and `/\host` as another site. */
+/** Whether a URL is a same-origin path. Browsers treat `//host` and `/\host` as another site. */
 function isOwnPath(url: string): boolean {
   return /^\/(?![/\\])/.test(url);
 }
@@ -96,7 +96,10 @@ function reportUrl(url: string): string {
   return `${url}${url.includes('?') ? '&' : '?'}${PARAMETER}=`;
 }
 
-/** Reads a report or the cookie, and drops impossible entries. If no node answered, the browser's own line is at fault: the result is empty. */
+/**
+ * Parses reported timings or the cookie, dropping invalid entries. The result is empty if no node responded, which
+ * indicates a problem with the browser's own connection.
+ */
 export function parseTimings(text: string | undefined): Timings {
   const timings = new Map<string, number>();
   for (const entry of text?.split('_', CANDIDATES_MAX) ?? []) {
@@ -106,14 +109,14 @@ export function parseTimings(text: string | undefined): Timings {
   return [...timings.values()].some(Number.isFinite) ? timings : new Map();
 }
 
-/** The value of a Set-Cookie header that spares this browser the timing page. */
+/** Returns a Set-Cookie value that stores the timings, so that the browser skips the timing page. */
 export function timingsCookie(timings: Timings, isSecure: boolean): string {
   const value = [...timings].map(([key, ms]) => `${key}.${Number.isFinite(ms) ? ms : 'x'}`).join('_') || 'none';
   const seconds = timings.size > 0 ? REMEMBER_SECONDS : RETRY_SECONDS;
   return `${TIMINGS_COOKIE}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`;
 }
 
-/** The response, with status 200, to a request for which `wantsTiming` holds. */
+/** Renders the latency measurement page, to be sent with status 200 when `wantsTiming` is true. */
 export function timingPage(
   requested: string,
   targets: readonly TimingTarget[],

@@ -1,4 +1,7 @@
-/** Holds the sockets of an HTTP server to what a `ConnectionRoom` decides. */
+/**
+ * This folder holds the HTTP server support that both programs share. This file applies the decisions of a
+ * `ConnectionRoom` to a server's sockets.
+ */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { clientOf } from '../addresses.js';
@@ -7,48 +10,52 @@ import { ConnectionRoom, type RoomLimits } from './connection-room.js';
 import { refuseConnection } from './early-replies.js';
 import { openFilesMax } from './open-files.js';
 
-/** A browser keeps six connections, so 1000 open pages fit before room is scarce. */
+/**
+ * Default connection limits. A browser opens six connections, so 1,000 open pages fit before per-client limits apply.
+ */
 export const ROOM_LIMITS: RoomLimits = { connectionsMax: 8192, perClientMax: 512 };
-/** Connections that the system holds until they are accepted. A class that opens a page at once brings some 600. */
+/** The TCP listen backlog. A class of students opening a page simultaneously creates about 600 connections. */
 export const BACKLOG = 4096;
-/** Refused connections that are still being told why. Further ones are closed without a word. */
+/** Maximum number of rejected connections that are being sent an error response. Further ones are simply closed. */
 const REFUSED_MAX = 64;
 
 export interface WebConnectionsDeps {
-  /** Without it a refused connection is closed without a word. */
+  /** The clock for timing out rejections. Without it, rejected connections are closed with no response. */
   clock: Clock | undefined;
-  /** A trusted proxy stands for many clients, so its connections have no share. */
+  /** Whether an address is a trusted proxy, which is exempt from the per-client limit. */
   isProxy: (address: string) => boolean;
-  /** The client for whom a trusted proxy sends a request. The share then applies to that client's requests. */
+  /** Returns the client address behind a trusted proxy. The per-client limit then applies to that client's requests. */
   clientBehind?: (proxy: string, forwardedFor: string | string[]) => string;
 }
 
 const overShare = new WeakSet<IncomingMessage>();
 
-/** Whether the request came through a proxy, while connections were scarce, for a client that already used its share. */
+/** Whether a proxied request exceeded its client's limit while the server was near capacity. */
 export function exceedsShare(request: IncomingMessage): boolean {
   return overShare.has(request);
 }
 
-/** Call it before the server listens, and after whoever serves WebSockets has begun to listen for upgrades. */
+/**
+ * Enforces connection limits on a server. Call before it listens, and after WebSocket upgrade listeners are registered.
+ */
 export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomLimits): void {
-  // Connections must not take the descriptors that the store and the jobs need.
+  // Leave half of the file descriptors for the store and jobs.
   const connectionsMax = Math.min(limits.connectionsMax, Math.floor((openFilesMax() ?? Infinity) / 2));
-  // An address keeps its share of a room that is smaller.
+  // Scale the per-client limit in proportion to the total.
   const perClientMax = Math.ceil((limits.perClientMax * connectionsMax) / limits.connectionsMax);
-  const room = new ConnectionRoom<Socket>({ connectionsMax, perClientMax });
-  const queued = new QueuedAnswers();
+  const limiter = new ConnectionRoom<Socket>({ connectionsMax, perClientMax });
+  const queued = new QueuedResponses();
   let refused = 0;
 
-  // Caddy has no limit for one address, and opens a connection to this server for each request under way.
+  // Count requests per proxied client, because Caddy has no per-address limit and opens a connection per request.
   const proxied = new Map<string, number>();
   const countProxied = (request: IncomingMessage): (() => void) | undefined => {
     const forwardedFor = request.headers['x-forwarded-for'];
-    const proxy = forwardedFor && room.has(request.socket) ? request.socket.remoteAddress : undefined;
+    const proxy = forwardedFor && limiter.has(request.socket) ? request.socket.remoteAddress : undefined;
     if (!forwardedFor || !proxy || !deps.clientBehind || !deps.isProxy(proxy)) return undefined;
     const client = clientOf(deps.clientBehind(proxy, forwardedFor));
     const count = proxied.get(client) ?? 0;
-    if (room.isScarce && count >= perClientMax) overShare.add(request);
+    if (limiter.isScarce && count >= perClientMax) overShare.add(request);
     proxied.set(client, count + 1);
     return () => {
       const left = (proxied.get(client) ?? 1) - 1;
@@ -58,20 +65,20 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
   };
 
   server.on('connection', (socket: unknown) => {
-    // The streams of peers have bounds of their own.
+    // Tunnelled peer streams have their own limits.
     if (!(socket instanceof Socket)) return;
-    // An upgrade that nobody wanted is handed back to the server.
-    if (room.has(socket)) return room.requestEnded(socket);
+    // A known socket is emitted again when an unhandled upgrade is returned to the server.
+    if (limiter.has(socket)) return limiter.requestEnded(socket);
     const address = socket.remoteAddress;
-    // Gone already.
+    // The socket has already closed.
     if (address === undefined) return void socket.destroy();
-    const leaving = room.enter(socket, deps.isProxy(address) ? undefined : clientOf(address));
-    if (leaving !== socket) {
-      leaving?.destroy();
-      // A WebSocket that is passed on has as many listeners as Node.js takes without a warning.
+    const evicted = limiter.enter(socket, deps.isProxy(address) ? undefined : clientOf(address));
+    if (evicted !== socket) {
+      evicted?.destroy();
+      // A proxied WebSocket is already at Node's listener warning threshold.
       socket.setMaxListeners(socket.getMaxListeners() + 1);
       socket.once('close', () => {
-        room.leave(socket);
+        limiter.leave(socket);
         queued.close(socket);
       });
     } else if (deps.clock !== undefined && refused < REFUSED_MAX) {
@@ -83,37 +90,37 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
 
   server.prependListener('request', (request: IncomingMessage, response: ServerResponse) => {
     const { socket } = request;
-    const ended = () => room.requestEnded(socket);
-    room.requestBegan(socket);
-    // An answer that is passed on or streamed has as many listeners as Node.js takes without a warning, before these two.
+    const ended = () => limiter.requestEnded(socket);
+    limiter.requestBegan(socket);
+    // A proxied or streamed response is already at Node's listener warning threshold, and this adds two listeners.
     response.setMaxListeners(response.getMaxListeners() + 2);
     if (response.socket === null) queued.add(socket, response);
     const uncount = countProxied(request);
     response.once('close', () => {
       uncount?.();
-      // A client that is still sending has not read the answer yet.
+      // The connection is not idle while the client is still sending, since it has not read the response yet.
       if (request.complete) ended();
       else request.once('end', ended);
     });
   });
 
-  // A listener where there is none would keep the server from answering such requests itself.
+  // Adding the first 'upgrade' listener would stop the server from answering upgrade requests itself.
   if (server.listenerCount('upgrade') > 0) {
-    server.prependListener('upgrade', ({ socket }: IncomingMessage) => room.requestBegan(socket));
+    server.prependListener('upgrade', ({ socket }: IncomingMessage) => limiter.requestBegan(socket));
   }
 }
 
 /**
- * A client may send requests without waiting for answers. An answer that waits behind another gets no `close` from Node.js
- * when the connection ends, so whatever is held until then (a turn at the gateway, a place in a tunnel) would be held for ever.
+ * Emits `close` on pipelined responses when their connection closes. Node does not do so for a queued response, so
+ * resources released on `close` (gateway or tunnel slots) would leak.
  */
-class QueuedAnswers {
+class QueuedResponses {
   private readonly waiting = new WeakMap<Socket, Set<ServerResponse>>();
 
   add(socket: Socket, response: ServerResponse): void {
-    const answers = this.waiting.get(socket) ?? new Set();
-    this.waiting.set(socket, answers.add(response));
-    const leave = () => answers.delete(response);
+    const responses = this.waiting.get(socket) ?? new Set();
+    this.waiting.set(socket, responses.add(response));
+    const leave = () => responses.delete(response);
     response.once('socket', leave).once('close', leave);
   }
 

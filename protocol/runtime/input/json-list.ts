@@ -3,9 +3,9 @@ import { StringDecoder } from 'node:string_decoder';
 import type { Budget } from './limits.js';
 
 /**
- * The caller parses each item, which finds the syntax errors inside it. `null` counts as an empty list.
- * @param itemBudget limits the bytes of a single item.
- * @throws SyntaxError if the text is not a list; `input/over-limit`.
+ * Yields the unparsed text of each item of a streamed JSON array. `null` counts as an empty array.
+ * @param itemBudget Limits the size of a single item.
+ * @throws `SyntaxError` if the text is not an array; `input/over-limit`
  */
 export async function* jsonListItems(source: AsyncIterable<Buffer>, itemBudget: Budget): AsyncGenerator<string> {
   const decoder = new StringDecoder();

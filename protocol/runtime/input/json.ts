@@ -1,6 +1,7 @@
 /**
- * Counts users' JSON before it is parsed or processed. Galaxy's API nests JSON in strings (`targets`, `inputs`, `tool_state`),
- * so such strings are counted with the document that holds them, and code that parses them later needs no budget of its own.
+ * Checks users' JSON against size limits before it is parsed or processed. Galaxy's API nests JSON in strings
+ * (`targets`, `inputs`, `tool_state`). These count towards the enclosing document, so code that parses them later needs
+ * no budget of its own.
  */
 import { DOCUMENT_DEPTH_MAX, endOfString, refuseDeepText, tooDeep } from '../json-bounds.js';
 import { Budget } from './limits.js';
@@ -8,15 +9,15 @@ import { Budget } from './limits.js';
 /** The start of a list, an object, or a string that may hold one. */
 const JSON_START = /^\s*[[{"]/;
 const SEPARATOR = /[,;|\n\t]/g;
-/** A failed parse throws, which takes as long as this many values. */
+/** The cost of a failed parse, in values. Throwing takes as long as processing this many. */
 const EXCEPTION_COST = 100;
 /** These fields hold the content of a dataset, which is stored without being parsed. */
 const PASTED = /^(?:paste_content|files_\d+\|url_paste)$/;
-/** Each level of JSON in a string is decoded once more. Old workflows in a form field have four. */
+/** Maximum levels of JSON nested in strings. Old workflows sent in a form field have four. */
 const ENCODINGS_MAX = 8;
 
 /**
- * @returns undefined if the text is not JSON.
+ * Checks JSON text against the input limits and parses it. Returns undefined if it is not JSON.
  * @throws `input/over-limit`, `json/too-deep`
  */
 export function parseUserJson(text: string, source: Budget | string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
@@ -25,14 +26,17 @@ export function parseUserJson(text: string, source: Budget | string, depthMax = 
   return tryParse(text);
 }
 
-/** Leaves syntax errors to the parser. Errors: `input/over-limit`, `json/too-deep`. */
+/**
+ * Checks JSON text against the budget without validating its syntax.
+ * @throws `input/over-limit`, `json/too-deep`
+ */
 export function checkJsonText(text: string, budget: Budget, depthMax = DOCUMENT_DEPTH_MAX): void {
   new JsonCounter(budget).text(text, 0, depthMax);
 }
 
 /**
- * Counts a value as if it were written out, so a shared reference counts each time it occurs.
- * Errors: `input/over-limit`, `json/too-deep`.
+ * Checks a value against the budget as if it were serialised, so a shared reference counts each time.
+ * @throws `input/over-limit`, `json/too-deep`
  */
 export function checkJsonValue(value: unknown, budget: Budget): void {
   new JsonCounter(budget).value(value, '', 0);
@@ -84,7 +88,10 @@ class JsonCounter {
     }
   }
 
-  /** A string may only look like JSON, so its depth is left to the code that parses it. Returns where the JSON ends. */
+  /**
+   * Charges JSON text to the budget and returns where it ends. Depth is unlimited by default, since a string may only
+   * resemble JSON.
+   */
   text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): number {
     const { budget } = this;
     if (encodings > ENCODINGS_MAX) throw tooDeep(`${budget.what} has JSON in strings that`, ENCODINGS_MAX);
@@ -140,7 +147,7 @@ class JsonCounter {
     return text.length;
   }
 
-  /** Many parameters are lists in a text, such as `id,id,id`, and splitting one makes a value of each part. */
+  /** Charges a string's nested JSON and its separators, since lists such as `id,id,id` are later split into values. */
   private string(value: string, encodings: number): void {
     const text = value.trimStart();
     const end = JSON_START.test(text) ? value.length - text.length + this.text(text, encodings + 1) : 0;

@@ -1,6 +1,7 @@
 /**
- * The limits on what users send (docs/LIMITS.md, decision 060). A reader counts its input against a `Budget` before it does
- * the work. The limits are counts, not times, so a slow machine accepts the same inputs as a fast one.
+ * This folder limits what users can send (docs/LIMITS.md, decision 060). This file defines the limits, and the `Budget`
+ * against which readers count their input before processing it. Limits are counts and not times, so all machines accept
+ * the same inputs.
  */
 import { defineErrors } from '../errors.js';
 
@@ -17,7 +18,7 @@ export const inputErrors = defineErrors('input', {
   },
   'low-memory': {
     kind: 'too-many',
-    say: 'Large requests are refused while more than {percent}% of the heap of this node is in use.',
+    say: 'This node is low on memory (more than {percent}% of its heap is in use) and is rejecting large requests.',
     mend: 'Try again in a minute.',
   },
 });
@@ -50,7 +51,10 @@ const UNITS = {
 export type Unit = keyof typeof UNITS;
 
 const MiB = 2 ** 20;
-/** V8 is slow with very wide objects, with many object layouts, and with long names, which it hashes only by length. */
+/**
+ * Limits on objects. V8 is slow with very wide objects, many object layouts, and long names, which it hashes only by
+ * length.
+ */
 const OBJECTS = { fields: 50_000, names: 100_000, nameLength: 4096 };
 
 export const INPUT_LIMITS = {
@@ -76,7 +80,7 @@ export const INPUT_LIMITS = {
   },
   yaml: {
     max: { characters: 2 * MiB, lines: 100_000, tokens: 200_000, aliases: 2000, values: 100_000 },
-    remedy: 'Send it as JSON, which has higher limits. An alias counts as everything that it stands for.',
+    remedy: 'Send the document as JSON, which has higher limits. Each YAML alias counts at its expanded size.',
   },
   archive: {
     max: { entries: 500_000, nameLength: 4096, headerBytes: 256 * MiB },
@@ -117,7 +121,7 @@ export function describeLimit(unit: Unit, max: number): string {
     : `${max.toLocaleString('en-US')} ${name}`;
 }
 
-/** What one input has used of its limits. Its methods throw `input/over-limit`. */
+/** Tracks one input's usage against its limits. Its methods throw `input/over-limit`. */
 export class Budget {
   private readonly limits: Limits;
   private readonly spent: Partial<Record<Unit, number>> = {};

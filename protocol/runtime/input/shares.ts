@@ -1,10 +1,9 @@
 /**
- * Divides the main thread and the heap among callers (decision 060). The limits bound one request; a share bounds what a
- * caller's requests take together.
- *
- * Time: a caller's work starts one piece at a time. After a quantum, her next piece waits for the event loop. If other callers
- * are active, it also waits for as long as her work took, because their requests need many turns of the loop.
- * Memory: work that holds a large input takes one of the caller's few slots until its request ends.
+ * Shares the main thread and the heap fairly among callers (decision 060). Input limits apply to one request; a share
+ * covers all of a caller's requests.
+ * Time: a caller's work starts one piece at a time, and yields to the event loop after each quantum. If others are
+ * active, it also pauses for as long as it ran, because their requests need many loop iterations.
+ * Memory: work that holds a large input occupies one of the caller's few slots until the request finishes.
  */
 import { getHeapStatistics } from 'node:v8';
 import { type Clock, nextTurn, sleep } from '../clock.js';
@@ -13,30 +12,33 @@ import { Limit } from '../waiting/limit.js';
 import { inputErrors } from './limits.js';
 
 /**
- * A request that needs several kinds takes them in this order. Multipart forms and archives have their own kinds, because their
- * files can take hours.
+ * Memory slots per caller, by kind. Acquire them in this order. Multipart forms and archives are separate because they
+ * can take hours.
  */
 const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2 } as const;
 export type SlotKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
 const PAUSE_MAX_MS = 1000;
-/** A caller counts as active for this long after her last request. */
+/** How long a caller counts as active after its last request. */
 const ACTIVE_MS = 1000;
 export const WAITING_MAX = 1000;
-/** An earlier import of the same user may have gigabytes to read. */
+/** Maximum wait for a slot. Long, because an earlier import by the same user may have gigabytes to read. */
 export const WAIT_MAX_MS = 600_000;
 const HEAP_PERCENT_MAX = 80;
 
-/** One request's access to its caller's share. Errors: `input/over-share`, `input/low-memory`. */
+/**
+ * One request's handle to its caller's share of CPU time and memory. Methods throw `input/over-share` or
+ * `input/low-memory`.
+ */
 export interface Share {
-  /** Waits for the caller's turn. She is charged for the code that follows, up to its next wait for I/O or a timer. */
+  /** Waits for the caller's turn. The code that follows is charged to the caller until it waits for I/O or a timer. */
   turn(): Promise<void>;
   /** Waits for a slot, and keeps it until the request ends. */
   reserve(kind: SlotKind): Promise<void>;
 }
 
-/** For work that does not belong to a request. */
+/** A share without limits, for work that does not belong to a request. */
 export const UNSHARED: Share = { turn: async () => {}, reserve: async () => {} };
 
 export interface SharesDeps {
@@ -55,7 +57,7 @@ interface CallerState {
 
 export class Shares {
   private readonly callers = new Map<string, CallerState>();
-  /** The last two different callers, which is enough to tell whether anybody else is active. */
+  /** The most recent caller. With `previous`, it shows whether any other caller is active. */
   private latest = { name: '', at: Number.NEGATIVE_INFINITY };
   private previous = this.latest;
 
@@ -109,7 +111,7 @@ export class Shares {
     const { clock } = this.deps;
     const start = clock.monotonic();
     caller.references += 1;
-    // A tick that a microtask requests runs when no microtask is left, which is when the work has begun to wait.
+    // A `nextTick` queued from a microtask runs after all microtasks, which is when the work has started to wait.
     await new Promise((resolve) => process.nextTick(resolve));
     const usedMs = caller.usedMs + clock.monotonic() - start;
     caller.usedMs = usedMs;

@@ -1,10 +1,8 @@
 /**
- * Folds a complaint that comes again and again: the first few are written, the others are counted, and the count is told
- * once a minute and at the end. Two lines are alike when they differ only in figures and in the ids of things; another peer,
- * file or reason makes another line.
- *
- * An error folds only with one about the very same thing. A line at info tells what was done, and by whom: it is never
- * folded, unless it says that something could not be done.
+ * Deduplicates repeated log lines: the first few are written, and the rest are counted and summarised once a minute and
+ * at exit. Lines match if they differ only in numbers and object ids; a different peer, file or reason does not match.
+ * Errors match only if their ids are equal too. Info lines record actions, so they are deduplicated only if they report
+ * a failure.
  */
 import type { Cancel, Clock } from '../clock.js';
 import type { Fields } from './log-fields.js';
@@ -14,12 +12,12 @@ export type WriteLine = (level: Level, fields: Fields, message: string) => void;
 
 export const FOLDING = { windowMs: 60_000, writtenMax: 3, kindsMax: 1000, idsMax: 50 } as const;
 
-/** Things that one cause hits by the hundred. */
-const THINGS = new Set(['blob', 'job', 'account', 'invocation', 'letter', 'request']);
+/** Id fields that are ignored when comparing lines, since one cause can affect hundreds of objects. */
+const ID_FIELDS = new Set(['blob', 'job', 'account', 'invocation', 'letter', 'request']);
 const COUNTERS = /^(?:failures|setbacks|attempt|chunk|ms|\w+Ms)$/;
 const IDS_AND_AMOUNTS = /\b[0-9a-f]{16,}\b|\b[A-Za-z0-9]{40,}|\b\d+(?:\.\d+)? ?(?:ms|s|bytes)\b/g;
 
-interface Kind {
+interface LineGroup {
   level: Level;
   message: string;
   sinceMs: number;
@@ -31,70 +29,70 @@ interface Kind {
 }
 
 export class LogFolding {
-  private readonly kinds = new Map<string, Kind>();
+  private readonly groups = new Map<string, LineGroup>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic' | 'after'>; write: WriteLine }) {}
 
   take(level: Level, fields: Fields, message: string): void {
     const { clock, write } = this.deps;
-    const kind = mayFold(level, message) ? this.kindOf(level, fields, message) : undefined;
-    if (kind === undefined || kind.written < FOLDING.writtenMax) {
-      if (kind !== undefined) kind.written += 1;
+    const group = canDeduplicate(level, message) ? this.getGroup(level, fields, message) : undefined;
+    if (group === undefined || group.written < FOLDING.writtenMax) {
+      if (group !== undefined) group.written += 1;
       write(level, fields, message);
       return;
     }
-    kind.folded += 1;
-    kind.last = fields;
-    for (const name of THINGS) {
+    group.folded += 1;
+    group.last = fields;
+    for (const name of ID_FIELDS) {
       if (fields[name] === undefined) continue;
-      const ids = kind.ids.get(name) ?? new Set();
-      if (ids.size < FOLDING.idsMax) kind.ids.set(name, ids.add(fields[name]));
+      const ids = group.ids.get(name) ?? new Set();
+      if (ids.size < FOLDING.idsMax) group.ids.set(name, ids.add(fields[name]));
     }
-    kind.cancel ??= clock.after(kind.sinceMs + FOLDING.windowMs - clock.monotonic(), () => this.tell(kind));
+    group.cancel ??= clock.after(group.sinceMs + FOLDING.windowMs - clock.monotonic(), () => this.writeSummary(group));
   }
 
-  /** Tells every count that has not been told yet. */
+  /** Writes the summaries of all suppressed lines. */
   flush(): void {
-    for (const kind of this.kinds.values()) if (kind.folded > 0) this.tell(kind);
+    for (const group of this.groups.values()) if (group.folded > 0) this.writeSummary(group);
   }
 
-  /** Undefined when there is no room for another kind: such a line is written rather than lost. */
-  private kindOf(level: Level, fields: Fields, message: string): Kind | undefined {
+  /** Returns the group of similar lines. Undefined if there are too many groups, in which case the line is written. */
+  private getGroup(level: Level, fields: Fields, message: string): LineGroup | undefined {
     const now = this.deps.clock.monotonic();
-    const isOver = ({ folded, sinceMs }: Kind) => folded === 0 && now - sinceMs >= FOLDING.windowMs;
-    const key = `${level} ${message} ${substanceOf(level, fields)}`;
-    const known = this.kinds.get(key);
+    const isOver = ({ folded, sinceMs }: LineGroup) => folded === 0 && now - sinceMs >= FOLDING.windowMs;
+    const key = `${level} ${message} ${getComparisonKey(level, fields)}`;
+    const known = this.groups.get(key);
     if (known !== undefined && !isOver(known)) return known;
-    this.kinds.delete(key);
-    if (this.kinds.size >= FOLDING.kindsMax) {
-      for (const [other, kind] of this.kinds) if (isOver(kind)) this.kinds.delete(other);
-      if (this.kinds.size >= FOLDING.kindsMax) return undefined;
+    this.groups.delete(key);
+    if (this.groups.size >= FOLDING.kindsMax) {
+      for (const [other, group] of this.groups) if (isOver(group)) this.groups.delete(other);
+      if (this.groups.size >= FOLDING.kindsMax) return undefined;
     }
-    const kind = { level, message, sinceMs: now, written: 0, folded: 0, last: fields, ids: new Map() };
-    this.kinds.set(key, kind);
-    return kind;
+    const group = { level, message, sinceMs: now, written: 0, folded: 0, last: fields, ids: new Map() };
+    this.groups.set(key, group);
+    return group;
   }
 
-  /** The next window begins with nothing more to write: a flood that goes on costs one line a minute. */
-  private tell(kind: Kind): void {
+  /** Writes a group's summary. `written` is not reset, so a continuing flood costs one line a minute. */
+  private writeSummary(group: LineGroup): void {
     const now = this.deps.clock.monotonic();
-    const ids = Object.fromEntries([...kind.ids].map(([name, some]) => [name, [...some]]));
-    const repeated = { times: kind.folded, withinMs: Math.round(now - kind.sinceMs), ...ids };
-    kind.cancel?.();
-    Object.assign(kind, { sinceMs: now, folded: 0, ids: new Map(), cancel: undefined });
-    this.deps.write(kind.level, { ...kind.last, repeated }, kind.message);
+    const ids = Object.fromEntries([...group.ids].map(([name, some]) => [name, [...some]]));
+    const repeated = { times: group.folded, withinMs: Math.round(now - group.sinceMs), ...ids };
+    group.cancel?.();
+    Object.assign(group, { sinceMs: now, folded: 0, ids: new Map(), cancel: undefined });
+    this.deps.write(group.level, { ...group.last, repeated }, group.message);
   }
 }
 
-function mayFold(level: Level, message: string): boolean {
-  return level === 'warn' || level === 'error' || (level === 'info' && message.includes(' could not '));
+function canDeduplicate(level: Level, message: string): boolean {
+  return level === 'warn' || level === 'error' || (level === 'info' && /\b(?:could not|failed to) /.test(message));
 }
 
-function substanceOf(level: Level, fields: Fields): string {
+function getComparisonKey(level: Level, fields: Fields): string {
   return JSON.stringify(fields, (key, value: unknown) => {
     if (COUNTERS.test(key)) return undefined;
     if (level === 'error' || key === 'peer' || key === 'file') return value;
-    if (THINGS.has(key)) return undefined;
+    if (ID_FIELDS.has(key)) return undefined;
     return typeof value === 'string' ? value.replace(IDS_AND_AMOUNTS, '#') : value;
   });
 }

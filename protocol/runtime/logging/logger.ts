@@ -1,7 +1,7 @@
 /**
- * Structured logs: a fixed message plus data. Goes to stderr, because stdout carries what scripts read (`ready` lines,
- * `--json`). Secrets are taken out (log-fields.ts) and repeated lines are folded (log-folding.ts) here, once, rather than by
- * each caller.
+ * This folder provides structured logging: a constant message plus data. This file creates loggers, which write to
+ * stderr because scripts read stdout (`ready` lines, `--json`). They redact secrets (log-fields.ts) and deduplicate
+ * repeated lines (log-deduplicator.ts).
  */
 import { pino } from 'pino';
 import { describeError, isDomainError } from '../errors.js';
@@ -14,11 +14,11 @@ export interface Logger {
   warn(data: object, message: string): void;
   error(data: object, message: string): void;
   child(bindings: object): Logger;
-  /** For lines that are dear to make. A logger without it may write any. */
+  /** Whether a level is enabled, so that callers can skip expensive lines. If absent, assume that all levels are. */
   writes?(level: Level): boolean;
-  /** Changes the level of this logger and of all that are related to it. */
+  /** Sets the level of this logger and of all loggers with the same root. */
   setLevel?(level: string): void;
-  /** Tells how often folded lines came. The exit of the process does it too. */
+  /** Writes the counts of suppressed duplicate lines. Also runs at process exit. */
   flush?(): void;
 }
 
@@ -27,7 +27,7 @@ export type LogLevel = 'silent' | 'error' | 'warn' | 'info' | 'debug';
 const LEVELS: readonly LogLevel[] = ['silent', 'error', 'warn', 'info', 'debug'];
 const UNWRITTEN_BYTES_MAX = 4 * 2 ** 20;
 
-/** A count that waits to be told keeps no process alive: the end of the process tells it. */
+/** A clock whose timers do not keep the process alive. Pending summaries are written at exit instead. */
 const IDLE_CLOCK = {
   monotonic: () => performance.now(),
   after(delayMs: number, run: () => void) {
@@ -37,8 +37,7 @@ const IDLE_CLOCK = {
 };
 
 /**
- * A failure of the world is one sentence: where in the program it was noticed helps nobody but at the level debug. Of our
- * own bugs the stack is what helps.
+ * Serialises an error for the log. Expected errors omit the stack trace except at debug level; bugs always include it.
  */
 export function errorForLog(error: unknown, level: LogLevel): unknown {
   if (!(error instanceof Error)) return error;
@@ -50,20 +49,20 @@ export function errorForLog(error: unknown, level: LogLevel): unknown {
 export interface LoggerOptions {
   level: LogLevel;
   name: string;
-  /** In place of standard error. */
+  /** The destination for log lines. Defaults to stderr. */
   output?: { write(line: string): void };
 }
 
 export function createLogger({ level: first, name, output }: LoggerOptions): Logger {
   let level = first;
-  // Errors are data already when pino sees them.
+  // Disable pino's error serialiser, since errors are already serialised.
   const sink = pino(
     { name, level: 'debug', serializers: { err: (error: unknown) => error } },
     output ?? standardError(),
   );
   const write: WriteLine = (at, fields, message) => sink[at](fields, message);
-  const folding = new LogFolding({ clock: IDLE_CLOCK, write });
-  const flush = () => folding.flush();
+  const deduplicator = new LogFolding({ clock: IDLE_CLOCK, write });
+  const flush = () => deduplicator.flush();
   if (output === undefined) process.once('exit', flush);
 
   const writes = (wanted: Level) => LEVELS.indexOf(wanted) <= LEVELS.indexOf(level);
@@ -71,9 +70,9 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
     const at = (wanted: Level) => (data: object, message: string) => {
       if (!writes(wanted)) return;
       const fields = fieldsOf({ ...bindings, ...data }, (error) => errorForLog(error, level));
-      // Who asks for debug wants every line.
+      // Do not deduplicate at debug level.
       if (level === 'debug') write(wanted, fields, message);
-      else folding.take(wanted, fields, message);
+      else deduplicator.take(wanted, fields, message);
     };
     return {
       ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), writes, flush },
@@ -87,10 +86,10 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
   return bound({});
 }
 
-/** Synchronous: a process that dies right after a line must not take the line with it. */
+/** Returns a synchronous stderr writer, so that a crash cannot lose the last lines. */
 function standardError(): { write(line: string): void } {
   const destination = pino.destination({ fd: 2, sync: true, maxLength: UNWRITTEN_BYTES_MAX });
-  // A closed terminal or a full disk must not end the process, nor its orderly stop.
+  // Ignore write errors: a closed terminal or full disk must not crash the process or its shutdown.
   return destination.on('error', () => {});
 }
 

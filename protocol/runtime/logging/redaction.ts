@@ -1,8 +1,11 @@
-/** Takes secrets out of texts that are logged or shown. Pure; each pattern costs no more than the text is long. */
+/** Redacts secrets from text that is logged or displayed. All patterns run in linear time. */
 
 export const REDACTED = '[redacted]';
 
-/** Values in a query are hidden unless they are known to be harmless: other sites name their secrets as they like. */
+/**
+ * Query parameters whose values are safe to log. All others are redacted, since other sites may use any name for a
+ * secret.
+ */
 const HARMLESS_PARAMETERS = new Set(
   'v view keys limit offset order deleted purged visible details full preview to_ext node history_id'.split(' '),
 );
@@ -15,7 +18,7 @@ const BY_SHAPE = [
   // An API key.
   /(?<![0-9a-f])[0-9a-f]{48}(?![0-9a-f])/g,
   /(?<=\b(?:Bearer|Basic) )[\w+/.~=-]{16,}/g,
-  // Whoever knows the address of a landing request can claim it.
+  // A landing request's id is secret, because anyone who knows it can claim the request.
   /(?<=_landings\/)[0-9a-f-]{32,36}/g,
 ];
 

@@ -1,7 +1,4 @@
-/**
- * How a process comes by a host, where it is given no other way. libp2p is loaded with the first one: a node that stands
- * alone starts sooner and smaller without it.
- */
+/** The default host factory. It loads libp2p lazily, so that a standalone node starts faster and uses less memory. */
 import type { createLibp2pHost } from './libp2p-host.js';
 
 export type CreateHost = typeof createLibp2pHost;

@@ -1,10 +1,9 @@
 /**
- * Which of a peer's addresses answers first. A machine has several: its networks, a VPN, what containers made. libp2p tries
- * them one after the other, some seconds each, so a few that swallow what is sent keep it from ever coming to the good one.
- * Here all are greeted together, and the first that greets back as libp2p does is dialled in earnest. A TCP connection alone
- * proves nothing: a firewall or a stopped process may take it and stay silent.
- *
- * Loopback comes a little later: everybody has it, so the one who answers there is mostly this machine itself.
+ * Finds the first responsive address of a peer. libp2p tries addresses sequentially, for seconds each, so a few that
+ * drop packets (VPNs, container networks) can prevent it from reaching the right one. This module sends the libp2p
+ * greeting to all of them at once. A TCP connection alone proves nothing, since a firewall or a suspended process may
+ * accept it.
+ * Loopback addresses are tried slightly later, because they usually lead to this machine and not to the peer.
  */
 import { connect, isIP, type Socket } from 'node:net';
 import type { Clock } from '../clock.js';
@@ -15,10 +14,13 @@ export interface TcpAddress {
 }
 
 const LOOPBACK_LATER_MS = 200;
-/** Each side's first word on every connection of libp2p (multistream-select): its length, the protocol, a line end. */
+/** The multistream-select header that starts every libp2p connection: length, protocol and newline. */
 const GREETING = Buffer.from('\u0013/multistream/1.0.0\n');
 
-/** Rejects with what each of them said, as an AggregateError, or with the signal's reason. */
+/**
+ * Returns the first address that responds to a libp2p greeting.
+ * @throws An `AggregateError` of all failures, or the signal's reason
+ */
 export async function firstToAnswer<Address extends TcpAddress>(
   addresses: readonly Address[],
   clock: Pick<Clock, 'after'>,
@@ -30,7 +32,7 @@ export async function firstToAnswer<Address extends TcpAddress>(
   const others = addresses.filter((address) => !isLoopback(address));
   const loopback = addresses.filter(isLoopback);
   const greeted = others.map((address) => greet(address, ended));
-  // Sooner when nobody else is left who could answer.
+  // Try loopback after the delay, or as soon as all other attempts have finished.
   const later = new Promise<void>((resolve) => {
     const cancel = clock.after(LOOPBACK_LATER_MS, resolve);
     ended.addEventListener('abort', () => {
@@ -61,13 +63,13 @@ function greet<Address extends TcpAddress>(address: Address, ended: AbortSignal)
     const onAbort = () => end(() => reject(ended.reason));
     ended.addEventListener('abort', onAbort, { once: true });
     socket.write(GREETING);
-    // What comes in one piece here is 20 bytes long; anybody else's first byte is another one.
+    // The 20-byte greeting arrives in one piece, and its first byte distinguishes it from other protocols.
     socket.once('data', (bytes: Buffer) => {
       if (bytes[0] === GREETING[0]) end(() => resolve(address));
-      else end(() => reject(new Error(`somebody else answers at ${address.host}:${address.port}`)));
+      else end(() => reject(new Error(`the service at ${address.host}:${address.port} is not a libp2p peer`)));
     });
-    socket.once('close', () => end(() => reject(new Error(`${address.host}:${address.port} hung up`))));
-    // Stays: an error may come after the end, too.
+    socket.once('close', () => end(() => reject(new Error(`${address.host}:${address.port} closed the connection`))));
+    // Keep this listener, because errors can also occur after the socket is destroyed.
     socket.on('error', (error) => end(() => reject(error)));
   });
 }

@@ -1,106 +1,108 @@
 /**
- * What the project needs of a peer-to-peer host. Everything above is written against these interfaces; the one
- * implementation on libp2p is libp2p-host.ts, tests may use an in-memory one.
- *
- * A `ByteStream` has backpressure in both directions (libp2p's own helpers have none for receiving; the traps are noted
- * where they are avoided, in libp2p-host.ts).
+ * This folder provides peer-to-peer connections. This file declares the host and stream interfaces that all higher
+ * layers use. libp2p-host.ts implements them, and tests may use an in-memory host.
+ * A `ByteStream` has backpressure in both directions, which libp2p's own helpers lack for receiving.
  */
 import type { Clock } from '../clock.js';
 
-/** The DHT's protocol id: our own, so that our nodes and other libp2p networks never mix. */
+/** A custom DHT protocol id, so that nodes never join other libp2p networks. */
 export const DHT_PROTOCOL = '/galaxy/kad/1.0.0';
 /** A write waits while this many bytes are buffered on its stream. */
 export const STREAM_BUFFER_BYTES_MAX = 1024 * 1024;
-/** The TCP connections of one lane. */
+/** Maximum number of parallel TCP connections in one fast transfer channel. */
 export const STRIPES_MAX = 4;
 
 export interface ByteStream {
   readonly remotePeer: string;
   readonly protocol: string;
   /**
-   * Pull-based: while nobody pulls, the sender is paused; what is held then is bounded (about twice the stream's
-   * receive window). Ends at the remote's half-close; throws when the stream is aborted or its connection lost.
-   * One reader at a time; leaving the loop before the end aborts the stream, so that the sender does not wait for ever.
+   * Yields incoming data with backpressure, buffering about twice the receive window. Finishes when the peer
+   * half-closes, and throws on abort or connection loss. Only one reader is allowed. Leaving the loop early aborts the
+   * stream, so that the sender does not hang.
    */
   source(): AsyncGenerator<Uint8Array>;
   /**
-   * Resolves when the bytes may be followed by more; rejects when the stream is closed or aborted. The bytes belong to
-   * the stream from then on: the caller must not change them.
+   * Writes data and resolves when more may be written. Rejects if the stream is closed. The caller must not modify
+   * `bytes` afterwards.
    */
   write(bytes: Uint8Array): Promise<void>;
-  /** Half-close: the remote's source ends; reading goes on. Idempotent. */
+  /** Half-closes the stream: the peer sees the end of the data, and reading can continue. Idempotent. */
   closeWrite(): Promise<void>;
-  /** Ends both directions at once; the remote's source throws. Idempotent. */
+  /** Closes both directions immediately, which makes the peer's reader throw. Idempotent. */
   abort(error: Error): void;
   readonly closed: boolean;
-  /** True where `write` is done with the bytes when it resolves: the caller may then use their memory again. */
+  /** Whether the caller may reuse a buffer as soon as its `write` has resolved. */
   readonly copiesWrites?: boolean;
-  /** Bytes from `source` that nobody looks at any more, each at most once: their memory may be filled again. */
+  /** Returns a buffer from `source` for reuse. Call at most once per buffer, when it is no longer referenced. */
   giveBack?(bytes: Uint8Array): void;
 }
 
-/** A TLS connection of its own beside libp2p, for large blobs. See protocol/blobs/fast-lane.ts. */
+/**
+ * A fast transfer channel: a dedicated TLS connection outside libp2p, for large blobs. See protocol/blobs/fast-lane.ts.
+ */
 export interface Lane extends ByteStream {
-  /** Resolves with the failure, or with nothing when both sides have ended properly. */
+  /** Resolves when the channel closes, with its error or undefined after a clean close. */
   readonly ended: Promise<Error | undefined>;
 }
 
-/** What opens one lane: a pre-shared key, and the name by which TLS asks for it. */
+/** One-time credentials for a fast transfer channel: a TLS pre-shared key and its identity. */
 export interface LanePass {
   name: string;
   key: Uint8Array;
-  /** The number of TCP connections that carry the lane. The default is one. */
+  /** The number of parallel TCP connections. Defaults to one. */
   stripes?: number | undefined;
 }
 
 export interface ExpectedLane {
   readonly arrived: Promise<Lane>;
-  /** Expects only so many stripes, because the other side agreed to no more. Call it before reading `arrived`. */
+  /** Reduces the number of expected connections to what the peer agreed to. Call before reading `arrived`. */
   narrow?(stripes: number): void;
-  /** The key opens nothing any more, and a lane that it has opened is aborted. */
+  /** Revokes the key and aborts any channel that was opened with it. */
   withdraw(): void;
 }
 
-/** The counts are since the host was made. */
+/** Fast transfer channel counters since the host was created. */
 export interface LaneCounts {
   opened: { dialled: number; accepted: number };
-  /** Lanes that were asked for from here and did not come about, or broke. */
+  /** Channels requested by this node that failed to open or broke. */
   missed: number;
-  /** TLS connections that proved no key. */
+  /** TLS connections that were rejected for lack of a valid key. */
   refused: number;
   bytes: { sent: number; received: number };
 }
 
 export interface Lanes {
   readonly counts: LaneCounts;
-  /** The number of connections that a lane to this peer should have. */
+  /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
-  /** Lets in the first who proves the key, as that peer. */
-  expect(peer: string, protocol: string, pass: LanePass): ExpectedLane;
-  /** Dials only the machine that the peer's connection leads to; the addresses that it told supply at most a port. */
+  /** Accepts the first inbound connection that has the key, and attributes it to `peer`. */
+  expect(peer: string, protocol: string, credentials: LanePass): ExpectedLane;
+  /**
+   * Dials a fast channel to the host of the peer's existing connection. Announced addresses can supply only the port.
+   */
   dial(
     peer: string,
     protocol: string,
-    pass: LanePass & { addresses: readonly string[] },
+    credentials: LanePass & { addresses: readonly string[] },
     signal: AbortSignal,
   ): Promise<Lane>;
 }
 
 /**
- * When it resolves, our side is half-closed and the rest of the remote's bytes is discarded; when it throws, the stream
- * is aborted. `ended` aborts when the stream is over in both directions, so that nobody works for a caller who has gone.
+ * Handles an inbound stream. When it resolves, the stream is half-closed and remaining input is discarded; if it
+ * throws, the stream is aborted. `ended` aborts when the stream has fully closed.
  */
 export type StreamHandler = (stream: ByteStream, ended: AbortSignal) => Promise<void>;
 
 export interface StreamLimits {
-  /** Streams of this protocol on one connection, each way. */
+  /** Maximum number of inbound streams of this protocol per connection. */
   inboundStreamsMax: number;
   outboundStreamsMax: number;
 }
 
 export type GossipVerdict = 'accept' | 'ignore' | 'reject';
 
-/** The counts are since the host was made. */
+/** Gossip message counters for one topic since the host was created. */
 export interface TopicCounts {
   published: number;
   received: Record<GossipVerdict, number>;
@@ -121,14 +123,14 @@ export interface HostFigures {
 
 export interface Host {
   readonly peerId: string;
-  /** The time by which answers of peers are waited for. */
+  /** The clock used for peer request timeouts. */
   readonly clock: Clock;
-  /** Multiaddrs to listen on, with /p2p/. */
+  /** Returns this host's multiaddrs, including the /p2p/ suffix. */
   addresses(): string[];
   /**
-   * Dials when there is no connection yet. Addresses may be empty when the peer is known. Resolves once the peer has
-   * answered, so a peer that does not admit us is `host/refused` here and not a broken connection later.
-   * Errors: `host/unreachable`, `host/refused`, `host/stopped`.
+   * Connects to a peer if necessary. `addresses` may be empty for a known peer. Resolves only after the peer has
+   * admitted this node.
+   * @throws `host/unreachable`, `host/refused`, `host/stopped`
    */
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void>;
   disconnect(peer: string): Promise<void>;
@@ -136,30 +138,36 @@ export interface Host {
   isConnected(peer: string): boolean;
   /** The remote's address on an open connection, as a multiaddr. */
   remoteAddress(peer: string): string | undefined;
-  /** The signal ends the opening only. Errors: `host/not-connected`, `host/not-supported`, `host/stream-failed`. */
+  /**
+   * Opens a stream to a connected peer. The signal cancels only the opening.
+   * @throws `host/not-connected`, `host/not-supported`, `host/stream-failed`
+   */
   openStream(peer: string, protocol: string, signal: AbortSignal): Promise<ByteStream>;
   handle(protocol: string, limits: StreamLimits, handler: StreamHandler): Promise<void>;
-  /** Connections as they come and go. One that the remote then refuses shows up too, for the moment it lasts. */
+  /** Subscribes to connect and disconnect events, including brief connections that the peer then rejects. */
   onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void;
-  /** Gossip with signed messages of at most 16 KiB; the validator sees them before they are handed on. */
+  /** Subscribes to a gossip topic. Messages are signed, at most 16 KiB, and validated before they are forwarded. */
   subscribe(
     topic: string,
     validate: (from: string, bytes: Uint8Array) => GossipVerdict,
     deliver: (from: string, bytes: Uint8Array) => void,
   ): void;
   publish(topic: string, bytes: Uint8Array): Promise<void>;
-  /** DHT provider records, by any text. They last 48 h and are in memory: provide again after a restart. */
+  /**
+   * Publishes a DHT provider record for a key. Records last 48 hours and are held in memory, so republish after a
+   * restart.
+   */
   provide(key: string, signal: AbortSignal): Promise<void>;
   findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }>;
-  /** Missing where they are switched off, and in a host in memory. */
+  /** The fast transfer channel transport. Absent if disabled, and in in-memory hosts. */
   readonly lanes?: Lanes | undefined;
-  /** For metrics. A host in memory has none. */
+  /** Returns statistics for metrics. In-memory hosts have none. */
   figures?(): HostFigures | undefined;
   start(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Decides before the muxer whether a peer may connect; see docs/TRUST.md. */
+/** Decides whether a peer may connect, before any stream can be opened. See docs/TRUST.md. */
 export interface Gate {
   admits(peer: string): boolean;
 }

@@ -1,17 +1,17 @@
 /**
- * libp2p writes each piece of a message to its socket by itself, the two bytes of its length too: up to four system calls
- * and as many packets for one small message, each of which wakes the other end. Here all that is sent in one go leaves together.
+ * Coalesces socket writes made in the same tick. libp2p writes each part of a message separately, which costs up to
+ * four system calls and packets for one small message.
  */
 import type { Socket } from 'node:net';
 
-/** What is used of libp2p's TCP connection, which leaves these out of its public type. */
+/** The members of libp2p's TCP connection that this module uses. Its public type omits them. */
 export interface TcpConnection {
   socket: Pick<Socket, 'cork' | 'uncork' | 'writableLength'>;
   sendData(data: { byteLength: number }): unknown;
   sendReset(): void;
 }
 
-/** Half of what a socket takes before it asks its writer to wait. */
+/** Maximum number of corked bytes: half of the socket's high-water mark. */
 const HELD_BYTES_MAX = 8 * 1024;
 
 export function joinWrites(connection: TcpConnection): void {

@@ -1,6 +1,6 @@
 /**
- * Where a peer's fast lane may be dialled. Pure. The machine is always the one at the other end of an authenticated
- * connection, so a peer cannot aim us at anybody else.
+ * Chooses the address for dialling a peer's fast transfer channel. The host always comes from an authenticated
+ * connection, so a peer cannot direct this node at a third party.
  */
 import { parseAddress } from '../addresses.js';
 import type { TcpAddress } from './first-to-answer.js';
@@ -8,22 +8,25 @@ import type { TcpAddress } from './first-to-answer.js';
 export interface OpenConnection {
   /** The remote's multiaddr. */
   address: string;
-  /** We have dialled it, so its port is one that the peer listens on. */
+  /** Whether this node dialled the connection, in which case the peer listens on its remote port. */
   isOutbound: boolean;
   roundTripMs?: number | undefined;
 }
 
 /**
- * The very address that we have reached the peer at. If only the peer has dialled, `told` supplies the port, and only an
- * address with the IP that it came from counts: a peer behind a NAT that announces nothing is not tried at all.
+ * Returns the address of an outbound connection to the peer. With only inbound connections, returns an announced
+ * address with the same IP. Undefined for a peer behind NAT that announces none.
  */
-export function laneAddress(connections: readonly OpenConnection[], told: readonly string[]): TcpAddress | undefined {
+export function laneAddress(
+  connections: readonly OpenConnection[],
+  announced: readonly string[],
+): TcpAddress | undefined {
   const outbound = connections.find(({ isOutbound }) => isOutbound);
   if (outbound !== undefined) return tcpAddress(outbound.address);
   for (const { address } of connections) {
     const host = tcpAddress(address)?.host;
     if (host === undefined) continue;
-    const same = told.map(tcpAddress).find((one) => one !== undefined && isSameIp(one.host, host));
+    const same = announced.map(tcpAddress).find((one) => one !== undefined && isSameIp(one.host, host));
     if (same !== undefined) return { host, port: same.port };
   }
   return undefined;

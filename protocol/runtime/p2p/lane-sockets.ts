@@ -1,9 +1,8 @@
 /**
- * The sockets of fast lanes: TLS 1.3 with a pre-shared key and no certificate, on the ports that libp2p listens on. The
- * first byte of a connection tells the two apart, so no firewall and no NAT needs another rule (decision 047).
- *
- * Strangers reach this port. While no lane is expected they get no handshake at all; those who have yet to prove a key, or
- * to say anything, are bounded in number and in time.
+ * The sockets of fast transfer channels: TLS 1.3 with a pre-shared key and no certificate, on libp2p's ports. The first
+ * byte of a connection distinguishes the protocols, so no extra firewall or NAT rule is needed (decision 047).
+ * The port is public. TLS handshakes are rejected unless a channel is expected, and unauthenticated connections are
+ * limited in number and duration.
  */
 import type { Socket } from 'node:net';
 import { connect, createSecureContext, createServer, type SecureContext, type Server, type TLSSocket } from 'node:tls';
@@ -15,15 +14,17 @@ import { laneAddress, type OpenConnection } from './lane-address.js';
 import { LaneStream } from './lane-stream.js';
 import { StripedLane } from './striped-lane.js';
 
-/** A TLS connection begins with a record of the handshake; one of libp2p with 0x13, the length of its greeting. */
+/** The first byte of a TLS handshake. A libp2p connection starts with 0x13, the length of its greeting. */
 const TLS_FIRST_BYTE = 0x16;
-/** The hash of a key that Node is handed is SHA-256, which rules out the suite with AES-256. */
+/** TLS settings. Node ties pre-shared keys to SHA-256, which rules out the AES-256 suite. */
 const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;
-/** Past this number the oldest goes, so that those who stay silent cannot keep anybody out. */
+/**
+ * Maximum number of unauthenticated sockets. The oldest is closed first, so that silent clients cannot block others.
+ */
 export const UNPROVEN_MAX = 256;
 export const UNPROVEN_MS = 10_000;
-/** From this round trip on, the kernel's default buffers limit one connection to less than a gigabit line. */
-const LONG_LINE_MS = 40;
+/** The round-trip time above which default kernel buffers limit one connection to less than 1 Gbit/s. */
+const HIGH_LATENCY_MS = 40;
 
 export interface LaneSocketsDeps {
   clock: Pick<Clock, 'after'>;
@@ -43,8 +44,11 @@ export class LaneSockets implements Lanes {
     bytes: { sent: 0, received: 0 },
   };
   private readonly expected = new Map<string, Expected>();
-  /** By the two ends of the connection: TLS does not say which socket is under its own. The oldest comes first. */
-  private readonly unproven = new Map<string, { socket: Socket; cancel: Cancel }>();
+  /**
+   * Unauthenticated sockets, oldest first. Keyed by address pair, because a TLS socket does not expose its underlying
+   * socket.
+   */
+  private readonly unauthenticated = new Map<string, { socket: Socket; cancel: Cancel }>();
   private readonly names = new WeakMap<TLSSocket, string>();
   private readonly lanes = new Set<Lane>();
   private server: Server | undefined;
@@ -57,19 +61,19 @@ export class LaneSockets implements Lanes {
     return this.lanes.size;
   }
 
-  /** Takes a connection that has just come in, and passes it to `other` unless it is one of TLS. */
+  /** Routes a new inbound connection: handles TLS itself, and passes anything else to `other`. */
   sort(socket: Socket, other: (socket: Socket) => void): void {
     socket.on('error', () => socket.destroy());
     if (this.isStopped) {
       socket.destroy();
       return;
     }
-    const ends = endsOf(socket);
-    const [oldest] = this.unproven.keys();
-    if (oldest !== undefined && this.unproven.size >= UNPROVEN_MAX) this.forget(oldest)?.destroy();
+    const ends = getAddressPair(socket);
+    const [oldest] = this.unauthenticated.keys();
+    if (oldest !== undefined && this.unauthenticated.size >= UNPROVEN_MAX) this.forget(oldest)?.destroy();
     this.forget(ends)?.destroy();
-    this.unproven.set(ends, { socket, cancel: this.deps.clock.after(UNPROVEN_MS, () => socket.destroy()) });
-    socket.once('close', () => this.unproven.get(ends)?.socket === socket && this.forget(ends));
+    this.unauthenticated.set(ends, { socket, cancel: this.deps.clock.after(UNPROVEN_MS, () => socket.destroy()) });
+    socket.once('close', () => this.unauthenticated.get(ends)?.socket === socket && this.forget(ends));
     socket.once('data', (first: Buffer) => {
       socket.pause().unshift(first);
       if (first[0] !== TLS_FIRST_BYTE) {
@@ -78,7 +82,7 @@ export class LaneSockets implements Lanes {
         socket.resume();
       } else if (this.expected.size === 0) this.refuse(socket);
       else {
-        // TLS takes this over from the socket under it.
+        // The TLS socket inherits this setting from the underlying socket.
         socket.allowHalfOpen = true;
         this.tlsServer().emit('connection', socket);
       }
@@ -87,11 +91,13 @@ export class LaneSockets implements Lanes {
 
   stripesFor(peer: string): number {
     const times = this.deps.connectionsTo(peer).flatMap(({ roundTripMs }) => roundTripMs ?? []);
-    return times.length > 0 && Math.min(...times) >= LONG_LINE_MS ? STRIPES_MAX : 1;
+    return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? STRIPES_MAX : 1;
   }
 
-  expect(peer: string, protocol: string, pass: LanePass): ExpectedLane {
-    const stripes = namesOf(pass).map((name) => this.expectOne(peer, protocol, { ...pass, name }));
+  expect(peer: string, protocol: string, credentials: LanePass): ExpectedLane {
+    const stripes = getKeyIdentities(credentials).map((name) =>
+      this.expectOne(peer, protocol, { ...credentials, name }),
+    );
     const narrow = (count: number) => {
       for (const stripe of stripes.splice(count)) stripe.withdraw();
     };
@@ -101,7 +107,7 @@ export class LaneSockets implements Lanes {
     let arrived: Promise<Lane> | undefined;
     return {
       get arrived() {
-        arrived ??= Promise.all(stripes.map((stripe) => stripe.arrived)).then(joined);
+        arrived ??= Promise.all(stripes.map((stripe) => stripe.arrived)).then(combineStripes);
         return arrived;
       },
       narrow,
@@ -114,11 +120,11 @@ export class LaneSockets implements Lanes {
   async dial(
     peer: string,
     protocol: string,
-    pass: LanePass & { addresses: readonly string[] },
+    credentials: LanePass & { addresses: readonly string[] },
     signal: AbortSignal,
   ): Promise<Lane> {
     const dials = await Promise.allSettled(
-      namesOf(pass).map((name) => this.dialOne(peer, protocol, { ...pass, name }, signal)),
+      getKeyIdentities(credentials).map((name) => this.dialOne(peer, protocol, { ...credentials, name }, signal)),
     );
     const lanes = dials.flatMap((dial) => (dial.status === 'fulfilled' ? [dial.value] : []));
     const failed = dials.find((dial) => dial.status === 'rejected');
@@ -127,7 +133,7 @@ export class LaneSockets implements Lanes {
       throw failed.reason;
     }
     this.counts.opened.dialled += 1;
-    return joined(lanes);
+    return combineStripes(lanes);
   }
 
   private expectOne(peer: string, protocol: string, { name, key }: LanePass): ExpectedLane {
@@ -137,13 +143,13 @@ export class LaneSockets implements Lanes {
         const stream = new LaneStream(() => socket, { peer, protocol, counts: this.counts.bytes });
         socket.on('data', (bytes: Buffer) => stream.take(bytes));
         lane = stream;
-        resolve(this.keep(stream));
+        resolve(this.track(stream));
       };
       this.expected.set(name, { key, admit });
     });
     const withdraw = () => {
       this.expected.delete(name);
-      lane?.abort(new Error('the lane is not wanted any more'));
+      lane?.abort(new Error('the fast channel is no longer needed'));
     };
     return { arrived, withdraw };
   }
@@ -156,8 +162,8 @@ export class LaneSockets implements Lanes {
   ): Promise<Lane> {
     signal.throwIfAborted();
     const address = this.isStopped ? undefined : laneAddress(this.deps.connectionsTo(peer), addresses);
-    if (address === undefined) throw new Error('it announces no address with the IP that it connects from');
-    // Without authorities no certificate is good: only who has the key can answer.
+    if (address === undefined) throw new Error('the peer announces no address with the IP that it connects from');
+    // With no trusted CAs, every certificate fails, so only a server with the key can complete the handshake.
     this.context ??= createSecureContext({ ...TLS, ca: [] });
     const options = {
       ...address,
@@ -165,16 +171,18 @@ export class LaneSockets implements Lanes {
       allowHalfOpen: true,
       rejectUnauthorized: true,
       pskCallback: () => ({ identity: name, psk: key }),
-      checkServerIdentity: () => new Error('it answers with a certificate and not with the key'),
+      checkServerIdentity: () => new Error('the server presented a certificate instead of using the pre-shared key'),
     };
     let secured: Promise<undefined> | undefined;
-    const socketOf = ({ onread }: LaneStream) => {
+    const createSocket = ({ onread }: LaneStream) => {
       const socket = connect({ ...options, ...{ onread } }).setNoDelay(true);
       secured = new Promise((resolve) => socket.once('secureConnect', () => resolve(undefined)));
       return socket;
     };
-    const lane = this.keep(new LaneStream(socketOf, { peer, protocol, counts: this.counts.bytes }));
-    const ended = lane.ended.then((failure) => Promise.reject(failure?.cause ?? failure ?? new Error('it hung up')));
+    const lane = this.track(new LaneStream(createSocket, { peer, protocol, counts: this.counts.bytes }));
+    const ended = lane.ended.then((failure) =>
+      Promise.reject(failure?.cause ?? failure ?? new Error('the peer closed the connection')),
+    );
     try {
       await orAborted(Promise.race([secured, ended]), signal);
     } catch (error) {
@@ -187,25 +195,28 @@ export class LaneSockets implements Lanes {
   stop(): void {
     this.isStopped = true;
     this.expected.clear();
-    for (const ends of [...this.unproven.keys()]) this.forget(ends)?.destroy();
-    for (const lane of this.lanes) lane.abort(new Error('the host stops'));
+    for (const ends of [...this.unauthenticated.keys()]) this.forget(ends)?.destroy();
+    for (const lane of this.lanes) lane.abort(new Error('the host is stopping'));
   }
 
-  /** It never listens itself. Made when it is first needed. */
+  /** Returns the lazily created TLS server, which is handed sockets and never listens itself. */
   private tlsServer(): Server {
     const pskCallback = (socket: TLSSocket, name: string) => {
       this.names.set(socket, name);
       return this.expected.get(name)?.key ?? null;
     };
-    this.server ??= createServer({ ...TLS, ca: [], pskCallback }, (socket) => this.proven(socket)).on(
+    this.server ??= createServer({ ...TLS, ca: [], pskCallback }, (socket) => this.onAuthenticated(socket)).on(
       'tlsClientError',
       (_error, socket) => this.refuse(socket),
     );
     return this.server;
   }
 
-  /** A key is spent here and not when it is named: the name travels in the clear, and proves nothing. */
-  private proven(socket: TLSSocket): void {
+  /**
+   * Admits a socket after its handshake, and consumes the key. Doing so earlier would be unsafe, since the key's
+   * identity is sent unencrypted.
+   */
+  private onAuthenticated(socket: TLSSocket): void {
     const name = this.names.get(socket) ?? '';
     const expected = this.expected.get(name);
     if (expected === undefined) {
@@ -213,7 +224,7 @@ export class LaneSockets implements Lanes {
       return;
     }
     this.expected.delete(name);
-    this.forget(endsOf(socket));
+    this.forget(getAddressPair(socket));
     expected.admit(socket);
   }
 
@@ -223,28 +234,28 @@ export class LaneSockets implements Lanes {
   }
 
   private forget(ends: string): Socket | undefined {
-    const known = this.unproven.get(ends);
-    this.unproven.delete(ends);
+    const known = this.unauthenticated.get(ends);
+    this.unauthenticated.delete(ends);
     known?.cancel();
     return known?.socket;
   }
 
-  private keep(lane: Lane): Lane {
+  private track(lane: Lane): Lane {
     this.lanes.add(lane);
     void lane.ended.then(() => this.lanes.delete(lane));
     return lane;
   }
 }
 
-function endsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+function getAddressPair({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }
 
-/** Each connection of a lane has its own identity, which admits it once. */
-function namesOf({ name, stripes = 1 }: LanePass): string[] {
+/** Returns a separate single-use key identity for each connection of a channel. */
+function getKeyIdentities({ name, stripes = 1 }: LanePass): string[] {
   return Array.from({ length: stripes }, (_, index) => (index === 0 ? name : `${name}.${index}`));
 }
 
-function joined(stripes: Lane[]): Lane {
+function combineStripes(stripes: Lane[]): Lane {
   return stripes.length === 1 ? (stripes[0] as Lane) : new StripedLane(stripes);
 }

@@ -1,7 +1,8 @@
 /**
- * The TLS socket of a fast lane as a `ByteStream`. TLS hands on 16 KiB at a time. Here they gather in buffers of 1 MiB, and
- * the reader is woken once in a turn of the event loop: a buffer and a wake-up for each record cost more than decrypting it.
- * A buffer is filled again only when the reader has given every byte of it back, so who keeps bytes need not say so.
+ * Adapts a fast channel's TLS socket to `ByteStream`. TLS delivers 16 KiB records, which are collected in 1 MiB
+ * buffers, and the reader is woken once per event loop turn. A buffer and wake-up per record would cost more than
+ * decryption.
+ * A buffer is reused only after all of it has been returned through `giveBack`, so readers may safely retain data.
  */
 import type { Socket } from 'node:net';
 import { nextTurn } from '../clock.js';
@@ -12,7 +13,7 @@ import { streamErrors } from './muxed-stream.js';
 
 const SLAB_BYTES = 1024 * 1024;
 const SPARE_SLABS_MAX = 8;
-/** The socket is not read while this much waits for the reader. */
+/** The socket is paused while this many bytes are waiting for the reader. */
 const QUEUE_BYTES_HIGH = 2 * SLAB_BYTES;
 
 export class LaneStream implements Lane {
@@ -20,7 +21,7 @@ export class LaneStream implements Lane {
   readonly protocol: string;
   readonly copiesWrites = true;
   readonly ended: Promise<Error | undefined>;
-  /** For the option `onread` of a socket that dials, which then decrypts into our buffers. */
+  /** The `onread` option for an outbound socket, which makes it decrypt directly into this stream's buffers. */
   readonly onread = {
     buffer: (): Uint8Array => this.slab.subarray(this.filled),
     callback: (length: number): boolean => {
@@ -31,7 +32,10 @@ export class LaneStream implements Lane {
   private readonly socket: Socket;
   private readonly counts: LaneCounts['bytes'];
   private slab: Uint8Array = Buffer.allocUnsafeSlow(SLAB_BYTES);
-  /** In `slab`, the bytes from `handed` to `filled` have come and are not in the queue yet. */
+  /**
+   * Offset in `slab` up to which data has been queued. The bytes from there to `filled` are received but not yet
+   * queued.
+   */
   private handed = 0;
   private filled = 0;
   private readonly givenBack = new WeakMap<ArrayBufferLike, number>([[this.slab.buffer, 0]]);
@@ -47,13 +51,13 @@ export class LaneStream implements Lane {
   private readonly changes = new Listeners();
 
   constructor(
-    socketOf: (stream: LaneStream) => Socket,
+    createSocket: (stream: LaneStream) => Socket,
     options: { peer: string; protocol: string; counts: LaneCounts['bytes'] },
   ) {
     this.remotePeer = options.peer;
     this.protocol = options.protocol;
     this.counts = options.counts;
-    const socket = socketOf(this);
+    const socket = createSocket(this);
     this.socket = socket;
     socket.on('error', (cause) => this.abort(this.error(cause.message.trim(), cause)));
     socket.once('end', () => {
@@ -74,7 +78,7 @@ export class LaneStream implements Lane {
     return this.isClosed;
   }
 
-  /** For a socket that was accepted: Node gives it no buffers of ours. */
+  /** Copies in data from an inbound socket, for which Node does not support `onread`. */
   take(bytes: Uint8Array): void {
     for (let start = 0; start < bytes.length; ) {
       const part = bytes.subarray(start, start + SLAB_BYTES - this.filled);
@@ -85,12 +89,12 @@ export class LaneStream implements Lane {
   }
 
   async *source(): AsyncGenerator<Uint8Array> {
-    if (this.isReading) throw new Error('a stream has one reader at a time');
+    if (this.isReading) throw new Error('a stream can have only one reader at a time');
     this.isReading = true;
     let isFinished = false;
     try {
       while (this.failure === undefined) {
-        if (this.queue.length === 0) this.handOn();
+        if (this.queue.length === 0) this.enqueueReceived();
         const bytes = this.queue.shift();
         if (bytes !== undefined) {
           this.waiting -= bytes.length;
@@ -101,7 +105,7 @@ export class LaneStream implements Lane {
           return;
         } else await this.changes.next();
       }
-      throw this.told(this.failure);
+      throw this.toStreamError(this.failure);
     } finally {
       this.isReading = false;
       if (!isFinished) this.abort(new Error('the reader stopped before the end'));
@@ -135,10 +139,11 @@ export class LaneStream implements Lane {
     this.changes.tell();
   }
 
-  /** Does not count on the callback alone: a socket that is destroyed in the middle of a write may never call it. */
+  /** Awaits a write callback or the stream's close, since a socket destroyed during a write may never call back. */
   private flushed(start: (done: (error?: Error | null) => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
-      const fail = (cause?: Error) => reject(this.told(this.failure ?? cause ?? new Error('the connection was lost')));
+      const fail = (cause?: Error) =>
+        reject(this.toStreamError(this.failure ?? cause ?? new Error('the connection was lost')));
       if (this.isClosed) return fail();
       const release = this.changes.add(() => {
         if (!this.isClosed) return;
@@ -158,7 +163,7 @@ export class LaneStream implements Lane {
     this.waiting += length;
     this.counts.received += length;
     if (this.filled === SLAB_BYTES) {
-      this.handOn();
+      this.enqueueReceived();
       this.slab = this.spare.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES);
       this.givenBack.set(this.slab.buffer, 0);
       this.handed = 0;
@@ -173,12 +178,12 @@ export class LaneStream implements Lane {
     });
   }
 
-  private handOn(): void {
+  private enqueueReceived(): void {
     if (this.filled > this.handed) this.queue.push(this.slab.subarray(this.handed, this.filled));
     this.handed = this.filled;
   }
 
-  private told(failure: Error): Error {
+  private toStreamError(failure: Error): Error {
     return isDomainError(failure, 'stream/closed') ? failure : this.error(failure.message, failure);
   }
 

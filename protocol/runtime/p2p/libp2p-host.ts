@@ -1,7 +1,6 @@
 /**
- * The `Host` on js-libp2p: connections, streams, gossip and provider records, in the terms of host.ts. How the node under
- * it is set up is in libp2p-node.ts. A dial to a peer that refuses us resolves all the same, so `connect` waits for an
- * answer over the new connection.
+ * Implements `Host` on js-libp2p: connections, streams, gossip and provider records. libp2p-node.ts configures the
+ * node. A libp2p dial succeeds even if the peer then rejects this node, so `connect` also waits for a response.
  */
 import { createHash } from 'node:crypto';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -40,29 +39,29 @@ import { hostListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
 import { ReceiveWindows, type SizedStream } from './receive-windows.js';
 
-/** Codes of multiformats' table. */
+/** Multicodec codes for raw binary and SHA-256. */
 const RAW_CODEC = 0x55;
 const SHA2_256 = 0x12;
-/** Proves that the remote's muxer, hence its gate, let us in. */
+/** The protocol opened after a dial to confirm that the peer's connection gate admitted this node. */
 const ADMITTED_PROBE = '/ipfs/ping/1.0.0';
 const OUTBOUND_STREAMS_MAX = 4096;
 const DIAL_MS = 15_000;
 const STOP_WAIT_MS = 5000;
-/** After its handler is done, a remote has this long to end its side. */
+/** Time allowed for a peer to close its side of a stream after the handler has finished. */
 const LINGER_MS = 30_000;
 
 /**
- * SHA-256 of the key's text, as a CID. Not the CID itself: kad-dht sends a key's multihash and reads it back as a CID,
- * which only holds for SHA-256 (the form of CIDv0); a BLAKE3 key would be refused by every peer that is asked.
+ * Returns a SHA-256 CID of the key. Blob ids cannot be used directly: kad-dht sends only the multihash and parses it as
+ * a CID, which works only for SHA-256 (CIDv0).
  */
 function dhtKey(text: string): CID {
   return CID.createV1(RAW_CODEC, createDigest(SHA2_256, createHash('sha256').update(text).digest()));
 }
 
-/** More than a member list holds. */
+/** Size of the cache of parsed PeerIds, which exceeds the maximum number of members. */
 const PEER_IDS_MAX = 20_000;
 
-/** The shortest time in which a stream was opened on each connection: its round trip without queues. */
+/** The fastest stream opening on each connection, as an estimate of its round-trip time without queueing. */
 type RoundTrips = WeakMap<Connection, number>;
 
 interface YamuxStream extends SizedStream {
@@ -111,8 +110,8 @@ class Libp2pHost implements Host {
     this.peerId = deps.key.peerId;
     this.clock = deps.clock;
     this.windows = new ReceiveWindows(deps.clock);
-    node.addEventListener('peer:connect', (event) => this.tellPeer(event.detail.toString(), true));
-    node.addEventListener('peer:disconnect', (event) => this.tellPeer(event.detail.toString(), false));
+    node.addEventListener('peer:connect', (event) => this.emitPeerEvent(event.detail.toString(), true));
+    node.addEventListener('peer:disconnect', (event) => this.emitPeerEvent(event.detail.toString(), false));
     this.gossip?.addEventListener('message', (event) => {
       const message = event.detail;
       if (message.type === 'signed') this.deliveries.get(message.topic)?.(message.from.toString(), message.data);
@@ -124,8 +123,8 @@ class Libp2pHost implements Host {
     if (this.stopping !== undefined) throw hostErrors('stopped');
     try {
       await this.node.start();
-      // kad-dht names a provider by what its own peer store has of it, and there it has nothing of itself: a node that
-      // provides would leave itself out when it is asked.
+      // Add this node to its own peer store. kad-dht looks up providers there, and would otherwise omit this node from
+      // responses.
       await this.node.peerStore.merge(this.node.peerId, { multiaddrs: this.node.getMultiaddrs() });
       this.running = true;
     } catch (cause) {
@@ -142,10 +141,10 @@ class Libp2pHost implements Host {
   private async stopNow(): Promise<void> {
     this.running = false;
     this.lanes?.stop();
-    for (const stream of [...this.open]) stream.abort(new Error('the host stops'));
+    for (const stream of [...this.open]) stream.abort(new Error('the host is stopping'));
     await this.node.stop();
-    await this.inTime(STOP_WAIT_MS, Promise.allSettled([...this.handling])).catch(() => {
-      this.deps.log.warn({ handlers: this.handling.size }, 'stream handlers did not end in time');
+    await this.awaitWithLimit(STOP_WAIT_MS, Promise.allSettled([...this.handling])).catch(() => {
+      this.deps.log.warn({ handlers: this.handling.size }, 'stream handlers did not finish before shutdown');
     });
   }
 
@@ -154,7 +153,7 @@ class Libp2pHost implements Host {
   }
 
   connect(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    // Callers that share a dial share its end, and each keeps its own deadline.
+    // Concurrent callers share one dial, but each has its own deadline.
     let dial = this.connecting.get(peer);
     if (dial === undefined) {
       dial = within(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)).finally(() =>
@@ -169,8 +168,8 @@ class Libp2pHost implements Host {
     if (!this.running) throw hostErrors('stopped');
     if (this.isConnected(peer)) return;
     if (!this.deps.gate.admits(peer)) throw hostErrors('not-admitted', { peer });
-    const targets = addresses.map((address) => addressOf(peer, address));
-    // libp2p would hand out one that the remote is closing as if it were good.
+    const targets = addresses.map((address) => toPeerMultiaddr(peer, address));
+    // Abort half-closed connections, which libp2p would otherwise reuse.
     for (const connection of this.node.getConnections(peerIdFromString(peer))) {
       if (!isUsable(connection)) connection.abort(new Error('half closed'));
     }
@@ -190,13 +189,13 @@ class Libp2pHost implements Host {
     }
   }
 
-  /** Where somebody answers first; when that was not the peer, at the others. */
+  /** Dials the first responsive address, and tries the others if it does not lead to the peer. */
   private async dialOneOf(peer: string, targets: readonly Multiaddr[], signal: AbortSignal): Promise<Connection> {
     const left = new Map(targets.map((target) => [target.toString(), target]));
     const failures: unknown[] = [];
     try {
       while (left.size > 1) {
-        const addresses = [...left.values()].flatMap((target) => tcpAddressOf(target) ?? []);
+        const addresses = [...left.values()].flatMap((target) => toTcpAddress(target) ?? []);
         if (addresses.length < left.size) break;
         const { target } = await firstToAnswer(addresses, this.deps.clock, signal);
         try {
@@ -214,7 +213,7 @@ class Libp2pHost implements Host {
   }
 
   async disconnect(peer: string): Promise<void> {
-    // Not graceful: whoever hangs up has nothing more to say, and a graceful close waits for the other side.
+    // Abort instead of closing gracefully, which would wait for the peer.
     for (const connection of this.node.getConnections(peerIdFromString(peer))) {
       connection.abort(new Error('disconnected'));
     }
@@ -246,7 +245,7 @@ class Libp2pHost implements Host {
       if ((cause as Error).name === 'UnsupportedProtocolError') {
         throw hostErrors('not-supported', { peer, protocol }, { cause });
       }
-      throw hostErrors('stream-failed', { peer, protocol, reason: reasonOf(cause) }, { cause });
+      throw hostErrors('stream-failed', { peer, protocol, reason: describeCause(cause) }, { cause });
     }
   }
 
@@ -255,7 +254,7 @@ class Libp2pHost implements Host {
       protocol,
       (stream, connection) => {
         const ended = new AbortController();
-        const wrapped = this.wrap(stream, connection, () => ended.abort(new Error('stream over')));
+        const wrapped = this.wrap(stream, connection, () => ended.abort(new Error('the stream was closed')));
         const handled = this.handleOne(wrapped, (given) => handler(given, ended.signal));
         const run: Promise<void> = handled.finally(() => this.handling.delete(run));
         this.handling.add(run);
@@ -269,12 +268,12 @@ class Libp2pHost implements Host {
     try {
       await handler(stream);
       if (stream.closed) return;
-      await this.inTime(
+      await this.awaitWithLimit(
         LINGER_MS,
         stream.closeWrite().then(() => stream.discardRest()),
       );
     } catch (error) {
-      this.deps.log.debug({ protocol, peer, reason: reasonOf(error) }, 'a stream ended with an error');
+      this.deps.log.debug({ protocol, peer, reason: describeCause(error) }, 'a stream ended with an error');
       stream.abort(asError(error));
     }
   }
@@ -288,7 +287,7 @@ class Libp2pHost implements Host {
     validate: (from: string, bytes: Uint8Array) => GossipVerdict,
     deliver: (from: string, bytes: Uint8Array) => void,
   ): void {
-    const gossip = this.mustGossip();
+    const gossip = this.requireGossip();
     if (this.deliveries.has(topic)) throw new Error(`already subscribed to ${topic}`);
     this.deliveries.set(topic, deliver);
     scoreTopic(gossip, topic);
@@ -296,16 +295,17 @@ class Libp2pHost implements Host {
     this.topicCounts.set(topic, { published: 0, received });
     gossip.topicValidators.set(topic, (_source, message) => {
       const isWellFormed = message.type === 'signed' && message.data.byteLength <= GOSSIP_BYTES_MAX;
-      const judged = isWellFormed ? validate(message.from.toString(), message.data) : 'reject';
-      received[judged] += 1;
-      return verdict(judged);
+      const result = isWellFormed ? validate(message.from.toString(), message.data) : 'reject';
+      received[result] += 1;
+      return verdict(result);
     });
     gossip.subscribe(topic);
   }
 
   async publish(topic: string, bytes: Uint8Array): Promise<void> {
-    if (bytes.byteLength > GOSSIP_BYTES_MAX) throw new Error(`a gossip message has at most ${GOSSIP_BYTES_MAX} bytes`);
-    await this.mustGossip().publish(topic, bytes);
+    if (bytes.byteLength > GOSSIP_BYTES_MAX)
+      throw new Error(`a gossip message must not exceed ${GOSSIP_BYTES_MAX} bytes`);
+    await this.requireGossip().publish(topic, bytes);
     const counts = this.topicCounts.get(topic);
     if (counts !== undefined) counts.published += 1;
   }
@@ -314,7 +314,7 @@ class Libp2pHost implements Host {
     if (this.node.services.dht === undefined) throw hostErrors('no-dht');
     try {
       for await (const _event of this.node.services.dht.provide(dhtKey(key), { signal })) {
-        // The record is placed when the query has run to its end.
+        // The record is published only when the query has been consumed completely.
       }
       this.dhtCounts.provides.ok += 1;
     } catch (error) {
@@ -345,7 +345,7 @@ class Libp2pHost implements Host {
     const { dht } = this.node.services;
     const topics: HostFigures['topics'] = {};
     for (const [topic, counts] of this.topicCounts) {
-      topics[topic] = { ...counts, subscribers: this.mustGossip().getSubscribers(topic).length };
+      topics[topic] = { ...counts, subscribers: this.requireGossip().getSubscribers(topic).length };
     }
     const peers = this.node.getPeers().length;
     const lanes = this.lanes && { ...this.lanes.counts, open: this.lanes.open };
@@ -353,7 +353,7 @@ class Libp2pHost implements Host {
     return { peers, streams: this.open.size, topics, dht: table, lanes };
   }
 
-  private inTime<T>(ms: number, work: Promise<T>): Promise<T> {
+  private awaitWithLimit<T>(ms: number, work: Promise<T>): Promise<T> {
     return within(this.deps.clock, ms, undefined, (limit) => orAborted(work, limit));
   }
 
@@ -361,13 +361,13 @@ class Libp2pHost implements Host {
     return this.node.services.gossip;
   }
 
-  private mustGossip(): NonNullable<Services['gossip']> {
-    if (this.gossip === undefined) throw new Error('this host was made without gossip');
+  private requireGossip(): NonNullable<Services['gossip']> {
+    if (this.gossip === undefined) throw new Error('gossip is not enabled on this host');
     return this.gossip;
   }
 
   private connectionTo(peer: string): Connection | undefined {
-    // Reading a PeerId costs far more than looking it up, and every list of holders asks this of every member.
+    // Cache parsed PeerIds: parsing is slow, and listing holders calls this for every member.
     let id = this.peerIds.get(peer);
     if (id === undefined) {
       if (this.peerIds.size >= PEER_IDS_MAX) this.peerIds.clear();
@@ -380,7 +380,8 @@ class Libp2pHost implements Host {
   private wrap(stream: Stream, connection: Connection, onClosed?: () => void): MuxedStream {
     const yamux = stream as unknown as YamuxStream;
     const release = this.windows.manage(yamux, () => this.roundTrips.get(connection) ?? yamux.getRTT());
-    // yamux stops all streams when one fills the connection, and resumes the oldest first. Here only the sender waits.
+    // By default yamux pauses all streams when one fills the connection, and resumes the oldest first. Pause only the
+    // sender instead.
     yamux.onMuxerNeedsDrain = () => {};
     const wrapped = new MuxedStream(stream, {
       peer: connection.remotePeer.toString(),
@@ -394,25 +395,28 @@ class Libp2pHost implements Host {
     return wrapped;
   }
 
-  private tellPeer(peer: string, connected: boolean): void {
+  private emitPeerEvent(peer: string, connected: boolean): void {
     this.deps.log.debug({ peer, connected }, 'peer connection changed');
     this.peerListeners.tell({ peer, connected });
   }
 
   private unreachable(peer: string, cause: unknown, signal: AbortSignal): unknown {
     if (signal.aborted && !isTimeout(signal.reason)) return signal.reason;
-    const reason = signal.aborted ? 'no answer in time' : reasonOf(cause);
+    const reason = signal.aborted ? 'the connection timed out' : describeCause(cause);
     return hostErrors('unreachable', { peer, reason }, { cause });
   }
 }
 
-/** For a while after the remote hung up, a connection says that it is open although its muxer is closed. */
+/**
+ * Whether a connection and its muxer are open. After the peer disconnects, the connection alone briefly still reports
+ * open.
+ */
 function isUsable(connection: Connection): boolean {
   const { muxer } = connection as unknown as { muxer?: { status: string } };
   return connection.status === 'open' && muxer?.status === 'open';
 }
 
-function addressOf(peer: string, address: string): Multiaddr {
+function toPeerMultiaddr(peer: string, address: string): Multiaddr {
   try {
     const parsed = multiaddr(address);
     const named = parsed.getComponents().findLast((component) => component.name === 'p2p')?.value;
@@ -424,8 +428,8 @@ function addressOf(peer: string, address: string): Multiaddr {
   throw hostErrors('bad-address', { address, peer });
 }
 
-/** Undefined for one whose name has to be resolved by libp2p first. */
-function tcpAddressOf(target: Multiaddr): (TcpAddress & { target: Multiaddr }) | undefined {
+/** Returns a multiaddr's TCP host and port, or undefined if libp2p must resolve it first. */
+function toTcpAddress(target: Multiaddr): (TcpAddress & { target: Multiaddr }) | undefined {
   const [name, tcp] = target.getComponents();
   if (name?.value === undefined || tcp?.name !== 'tcp' || !/^(ip4|ip6|dns|dns4|dns6)$/.test(name.name))
     return undefined;
@@ -436,9 +440,9 @@ function isTimeout(reason: unknown): boolean {
   return reason instanceof Error && reason.name === 'TimeoutError';
 }
 
-function reasonOf(cause: unknown): string {
+function describeCause(cause: unknown): string {
   if (cause instanceof AggregateError) {
-    const reasons = cause.errors.map((error: unknown) => reasonOf(error));
+    const reasons = cause.errors.map((error: unknown) => describeCause(error));
     return printable([...new Set(reasons)].join('; '));
   }
   return printable(reasonText(cause));

@@ -1,10 +1,9 @@
 /**
- * The js-libp2p node behind a `Host`: TCP, Noise, yamux, and for members gossipsub and a Kademlia DHT of our own, all set
- * up alike on every host of the network. What is built on it is libp2p-host.ts; these two alone import libp2p.
- *
- * What was measured and is avoided here: yamux windows above libp2p's read buffer reset a paused reader, and initial windows
- * that differ between nodes reset streams, so every host uses the same ones. Gating single protocols by middleware
- * leaves gossip dead after a reconnect, so who may connect is decided by PeerId before there is a muxer.
+ * Configures the js-libp2p node behind a `Host`: TCP, Noise and yamux, plus gossipsub and a private Kademlia DHT for
+ * members. Only this file and libp2p-host.ts import libp2p.
+ * All hosts use the same yamux windows, because differing initial windows reset streams, as do windows larger than
+ * libp2p's read buffer. Peers are admitted by PeerId before multiplexing, because per-protocol middleware breaks gossip
+ * after a reconnect.
  */
 import '../polyfill.js';
 import type { Server, Socket } from 'node:net';
@@ -26,7 +25,7 @@ import { joinWrites, type TcpConnection } from './joined-writes.js';
 import { WINDOW_BYTES_MIN, WINDOW_BYTES_OWN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
-  /** Structural, because a key is the business of protocol/trust, which stands above. */
+  /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
   key: { readonly peerId: string; readonly privateKey: PrivateKey };
   gate: Gate;
   log: Logger;
@@ -34,43 +33,47 @@ export interface Libp2pHostDeps {
 }
 
 export interface Libp2pHostOptions {
-  /** Multiaddrs. */
+  /** Multiaddrs to listen on. */
   listen: readonly string[];
-  /** Told to peers in place of those listened on; empty: those listened on. */
+  /** Multiaddrs to advertise to peers. If empty, the listen addresses are advertised. */
   announce: readonly string[];
   gossip: boolean;
   dht: boolean;
-  /** Peers that may be connected at the same time; more are refused. */
+  /** Maximum number of connected peers. */
   peersMax?: number;
-  /** Whether large blobs may take a fast lane, on the same ports. */
+  /** Whether to enable fast transfer channels for large blobs, on the same ports. */
   fastLane?: boolean;
 }
 
-/** Each of two peers may dial the other at the same moment, and a broken connection is noticed late. */
+/**
+ * Connections allowed per peer. Two peers may dial each other simultaneously, and broken connections are detected late.
+ */
 const CONNECTIONS_PER_PEER = 2;
 const PEERS_MAX = 1000;
 
 const KiB = 1024;
-/** libp2p's own streams keep these windows. Ours are sized by receive-windows.ts. */
+/** Window sizes for libp2p's internal streams. Application streams are sized by receive-windows.ts. */
 const YAMUX_STREAMS = { initialStreamWindowSize: WINDOW_BYTES_MIN, maxStreamWindowSize: WINDOW_BYTES_OWN };
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
- * What gossipsub sends at once: new messages, and all those of the last seconds that a peer has missed and asks for. More
- * than that breaks the stream for good, so the bound is that of other implementations, and what waits to be sent has the same.
+ * Size limit for a gossipsub batch and the outbound buffer. A batch may include all recent messages that a peer missed,
+ * and exceeding the limit breaks the stream permanently, so it matches other implementations.
  */
 const GOSSIP_BATCH_BYTES_MAX = 1024 * KiB;
 
 /**
- * libp2p weighs its averages of round trips by the time between two of them, on the clock that an operator or NTP may set.
- * Set back, the weight is infinite, the average NaN from then on, and every wait that is made from it fails: pings, so that
- * all connections are cut, and the DHT's questions.
+ * Patches libp2p's moving average to use the monotonic clock. If the wall clock is set back, the average becomes NaN,
+ * and all timeouts derived from it fail: pings, which closes every connection, and DHT queries.
  */
 const push = MovingAverage.prototype.push;
 MovingAverage.prototype.push = function (value, time = systemClock.monotonic()) {
   push.call(this, value, time);
 };
 
-/** Rates are nobody's promise in a small network, so only invalid messages and protocol abuse count against a peer. */
+/**
+ * Gossip topic scoring. Message rates are unpredictable in a small network, so only invalid messages and protocol abuse
+ * are penalised.
+ */
 const TOPIC_SCORE: TopicScoreParams = {
   topicWeight: 1,
   timeInMeshWeight: 0,
@@ -91,7 +94,7 @@ const TOPIC_SCORE: TopicScoreParams = {
   invalidMessageDeliveriesDecay: 0.9,
 };
 
-/** libp2p's own log is far too chatty and prints what peers send; problems reach us as errors. */
+/** A no-op logger for libp2p, whose output is verbose and includes peers' data. Problems still surface as errors. */
 const silent = Object.assign(() => {}, { error: () => {}, trace: () => {}, enabled: false, newScope: () => silent });
 const silentComponents: ComponentLogger = { forComponent: () => silent };
 
@@ -100,10 +103,10 @@ export interface Services extends ServiceMap {
   dht?: KadDHT;
 }
 
-/** Sees each connection that comes in before libp2p does, and hands on those that are not its own. */
+/** Intercepts each inbound socket, and either handles it or passes it to libp2p. */
 export type SortSocket = (socket: Socket, toLibp2p: (socket: Socket) => void) => void;
 
-/** Not started. */
+/** Creates a libp2p node without starting it. */
 export function createNode(
   deps: Pick<Libp2pHostDeps, 'key' | 'gate'>,
   options: Libp2pHostOptions,
@@ -127,20 +130,24 @@ export function createNode(
     connectionManager: {
       maxConnections: CONNECTIONS_PER_PEER * (options.peersMax ?? PEERS_MAX),
       maxIncomingPendingConnections: 200,
-      // Whole institutions stand behind one address; libp2p's default of 5 a second would refuse them after a restart.
+      // A whole institution may share one address, and libp2p's default of 5 connections a second would reject it after
+      // a restart.
       inboundConnectionThreshold: 200,
       reconnectRetries: 0,
     },
-    // Addresses would be forgotten an hour after they were first heard, also those of connected peers, and with them what
-    // the DHT knows of who provides. Who connects says anew where it is, and the member list bounds how many there are.
+    // By default addresses expire after an hour, even for connected peers, which breaks DHT provider lookups. Peers
+    // refresh their addresses when they connect, and the member list limits their number.
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
-    // A busy event loop must not cut connections that work; liveness is decided elsewhere, with the loop's lag in mind.
+    // Use long timeouts, so that a busy event loop does not drop healthy connections. Failure detection happens
+    // elsewhere.
     connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 15_000 } },
     services: servicesFor(options),
   });
 }
 
-/** The listener has its server, and leaves it out of its public type. */
+/**
+ * Returns a TCP transport whose inbound sockets go through `sort` first. Relies on the listener's non-public `server`.
+ */
 function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
   return (components) => {
     const transport = tcp()(components);
@@ -149,7 +156,7 @@ function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
       const listener = createListener(options);
       const { server } = listener as unknown as { server: Server };
       const [toLibp2p] = server.listeners('connection') as [(socket: Socket) => void];
-      // The first byte may come after the listener has closed, and libp2p would then throw where nobody catches it.
+      // The first byte may arrive after the listener has closed, and libp2p would then throw an uncaught error.
       const handOn = (socket: Socket) => (server.listening ? toLibp2p(socket) : socket.destroy());
       server.off('connection', toLibp2p).on('connection', (socket) => sort(socket, handOn));
       return listener;
@@ -168,14 +175,14 @@ function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Services> {
           dht: kadDHT({
             protocol: DHT_PROTOCOL,
             clientMode: false,
-            // Loopback and private addresses are real ones here.
+            // Do not filter out loopback and private addresses, which members may use.
             peerInfoMapper: passthroughMapper,
             allowQueryWithZeroPeers: true,
           }),
         }
       : {}),
   };
-  // What a service needs of the others is known to libp2p, not to the type of an optional one.
+  // The cast is needed because the types cannot express dependencies between optional services.
   return services as unknown as ServiceFactoryMap<Services>;
 }
 
@@ -183,7 +190,7 @@ function gossipOptions() {
   return {
     globalSignaturePolicy: 'StrictSign' as const,
     emitSelf: false,
-    // A network of one publishes to nobody; that is no error.
+    // Publishing with no peers is normal in a single-member network.
     allowPublishToZeroTopicPeers: true,
     ignoreDuplicatePublishError: true,
     fallbackToFloodsub: false,
@@ -193,7 +200,7 @@ function gossipOptions() {
     maxOutboundBufferSize: GOSSIP_BATCH_BYTES_MAX,
     maxTopicBytesPerPeer: 16 * KiB,
     scoreParams: {
-      // Members are known by key: many behind one address are normal.
+      // Members are authenticated by key, and many may share an IP address.
       IPColocationFactorWeight: 0,
       behaviourPenaltyThreshold: 6,
       behaviourPenaltyWeight: -1,
@@ -203,12 +210,15 @@ function gossipOptions() {
   };
 }
 
-/** The encrypter is the first part of ours that gets a connection into its hands, whichever end has dialled. */
+/**
+ * Noise encryption that also coalesces writes. The encrypter is the earliest hook that sees connections in both
+ * directions.
+ */
 const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
   const encrypter = noise()(components);
-  for (const way of ['secureInbound', 'secureOutbound'] as const) {
-    const secure = encrypter[way].bind(encrypter);
-    encrypter[way] = (connection, options) => {
+  for (const method of ['secureInbound', 'secureOutbound'] as const) {
+    const secure = encrypter[method].bind(encrypter);
+    encrypter[method] = (connection, options) => {
       joinWrites(connection as unknown as TcpConnection);
       return secure(connection, options);
     };
@@ -216,18 +226,20 @@ const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
   return encrypter;
 };
 
-/** Scoring knows only topics it was told of, and they come after the service is made; its table is one live object. */
+/**
+ * Enables peer scoring for a topic by updating gossipsub's live parameters, since topics are added after its creation.
+ */
 export function scoreTopic(gossip: GossipSub, topic: string): void {
   const { opts } = gossip as unknown as { opts: { scoreParams: PeerScoreParams } };
   opts.scoreParams.topics[topic] = TOPIC_SCORE;
 }
 
-/** kad-dht has the table, and leaves it out of its public type. */
+/** Returns the number of peers in the DHT routing table, which kad-dht's public type omits. */
 export function routingTableSize(dht: KadDHT): number {
   return (dht as unknown as { routingTable: { size: number } }).routingTable.size;
 }
 
-/** gossipsub's enum has the same texts; importing it as a value would need the enum in our own types. */
+/** Casts a validation result to gossipsub's enum, which has the same string values. */
 export function verdict(of: GossipVerdict) {
   return of as Awaited<ReturnType<NonNullable<ReturnType<GossipSub['topicValidators']['get']>>>>;
 }

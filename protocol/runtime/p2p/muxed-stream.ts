@@ -1,7 +1,7 @@
 /**
- * A libp2p stream as a `ByteStream`: backpressure both ways and an honest end. libp2p's own helpers were measured and
- * rejected: `onDrain` stops waiting after its first drain (a slow reader let the sender run 250 MiB ahead), iterating a
- * stream pauses nobody, and a connection that breaks looks like a proper end, so that a truncated file seems whole.
+ * Adapts a libp2p stream to `ByteStream`, with backpressure in both directions and reliable end detection. libp2p's
+ * helpers are unsuitable: `onDrain` waits only once (a sender ran 250 MiB ahead of a slow reader), iteration never
+ * pauses the sender, and a broken connection looks like a clean end.
  */
 import { defineErrors } from '../errors.js';
 import { Listeners } from '../waiting/listeners.js';
@@ -10,14 +10,14 @@ import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from './host.js';
 export const streamErrors = defineErrors('stream', {
   closed: {
     kind: 'unavailable',
-    say: 'The stream {protocol} with {peer} ended early: {reason}.',
-    mend: 'It is tried again by itself where that is safe.',
+    say: 'The {protocol} stream with {peer} closed unexpectedly: {reason}.',
+    mend: 'The operation is retried automatically if that is safe.',
   },
 });
 
 type StreamEvent = 'message' | 'drain' | 'idle' | 'close' | 'end' | 'remoteCloseWrite';
 
-/** What is used of libp2p's stream. */
+/** The subset of libp2p's stream that this adapter uses. */
 export interface Muxed {
   readonly protocol: string;
   readonly status: string;
@@ -35,7 +35,7 @@ export interface Muxed {
   removeEventListener(type: StreamEvent, listener: (event: Event) => void): void;
 }
 
-/** The reader is asked to pause the sender when this much waits for it. */
+/** The sender is paused while more than this many bytes are waiting for the reader. */
 const QUEUE_BYTES_HIGH = 256 * 1024;
 
 export class MuxedStream implements ByteStream {
@@ -50,7 +50,7 @@ export class MuxedStream implements ByteStream {
   private reading = false;
   private closing: Promise<void> | undefined;
   private discarding = false;
-  /** The reader and the writers that wait for something to change. */
+  /** Wakes the reader and writers when the stream's state changes. */
   private readonly changes = new Listeners();
 
   constructor(
@@ -60,7 +60,8 @@ export class MuxedStream implements ByteStream {
     this.remotePeer = options.peer;
     this.protocol = stream.protocol;
     this.remoteEnded = stream.status === 'open' && stream.remoteWriteStatus === 'closed';
-    const onMessage = (event: Event) => this.take((event as Event & { data: Uint8Array | Iterable<Uint8Array> }).data);
+    const onMessage = (event: Event) =>
+      this.onData((event as Event & { data: Uint8Array | Iterable<Uint8Array> }).data);
     const onRemoteCloseWrite = () => {
       this.remoteEnded = true;
       this.changes.tell();
@@ -70,7 +71,7 @@ export class MuxedStream implements ByteStream {
     const onClose = (event: Event) => {
       this.failure ??= (event as Event & { error?: Error }).error;
       this.isClosed = true;
-      // What came before a proper end is still delivered; the message listener stays for it.
+      // Keep the message listener, so that data received before a clean close is still delivered.
       for (const type of ['drain', 'idle'] as const) stream.removeEventListener(type, onDrain);
       stream.removeEventListener('close', onClose);
       this.changes.tell();
@@ -93,7 +94,7 @@ export class MuxedStream implements ByteStream {
   }
 
   async *source(): AsyncGenerator<Uint8Array> {
-    if (this.reading) throw new Error('a stream has one reader at a time');
+    if (this.reading) throw new Error('a stream can have only one reader at a time');
     this.reading = true;
     let finished = false;
     try {
@@ -136,7 +137,7 @@ export class MuxedStream implements ByteStream {
     } catch (cause) {
       throw this.error((cause as Error).message, cause);
     }
-    // Events come in bursts, so the length is looked at again after each.
+    // Recheck the buffer after every event, since an event does not mean that it has drained.
     while (this.stream.writeBufferLength > STREAM_BUFFER_BYTES_MAX) {
       this.assertWritable();
       await this.changes.next();
@@ -161,7 +162,7 @@ export class MuxedStream implements ByteStream {
     this.changes.tell();
   }
 
-  /** Reads and forgets the rest, so that the remote may finish and both ends forget the stream. */
+  /** Discards the remaining input, so that the peer can finish and both sides release the stream. */
   async discardRest(): Promise<void> {
     this.discarding = true;
     this.queue = [];
@@ -172,13 +173,13 @@ export class MuxedStream implements ByteStream {
     }
   }
 
-  private take(data: Uint8Array | Iterable<Uint8Array>): void {
+  private onData(data: Uint8Array | Iterable<Uint8Array>): void {
     if (this.discarding) return;
     for (const chunk of data instanceof Uint8Array ? [data] : data) {
       this.queue.push(chunk);
       this.queued += chunk.byteLength;
     }
-    // A pause inside resume() would be undone by the rest of resume(): see there.
+    // Pausing during libp2p's `resume()` has no effect, so this class's `resume` pauses afterwards instead.
     if (this.queued > QUEUE_BYTES_HIGH && !this.resuming) this.pause();
     this.changes.tell();
   }

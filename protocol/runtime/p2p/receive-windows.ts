@@ -1,7 +1,7 @@
 /**
- * Sizes the receive window of each yamux stream for its line. A window must hold a round trip of data, or it limits the
- * rate. Anything beyond that queues up in the connection, in front of heartbeats and small requests. So a window follows
- * what its reader has recently consumed. Only the receiver decides, which works with senders of every release.
+ * Sizes the receive window of each yamux stream. A window smaller than one round trip of data limits throughput, and a
+ * larger one queues data ahead of heartbeats and small requests. The window therefore follows the reader's recent
+ * consumption. Only the receiver decides, so this works with senders of every release.
  */
 import type { Clock } from '../clock.js';
 import { ESTABLISHED, UNANSWERED_BYTES_MAX } from './window-updates.js';
@@ -13,9 +13,12 @@ export const WINDOW_BYTES_MAX = 16 * MiB;
 /** Every stream may grow to this size. The rest comes from a pool that the host's streams share. */
 export const WINDOW_BYTES_OWN = 2 * MiB;
 export const WINDOW_POOL_BYTES = 128 * MiB;
-/** Noise and yamux carry about this much, so a short line gains nothing from the pool. */
+/**
+ * Approximate maximum throughput of Noise and yamux. It keeps low-latency streams from borrowing more than they can
+ * use.
+ */
 const BYTES_PER_MS_MAX = 200_000;
-/** Over a shorter period, a busy event loop would look like a slow line. */
+/** Minimum measurement period. Over a shorter one, a busy event loop would look like a slow link. */
 const PERIOD_MS_MIN = 100;
 
 /** The members of a yamux stream that are used here. Its public type omits most of them. */

@@ -1,6 +1,7 @@
 /**
- * One lane on several TCP connections. By default Linux buffers at most 4 MiB for a connection, which limits it to about
- * 22 MB/s at 150 ms of round trip. Each direction is cut into blocks that go to the connections in turn, so no framing is needed.
+ * Stripes one fast transfer channel across several TCP connections. Linux buffers at most 4 MiB per connection by
+ * default, which allows about 22 MB/s at a 150 ms round trip. Fixed-size blocks are sent round-robin, so no framing is
+ * needed.
  */
 import type { Lane } from './host.js';
 import { streamErrors } from './muxed-stream.js';
@@ -59,7 +60,7 @@ export class StripedLane implements Lane {
     }
   }
 
-  /** A stripe ignores memory that is not its own. */
+  /** Offers a buffer to every stripe for reuse. Only the stripe that owns it accepts it. */
   giveBack(bytes: Uint8Array): void {
     for (const stripe of this.stripes) stripe.giveBack?.(bytes);
   }

@@ -1,9 +1,9 @@
 /**
- * libp2p's yamux answers every frame of data with one that opens the window again, which doubles what a small call costs
- * both ends. The protocol asks for no such thing, so here the window is opened again only when a part of it is used up.
+ * Batches yamux window updates. libp2p sends one for every data frame, which doubles the cost of a small call and is
+ * not required by the protocol.
  */
 
-/** What is used of yamux's stream, which leaves these out of its public type. */
+/** The members of a yamux stream that this module uses. Its public type omits them. */
 export interface Windowed {
   readonly state: number;
   readonly recvWindow: number;
@@ -11,9 +11,12 @@ export interface Windowed {
   sendWindowUpdate(): void;
 }
 
-/** In every other state an update also acknowledges the stream, or yamux holds it back itself. */
+/**
+ * The yamux state in which window updates can be delayed. In other states they acknowledge the stream, or yamux delays
+ * them itself.
+ */
 export const ESTABLISHED = 3;
-/** An eighth of the smallest window, so that no sender waits for it. */
+/** Bytes received before a window update is sent. An eighth of the smallest window, so that senders never stall. */
 export const UNANSWERED_BYTES_MAX = 32 * 1024;
 
 /** @deprecated The host uses `ReceiveWindows`, which also sizes the window. */

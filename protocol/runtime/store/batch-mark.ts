@@ -1,6 +1,6 @@
 /**
- * A row that names the batch it was written with. After a failed write it tells whether that batch is there: LevelDB
- * brings back what reached its log, whatever it said of the write.
+ * A marker row that identifies the last written batch. After a failed write it shows whether the batch was persisted,
+ * since LevelDB recovers whatever reached its log even if it reported an error.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,9 @@ export class BatchMarks {
   }
 }
 
-/** Whether a store that cannot be opened would bring the batch back: its record is whole in the log. Only looks. */
+/**
+ * Whether the batch with this marker is complete in LevelDB's write-ahead log, and so would be recovered. Read-only.
+ */
 export function isInLog(folder: string, mark: string): boolean {
   for (const name of readdirSync(folder)) {
     if (!LOG.test(name)) continue;

@@ -18,12 +18,15 @@ export function compactTables(db: Db): Promise<void> {
   return (db as unknown as Compactable).compactRange(' ', '\u007f');
 }
 
-/** LevelDB unlinks replaced tables only at the end of a compaction. One of an empty range is enough. */
+/** Makes LevelDB delete obsolete table files, which it does only after a compaction. An empty range suffices. */
 export function unlinkReplacedTables(db: Db): Promise<void> {
   return (db as unknown as Compactable).compactRange(' ', ' ');
 }
 
-/** MANIFEST and LOG quote the first and last keys of tables, and are replaced only when the database is opened. */
+/**
+ * Whether LevelDB's MANIFEST or LOG file still contains keys of these namespaces. They are rewritten only when the
+ * database is opened.
+ */
 export async function quotesKeysOf(folder: string, namespaces: readonly string[]): Promise<boolean> {
   for (const name of await readdir(folder)) {
     if (name !== 'LOG' && !name.startsWith('MANIFEST-')) continue;

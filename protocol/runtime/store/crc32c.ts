@@ -1,4 +1,4 @@
-/** The checksum of LevelDB's files: Castagnoli (RFC 3720, appendix B.4), four bytes a step. */
+/** CRC-32C (Castagnoli, RFC 3720 appendix B.4), the checksum of LevelDB's files. Processes four bytes per step. */
 const TABLES = makeTables();
 
 export function crc32c(bytes: Uint8Array): number {
@@ -21,7 +21,7 @@ export function crc32c(bytes: Uint8Array): number {
   return (crc ^ 0xffffffff) >>> 0;
 }
 
-/** LevelDB stores checksums so that those of texts that hold checksums are none of a kind. */
+/** Masks a CRC as LevelDB does before storing it, because checksums of data that contains plain CRCs are weak. */
 export function masked(crc: number): number {
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
 }

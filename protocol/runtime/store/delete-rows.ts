@@ -17,7 +17,7 @@ export async function deleteRows(
   await store.commit(ops);
 }
 
-/** The key `id` and all keys that begin with `id/`, in a namespace whose ids have one length. */
+/** Returns the range of the key `id` and all keys under `id/`. All ids in the namespace must have the same length. */
 export function rowsOf(id: string): Range {
   return { gte: id, lt: `${id}0` };
 }

@@ -1,19 +1,20 @@
-/** The database under a store. Only importer of level. */
+/** Opens the LevelDB database behind a store. This is the only file that imports `level`. */
 import type { Level } from 'level';
 import { type FindOptions, findDamage } from './store-check.js';
 import { storeErrors } from './store-errors.js';
 
 export type Db = Level<string, Uint8Array>;
 
-/** A text is stored as UTF-8. */
+/** One operation of a LevelDB batch. String values are stored as UTF-8. */
 export type LevelOp = { type: 'put'; key: string; value: Uint8Array | string } | { type: 'del'; key: string };
 
-/** Stands between the namespace and the key of a row. */
+/** Separates the namespace from the key in a database key. */
 export const SEPARATOR = '\u0000';
 
 /**
- * Refuses a store that LevelDB would open by leaving something out. Changes nothing. Errors: `store/corrupt`.
- * `mustExist`: a folder without a store would look like an empty Galaxy.
+ * Rejects a store from which LevelDB would silently drop data. Read-only. With `mustExist`, a missing store is an error
+ * too, since it would look like an empty Galaxy.
+ * @throws `store/corrupt`
  */
 export function refuseDamaged(folder: string, options: FindOptions = {}): void {
   const reason = findDamage(folder, options);
@@ -21,9 +22,9 @@ export function refuseDamaged(folder: string, options: FindOptions = {}): void {
 }
 
 export async function openLevel(folder: string): Promise<Db> {
-  // Also when it is opened again: LevelDB makes a new, empty database when its CURRENT file is lost.
+  // Check on every reopening too, because LevelDB creates an empty database if its CURRENT file is missing.
   refuseDamaged(folder, { tables: false });
-  // Loaded here, because commands and job handlers use this file's types and errors and open no store.
+  // Import lazily, because commands and job handlers use this file without opening a store.
   const level = await import('level');
   const db: Db = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
   try {
@@ -37,21 +38,21 @@ export async function openLevel(folder: string): Promise<Db> {
   }
 }
 
-/** What abstract-level calls in an implementation when it has checked and encoded the operations. */
+/** The internal method that abstract-level calls after validating and encoding a batch. */
 interface Implementation {
   _batch(ops: readonly LevelOp[], options: object): Promise<void>;
 }
 
 /**
- * abstract-level copies each operation of a batch to look for encodings, sublevels and hooks. We use none of them, and the copies
- * cost three times as much as the rest of a write. Rejected: chained batches, whose memory is freed only by a garbage collection.
+ * Bypasses abstract-level's batch preprocessing, which copies each operation for unused features and costs three times
+ * as much as the write. Chained batches were rejected, because only garbage collection frees their memory.
  */
 function withDirectBatches(db: Db): Db {
-  const checked = db.batch.bind(db) as (...given: unknown[]) => unknown;
-  const batch = (...given: [ops?: readonly LevelOp[], options?: object]) => {
-    const [ops, options = {}] = given;
-    // The library's own way refuses a database that is not open, which would end the process below it.
-    if (ops === undefined || db.status !== 'open') return checked(...given);
+  const checked = db.batch.bind(db) as (...args: unknown[]) => unknown;
+  const batch = (...args: [ops?: readonly LevelOp[], options?: object]) => {
+    const [ops, options = {}] = args;
+    // Let the library reject a closed database. Calling the native code on one would crash the process.
+    if (ops === undefined || db.status !== 'open') return checked(...args);
     return (db as unknown as Implementation)._batch(ops, options);
   };
   return Object.assign(db, { batch });

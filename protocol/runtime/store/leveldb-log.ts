@@ -1,22 +1,25 @@
-/** Records of LevelDB's logs and manifests, for looking at them without it. Format: LevelDB's doc/log_format.md. */
+/** Parses LevelDB's logs and manifests without opening the database. Format: LevelDB's doc/log_format.md. */
 import { crc32c, masked } from './crc32c.js';
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
 
-/** Where the first unreadable record of a log begins, if a whole record begins after it; undefined for a torn end. */
+/**
+ * Returns the offset of the first corrupt record, if a valid one follows it. A torn final write does not count as
+ * damage.
+ */
 export function damagedAt(log: Uint8Array): number | undefined {
   let bad: number | undefined;
   for (const { at, valid, type } of fragments(log)) {
-    // What a record begins was written after everything before it was on the disk.
+    // A new record starts only after all earlier ones were synced, so the earlier damage is not a torn write.
     if (valid && bad !== undefined && (type === FULL || type === FIRST)) return bad;
     if (!valid) bad ??= at;
   }
   return undefined;
 }
 
-/** The whole records of a log, in order, up to the first that is not. */
+/** Yields a log's complete records in order, stopping at the first invalid one. */
 export function* recordsOf(log: Uint8Array): Generator<Uint8Array> {
   let parts: Uint8Array[] = [];
   for (const { valid, type, bytes } of fragments(log)) {
@@ -30,7 +33,10 @@ export function* recordsOf(log: Uint8Array): Generator<Uint8Array> {
 const BATCH_HEADER_BYTES = 12;
 const PUT = 1;
 
-/** The keys that a record of a write-ahead log writes or deletes: after its header, a tag, the key, and what is put there. */
+/**
+ * Yields the keys that a write-ahead log record puts or deletes. Each operation is a tag, a key and, for a put, a
+ * value.
+ */
 export function* batchKeys(record: Uint8Array): Generator<{ key: string; isDeleted: boolean }> {
   let at = BATCH_HEADER_BYTES;
   const take = (): Uint8Array => {
@@ -70,7 +76,7 @@ function* fragments(log: Uint8Array): Generator<Fragment> {
       const isKnown = type === FULL || type === FIRST || type === MIDDLE || type === LAST;
       const valid = fits && isKnown && masked(crc32c(log.subarray(at + HEADER_BYTES - 1, next))) === checksum;
       yield { at, valid, type, bytes };
-      // The rest of the block cannot be walked.
+      // With an invalid length, the rest of the block cannot be parsed.
       if (!fits) break;
       at = next;
     }

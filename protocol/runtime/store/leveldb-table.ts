@@ -1,7 +1,7 @@
 /**
- * LevelDB's tables and the manifest that names them, for looking at them without it. LevelDB does not compare the
- * checksums of what it reads (its binding for Node.js has no option for that): a changed byte in a table would be read as
- * it is. Format: LevelDB's doc/table_format.md and doc/impl.md; Snappy's format_description.txt.
+ * Verifies LevelDB's table files without opening the database. The Node.js binding cannot enable checksum verification,
+ * so LevelDB would return corrupt data unnoticed. Format: LevelDB's doc/table_format.md and doc/impl.md; Snappy's
+ * format_description.txt.
  */
 import { crc32c, masked } from './crc32c.js';
 import { recordsOf } from './leveldb-log.js';
@@ -12,7 +12,7 @@ const MAGIC = 0xdb4775248b80fb57n;
 const TRAILER_BYTES = 5;
 const PLAIN = 0;
 const SNAPPY = 1;
-/** The largest block before compression; LevelDB's are a few KiB, one with a large value a few MiB. */
+/** Maximum uncompressed block size. Real blocks are a few KiB, or a few MiB with a large value. */
 const BLOCK_BYTES_MAX = 2 ** 30;
 
 interface Handle {
@@ -20,64 +20,64 @@ interface Handle {
   size: number;
 }
 
-class Unreadable extends Error {
+class CorruptTableError extends Error {
   constructor(readonly at: number) {
     super(`unreadable at byte ${at}`);
   }
 }
 
-/** Where a table is damaged: the first byte of what cannot be read, or is not what was written. */
+/** Returns the offset of the first corrupt part of a table file, or undefined if it is intact. */
 export function tableDamagedAt(table: Uint8Array): number | undefined {
   try {
     checkTable(table);
     return undefined;
   } catch (error) {
-    if (error instanceof Unreadable) return error.at;
+    if (error instanceof CorruptTableError) return error.at;
     throw error;
   }
 }
 
 function checkTable(table: Uint8Array): void {
   const footerAt = table.length - FOOTER_BYTES;
-  if (footerAt < 0) throw new Unreadable(0);
+  if (footerAt < 0) throw new CorruptTableError(0);
   const footer = new Reader(table.subarray(footerAt), footerAt);
   const metaIndex = footer.handle();
   const index = footer.handle();
   const view = new DataView(table.buffer, table.byteOffset + footerAt, FOOTER_BYTES);
   const isPadded = table.subarray(footerAt + footer.at, footerAt + HANDLES_BYTES).every((byte) => byte === 0);
-  if (!isPadded || view.getBigUint64(HANDLES_BYTES, true) !== MAGIC) throw new Unreadable(footerAt);
+  if (!isPadded || view.getBigUint64(HANDLES_BYTES, true) !== MAGIC) throw new CorruptTableError(footerAt);
   const handles = [
-    ...entriesOf(block(table, index, footerAt), index.offset),
-    ...entriesOf(block(table, metaIndex, footerAt), metaIndex.offset),
+    ...readHandles(block(table, index, footerAt), index.offset),
+    ...readHandles(block(table, metaIndex, footerAt), metaIndex.offset),
   ];
   for (const handle of handles) block(table, handle, footerAt);
-  // Side by side and without a gap: what no handle names would be looked at by nobody.
+  // The blocks must cover the file without gaps, since bytes in a gap would not be verified.
   let covered = 0;
   for (const { offset, size } of [...handles, metaIndex, index].sort((a, b) => a.offset - b.offset)) {
-    if (offset !== covered) throw new Unreadable(covered);
+    if (offset !== covered) throw new CorruptTableError(covered);
     covered += size + TRAILER_BYTES;
   }
-  if (covered !== footerAt) throw new Unreadable(covered);
+  if (covered !== footerAt) throw new CorruptTableError(covered);
 }
 
-/** The bytes of a block as they are stored, with their kind of compression. */
+/** Verifies a block's checksum and returns its stored bytes and compression type. */
 function block(table: Uint8Array, { offset, size }: Handle, limit: number): { bytes: Uint8Array; kind: number } {
   const end = offset + size;
-  // A handle that leads out of the table is itself what is wrong; the first one stands in the footer.
-  if (end + TRAILER_BYTES > limit) throw new Unreadable(Math.min(offset, limit));
+  // A handle that points outside the table is itself corrupt, so report an offset no later than the footer.
+  if (end + TRAILER_BYTES > limit) throw new CorruptTableError(Math.min(offset, limit));
   const checksum = new DataView(table.buffer, table.byteOffset + end + 1, 4).getUint32(0, true);
-  if (masked(crc32c(table.subarray(offset, end + 1))) !== checksum) throw new Unreadable(offset);
+  if (masked(crc32c(table.subarray(offset, end + 1))) !== checksum) throw new CorruptTableError(offset);
   return { bytes: table.subarray(offset, end), kind: table[end] as number };
 }
 
-/** The handles that an index block holds. Its checksum was right: what is odd in it was written so. */
-function entriesOf({ bytes, kind }: { bytes: Uint8Array; kind: number }, at: number): Handle[] {
-  if (kind !== PLAIN && kind !== SNAPPY) throw new Unreadable(at);
+/** Parses the block handles from an index block whose checksum has been verified. */
+function readHandles({ bytes, kind }: { bytes: Uint8Array; kind: number }, at: number): Handle[] {
+  if (kind !== PLAIN && kind !== SNAPPY) throw new CorruptTableError(at);
   const plain = kind === SNAPPY ? unsnappy(bytes, at) : bytes;
-  if (plain.length < 4) throw new Unreadable(at);
+  if (plain.length < 4) throw new CorruptTableError(at);
   const view = new DataView(plain.buffer, plain.byteOffset, plain.length);
   const end = plain.length - 4 - 4 * view.getUint32(plain.length - 4, true);
-  if (end < 0) throw new Unreadable(at);
+  if (end < 0) throw new CorruptTableError(at);
   const reader = new Reader(plain.subarray(0, end), at);
   const handles: Handle[] = [];
   while (!reader.ended) {
@@ -87,7 +87,7 @@ function entriesOf({ bytes, kind }: { bytes: Uint8Array; kind: number }, at: num
     reader.skip(key);
     const next = reader.at + value;
     handles.push(reader.handle());
-    if (reader.at !== next) throw new Unreadable(at);
+    if (reader.at !== next) throw new CorruptTableError(at);
   }
   return handles;
 }
@@ -95,7 +95,7 @@ function entriesOf({ bytes, kind }: { bytes: Uint8Array; kind: number }, at: num
 function unsnappy(bytes: Uint8Array, at: number): Uint8Array {
   const reader = new Reader(bytes, at);
   const size = reader.number();
-  if (size > BLOCK_BYTES_MAX) throw new Unreadable(at);
+  if (size > BLOCK_BYTES_MAX) throw new CorruptTableError(at);
   const plain = new Uint8Array(size);
   let written = 0;
   while (!reader.ended) {
@@ -104,27 +104,27 @@ function unsnappy(bytes: Uint8Array, at: number): Uint8Array {
     if (kind === 0) {
       const short = tag >>> 2;
       const length = (short < 60 ? short : reader.little(short - 59)) + 1;
-      if (written + length > size) throw new Unreadable(at);
+      if (written + length > size) throw new CorruptTableError(at);
       plain.set(reader.bytes(length), written);
       written += length;
       continue;
     }
     const length = kind === 1 ? ((tag >>> 2) & 7) + 4 : (tag >>> 2) + 1;
     const back = kind === 1 ? ((tag >>> 5) << 8) | reader.byte() : reader.little(kind === 2 ? 2 : 4);
-    if (back === 0 || back > written || written + length > size) throw new Unreadable(at);
-    // Byte by byte: what is copied may reach into what is being written.
+    if (back === 0 || back > written || written + length > size) throw new CorruptTableError(at);
+    // Copy byte by byte, because the source and destination may overlap.
     for (let end = written + length; written < end; written++) plain[written] = plain[written - back] as number;
   }
-  if (written !== size) throw new Unreadable(at);
+  if (written !== size) throw new CorruptTableError(at);
   return plain;
 }
 
-/** Tags of a version edit: deleted file, new file; the others hold what is of no interest here. */
+/** Field tags of a LevelDB version edit. Only `deleted` and `added` are used; the others are skipped. */
 const TAGS = { comparator: 1, log: 2, next: 3, last: 4, pointer: 5, deleted: 6, added: 7, previous: 9 } as const;
 
 /**
- * The tables in force by a manifest: number → size in bytes. Others in the folder were left by an interrupted compaction.
- * Undefined: the manifest is of a kind that is not known here.
+ * Returns the sizes of a manifest's live tables by file number, or undefined if it cannot be parsed. Other table files
+ * are leftovers of an interrupted compaction.
  */
 export function tablesInForce(manifest: Uint8Array): Map<number, number> | undefined {
   const tables = new Map<number, number>();
@@ -150,13 +150,13 @@ export function tablesInForce(manifest: Uint8Array): Map<number, number> | undef
       }
     }
   } catch (error) {
-    if (error instanceof Unreadable) return undefined;
+    if (error instanceof CorruptTableError) return undefined;
     throw error;
   }
   return tables;
 }
 
-/** `origin`: where the bytes begin in their file, for saying where something is wrong. */
+/** A cursor over a byte array. `origin` is the array's offset in its file, for error reports. */
 class Reader {
   at = 0;
 
@@ -171,7 +171,7 @@ class Reader {
 
   byte(): number {
     const byte = this.source[this.at];
-    if (byte === undefined) throw new Unreadable(this.origin);
+    if (byte === undefined) throw new CorruptTableError(this.origin);
     this.at += 1;
     return byte;
   }
@@ -182,29 +182,29 @@ class Reader {
   }
 
   skip(length: number): void {
-    if (length > this.source.length - this.at) throw new Unreadable(this.origin);
+    if (length > this.source.length - this.at) throw new CorruptTableError(this.origin);
     this.at += length;
   }
 
-  /** A number of `length` bytes, the least first. */
+  /** Reads a little-endian integer of `length` bytes. */
   little(length: number): number {
     let number = 0;
     for (let place = 0; place < length; place++) number += this.byte() * 2 ** (8 * place);
     return number;
   }
 
-  /** Seven bits a byte, the least first; sizes and file numbers, far below 2^53. */
+  /** Reads a varint. Values are sizes and file numbers, far below 2^53. */
   number(): number {
     let number = 0;
     for (let scale = 1; scale < 2 ** 63; scale *= 128) {
       const byte = this.byte();
       number += (byte & 0x7f) * scale;
       if (byte >= 0x80) continue;
-      // LevelDB writes no more bytes than it needs: this one was changed.
-      if (byte === 0 && scale > 1) throw new Unreadable(this.origin);
+      // LevelDB writes minimal varints, so a trailing zero byte means corruption.
+      if (byte === 0 && scale > 1) throw new CorruptTableError(this.origin);
       return number;
     }
-    throw new Unreadable(this.origin);
+    throw new CorruptTableError(this.origin);
   }
 
   text(): void {

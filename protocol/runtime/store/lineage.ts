@@ -1,13 +1,10 @@
 /**
- * How a data folder proves that it goes on from where it was last heard of. A folder put back from a backup, or copied, has
- * the same key and looks like itself; what it lacks is what happened since.
- *
- * Each start draws a nonce, and while something is written, marks are counted on the disk with it. Whoever hears nonce and
- * mark of a process remembers the last ones; at the next start the folder names its earlier starts and how far each came. One that
- * does not know of the last start, or did not come as far in it, was restored or copied.
- *
- * Marks go with what is committed anyway, and one more after it: nothing is written at rest. What this file notes for itself
- * and for others (`note`) makes no mark, or two processes that tell each other of theirs would keep each other awake.
+ * Detects a data folder that was restored from a backup or copied, which has the same key but lacks recent history.
+ * Each process start generates a nonce, and a counter (the mark) advances on disk while data is written. Peers remember
+ * the last nonce and mark that they saw. At its next start the folder lists its earlier starts with their final marks.
+ * If the remembered start is missing or has a lower mark, the folder was restored or copied.
+ * Marks accompany ordinary commits, plus one afterwards, so an idle process writes nothing. `note` does not advance the
+ * mark, or two processes that record each other's marks would never become idle.
  */
 import { z } from 'zod';
 import type { Cancel, Clock } from '../clock.js';
@@ -17,37 +14,42 @@ const NS = 'lineage';
 const NOTE = 'note/';
 export const MARK_EVERY_MS = 5000;
 const STARTS_MAX = 1000;
-/** Note of the start that others go by. */
+/** The name of the note that holds the nonce of the start that peers have on record. */
 const KEPT = 'kept';
 
 export interface Start {
   nonce: string;
-  /** Marks that are on the disk. */
+  /** The last persisted value of this start's write counter. */
   mark: number;
 }
 
 const start = z.object({ nonce: z.string(), mark: z.number().int().nonnegative() });
 
-/** Whether somebody with these starts behind it goes on from what was last heard of it. */
+/**
+ * Whether a folder's list of starts includes the last observed state, which means that it was not restored or copied.
+ */
 export function goesOnFrom(last: Start, starts: readonly Start[]): boolean {
   return starts.some(({ nonce, mark }) => nonce === last.nonce && mark >= last.mark);
 }
 
-/** The newest of them, oldest first, and among them those in `kept`, however old they are; `max` is above their number. */
+/**
+ * Returns the newest `max` starts, oldest first, always including those in `kept`. `max` must exceed the length of
+ * `kept`.
+ */
 function newest(starts: readonly Start[], max: number, kept: readonly (string | undefined)[]): Start[] {
   if (starts.length <= max) return [...starts];
   const isKept = ({ nonce }: Start) => kept.includes(nonce);
-  const room = max - starts.filter(isKept).length;
-  const others = new Set(starts.filter((one) => !isKept(one)).slice(-room));
+  const remaining = max - starts.filter(isKept).length;
+  const others = new Set(starts.filter((one) => !isKept(one)).slice(-remaining));
   return starts.filter((one) => isKept(one) || others.has(one));
 }
 
 export class Lineage {
-  /** As the one given, and counting: everything but this file writes here. */
+  /** A wrapper around the store whose commits advance the mark. Use it for ordinary writes. */
   readonly store: Store;
   /**
-   * For what is written down of other processes' marks (counted, it would set off a mark here, and that one there), and for
-   * what is written as time goes by.
+   * Store access that does not advance the mark, for periodic writes and for recording peers' marks, which would
+   * otherwise loop.
    */
   readonly uncounted: Pick<Store, 'get' | 'commit'>;
   private readonly notes = new Map<string, string>();
@@ -55,7 +57,7 @@ export class Lineage {
   private announced: Promise<void> | undefined;
   private counted = 0;
   private onDisk = 0;
-  private weighty = 0;
+  private urgentMark = 0;
   private markedAt = Number.NEGATIVE_INFINITY;
   private due: Cancel | undefined;
 
@@ -63,7 +65,7 @@ export class Lineage {
     private readonly inner: Store,
     private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
     readonly nonce: string,
-    private readonly isWeighty: (op: StoreOp) => boolean,
+    private readonly isUrgent: (op: StoreOp) => boolean,
   ) {
     this.uncounted = { get: (ns, key) => inner.get(ns, key), commit: (ops) => inner.commit(ops) };
     this.store = {
@@ -78,7 +80,10 @@ export class Lineage {
     };
   }
 
-  /** `nonce`: drawn for this start. `isWeighty`: a write that gets its mark at once, because others must soon know of it. */
+  /**
+   * Loads the start history. `nonce` identifies this start. `isUrgent` selects the writes that advance the mark
+   * immediately.
+   */
   static async open(
     inner: Store,
     clock: Pick<Clock, 'monotonic' | 'after'>,
@@ -89,7 +94,7 @@ export class Lineage {
     const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
     const last = start.optional().parse(readJson(await inner.get(NS, 'mark')));
     lineage.earlier = known.map((one) => (one.nonce === last?.nonce ? last : one));
-    // Before this start's first mark takes the row of the last one.
+    // Save the previous start's final mark before this start overwrites its row.
     if (last !== undefined) await inner.commit([starts(lineage.earlier)]);
     for await (const [key, value] of inner.iterate(NS, { gte: NOTE, lt: 'note0' })) {
       lineage.notes.set(key.slice(NOTE.length), Buffer.from(value).toString('utf8'));
@@ -97,33 +102,36 @@ export class Lineage {
     return lineage;
   }
 
-  /** Before the store is closed. */
+  /** Cancels the pending mark. Call before closing the store. */
   async stop(): Promise<void> {
     this.due?.();
   }
 
-  /** The earlier starts that anybody heard of, oldest first, and this one. */
+  /** All announced earlier starts, oldest first, followed by the current one. */
   get starts(): readonly Start[] {
     return [...this.earlier, this.now];
   }
 
-  /** For a message that has no room for all; `asked`: the nonce of one that somebody wants to see. */
-  earlierStarts(max: number, asked?: string): readonly Start[] {
-    return newest(this.earlier, max, [this.noted(KEPT), asked]);
+  /**
+   * Returns up to `max` earlier starts, for a size-limited message. The start with the requested nonce is always
+   * included.
+   */
+  earlierStarts(max: number, requestedNonce?: string): readonly Start[] {
+    return newest(this.earlier, max, [this.noted(KEPT), requestedNonce]);
   }
 
   get now(): Start {
     return { nonce: this.nonce, mark: this.onDisk };
   }
 
-  /** The mark of the last weighty write; 0: there was none. */
+  /** The mark of the last urgent write, or 0 if there was none. */
   get weightyMark(): number {
-    return this.weighty;
+    return this.urgentMark;
   }
 
   /**
-   * On the disk before the nonce is told to anybody, and not before there is somebody to tell: starts that end before that
-   * would take the places of those that others know.
+   * Persists this start. Call just before first sending its nonce to a peer, so that starts that no peer saw do not
+   * displace known ones.
    */
   announce(): Promise<void> {
     this.announced ??= this.inner
@@ -135,7 +143,7 @@ export class Lineage {
     return this.announced;
   }
 
-  /** Others go by this start from now on: it stays known, however many come after it that are turned away. */
+  /** Pins this start as the one that peers have on record, so that later rejected starts cannot displace it. */
   keep(): Promise<void> {
     return this.note(KEPT, this.nonce);
   }
@@ -152,15 +160,15 @@ export class Lineage {
 
   private async commit(ops: readonly StoreOp[]): Promise<void> {
     if (ops.length === 0) return;
-    if (ops.some(this.isWeighty)) {
-      this.weighty = Math.max(this.weighty, await this.mark(ops));
+    if (ops.some(this.isUrgent)) {
+      this.urgentMark = Math.max(this.urgentMark, await this.mark(ops));
       return;
     }
     const sinceMs = this.clock.monotonic() - this.markedAt;
     if (sinceMs < MARK_EVERY_MS) {
       this.due ??= this.clock.after(MARK_EVERY_MS - sinceMs, () => {
         this.due = undefined;
-        // A disk that fails is told to those who have something to lose.
+        // Ignore the error: writers of real data will see the disk failure themselves.
         this.mark([]).catch(() => {});
       });
       return this.inner.commit(ops);

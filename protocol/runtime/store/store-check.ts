@@ -1,14 +1,11 @@
 /**
- * Looks at a LevelDB folder before LevelDB does, and only looks. LevelDB mends a damaged log by leaving out what it cannot
- * read, and takes a lost log for an empty one: acknowledged changes would be gone without a word. So a store is refused
- * when its damage cannot be the end of an interrupted write.
- *
- * Two means. A store that was closed in order is *sealed*: the file SEAL says which files there were, how large, and their
- * hashes (of the tables, the newest up to a bound); nothing may differ. After a crash there is no seal: then a log may end in a
- * torn record, but nothing readable may follow one, because each commit was fsynced before the next began; and the blocks
- * of the tables (the newest, up to a bound) must have the checksums that LevelDB wrote beside them.
- *
- * Rejected: reading every table at each start, which takes minutes when there are gigabytes of them.
+ * Read-only integrity checks of a LevelDB folder before it is opened. LevelDB skips unreadable log records and treats a
+ * missing log as empty, which would silently lose acknowledged changes. A store is therefore rejected unless its damage
+ * can be a torn final write.
+ * A cleanly closed store has a SEAL file with the size and hash of its files, and nothing may differ. After a crash
+ * there is no seal. A log may then end in a torn record, but no valid record may follow it, and table blocks must match
+ * their checksums.
+ * Only the newest tables are hashed or checked, because reading gigabytes would add minutes to each start.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -20,9 +17,9 @@ import { damagedAt } from './leveldb-log.js';
 import { tableDamagedAt, tablesInForce } from './leveldb-table.js';
 
 const SEAL = 'SEAL';
-/** Tables hashed at each end and each start: a tenth of a second. */
+/** Maximum table data hashed at each close and open, which takes about 0.1 s. */
 const TABLE_BYTES_HASHED_MAX = 64 * 2 ** 20;
-/** Tables whose checksums are compared at a start after a crash: half a second. */
+/** Maximum table data whose checksums are verified after a crash, which takes about 0.5 s. */
 const TABLE_BYTES_CHECKED_MAX = 64 * 2 ** 20;
 const LOG = /^\d+\.log$/;
 const TABLE = /^\d+\.(?:ldb|sst)$/;
@@ -34,17 +31,17 @@ const sealFile = z.object({
 
 export interface FindOptions {
   mustExist?: boolean;
-  /** False: what is inside tables was looked at before. */
+  /** Whether to verify table checksums. Pass false if they have already been checked. */
   tables?: boolean;
 }
 
-/** What is wrong with the store in this folder, as the end of a sentence; undefined when nothing was found. */
+/** Returns a description of the store's damage, for use in a sentence, or undefined if none is found. */
 export function findDamage(folder: string, options: FindOptions = {}): string | undefined {
   const names = existsSync(folder) ? readdirSync(folder) : [];
   if (!names.some((name) => LOG.test(name) || TABLE.test(name) || MANIFEST.test(name))) {
     return options.mustExist ? 'its files are missing' : undefined;
   }
-  const current = readIfThere(join(folder, 'CURRENT'))?.toString('latin1');
+  const current = readIfExists(join(folder, 'CURRENT'))?.toString('latin1');
   if (current === undefined) return 'the file CURRENT is missing';
   const manifest = current.slice(0, -1);
   if (!current.endsWith('\n') || !MANIFEST.test(manifest)) return 'the file CURRENT is damaged';
@@ -52,22 +49,22 @@ export function findDamage(folder: string, options: FindOptions = {}): string | 
   const logs = names.filter((name) => LOG.test(name));
   if (logs.length === 0) return 'its log file is missing';
   const seal = readSeal(folder);
-  if (seal !== undefined) return brokenSeal(folder, seal);
+  if (seal !== undefined) return findSealMismatch(folder, seal);
   for (const name of [manifest, ...logs]) {
     const at = damagedAt(readFileSync(join(folder, name)));
-    if (at !== undefined) return `the file ${name} cannot be read at byte ${at}, and later changes follow`;
+    if (at !== undefined) return `the file ${name} is corrupt at byte ${at}, and has further changes after that point`;
   }
   if (options.tables === false) return undefined;
   for (const damage of damagedTables(folder, TABLE_BYTES_CHECKED_MAX)) if (damage !== undefined) return damage;
   return undefined;
 }
 
-/** After an orderly closing. A full disk leaves the store unsealed, which is as good as a crash. */
+/** Writes the SEAL file after a clean close. If that fails, the next start checks the store as after a crash. */
 export function sealStore(folder: string): void {
   const files: z.output<typeof sealFile>['files'] = {};
   let tableBytes = 0;
   try {
-    // Numbered as they were made: the newest first.
+    // File numbers increase over time, so this visits the newest tables first.
     for (const name of readdirSync(folder).sort().reverse()) {
       const isTable = TABLE.test(name);
       if (!isTable && !LOG.test(name) && !MANIFEST.test(name) && name !== 'CURRENT') continue;
@@ -83,7 +80,7 @@ export function sealStore(folder: string): void {
   }
 }
 
-/** Before anything is written again: a seal that outlived a change would call a whole store damaged. */
+/** Removes the SEAL file. Call before any write, since a stale seal would make an intact store look damaged. */
 export function unsealStore(folder: string): void {
   const path = join(folder, SEAL);
   if (!existsSync(path)) return;
@@ -104,7 +101,7 @@ function readSeal(folder: string): z.output<typeof sealFile> | undefined {
   }
 }
 
-function brokenSeal(folder: string, seal: z.output<typeof sealFile>): string | undefined {
+function findSealMismatch(folder: string, seal: z.output<typeof sealFile>): string | undefined {
   for (const [name, { bytes, sha256: hash }] of Object.entries(seal.files)) {
     const path = join(folder, name);
     if (!existsSync(path)) return `the file ${name} is missing`;
@@ -118,12 +115,12 @@ function brokenSeal(folder: string, seal: z.output<typeof sealFile>): string | u
 }
 
 /**
- * A table in force that is missing, has another size, or (the newest, up to `bytesMax` in all) holds what was not written.
- * A manifest that cannot be understood says nothing: LevelDB is to judge it.
+ * Yields a problem for each live table that is missing, has the wrong size or fails its checksums (newest `bytesMax`
+ * bytes only). Yields nothing if the manifest cannot be parsed.
  */
 export function* damagedTables(folder: string, bytesMax: number): Generator<string | undefined> {
-  const current = readIfThere(join(folder, 'CURRENT'))?.toString('latin1').trim() ?? '';
-  const manifest = MANIFEST.test(current) ? readIfThere(join(folder, current)) : undefined;
+  const current = readIfExists(join(folder, 'CURRENT'))?.toString('latin1').trim() ?? '';
+  const manifest = MANIFEST.test(current) ? readIfExists(join(folder, current)) : undefined;
   const tables = manifest && tablesInForce(manifest);
   let bytes = 0;
   for (const [number, size] of [...(tables ?? [])].sort(([a], [b]) => b - a)) {
@@ -146,8 +143,8 @@ export function* damagedTables(folder: string, bytesMax: number): Generator<stri
 }
 
 /**
- * A table in force that holds what was not written, however old it is. The store may be open in another process: a table that is
- * merged away meanwhile is passed over.
+ * Verifies the checksums of all live tables and returns the first problem. The store may be open elsewhere, so tables
+ * that disappear are skipped.
  */
 export async function damagedBlocks(
   folder: string,
@@ -172,7 +169,7 @@ export async function damagedBlocks(
   return undefined;
 }
 
-function readIfThere(path: string): Buffer | undefined {
+function readIfExists(path: string): Buffer | undefined {
   return existsSync(path) ? readFileSync(path) : undefined;
 }
 

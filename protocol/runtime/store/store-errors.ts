@@ -1,4 +1,4 @@
-/** How a store fails, and what the database's own errors mean. */
+/** Errors of the key-value store, and their translation from LevelDB errors. */
 import { DomainError, defineErrors, reasonText } from '../errors.js';
 
 export const storeErrors = defineErrors('store', {
@@ -20,7 +20,7 @@ export const storeErrors = defineErrors('store', {
   full: {
     kind: 'no-space',
     say: 'The disk that holds {folder} is full; the change was not saved.',
-    mend: 'Free some space; the node goes on by itself.',
+    mend: 'Free up disk space. The node then resumes automatically.',
   },
   failed: {
     kind: 'unavailable',
@@ -30,18 +30,18 @@ export const storeErrors = defineErrors('store', {
   unknown: {
     kind: 'doubtful',
     say: 'The disk that holds {folder} failed while a change was being saved ({reason}); whether it was saved is not known.',
-    mend: 'Check the disk. Look whether the change is there before you repeat it.',
+    mend: 'Check the disk, and check whether the change was saved before you repeat it.',
   },
 });
 
-/** The code of the database's own error, which may be wrapped. */
+/** Returns the LevelDB error code of an error or of its cause. */
 export function codeOf(error: unknown): unknown {
   const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
   return cause?.code ?? code;
 }
 
 export function writeError(folder: string, cause: unknown) {
-  // The opening failed, and says why in the words of `openLevel`: its cause is the disk's own word.
+  // Unwrap an error from `openLevel` to get the underlying disk error.
   if (cause instanceof DomainError && cause.cause !== undefined) return writeError(folder, innermost(cause));
   const reason = reasonText(cause);
   if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });

@@ -1,4 +1,4 @@
-/** All rows of a store, whatever they mean: read for a backup, and written into a new store by a restore. */
+/** Raw access to all rows of a store, for backup and restore. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '../errors.js';
@@ -7,26 +7,26 @@ import { type Db, openLevel, SEPARATOR } from './level-db.js';
 import { sealStore } from './store-check.js';
 import { codeOf, innermost, storeErrors, writeError } from './store-errors.js';
 
-/** A row as the database has it, with its namespace in the key. */
+/** A raw database row, whose key includes the namespace. */
 export type StoreRow = readonly [key: Uint8Array, value: Uint8Array];
 
 export interface StoreSnapshot {
-  /** The next rows, in order of their keys; none when all were given. One call at a time. */
+  /** Returns the next page of rows in key order, or an empty page at the end. Calls must not overlap. */
   next(): Promise<StoreRow[]>;
   close(): Promise<void>;
 }
 
-/** One page of a snapshot is made in one turn of the event loop, which users' requests wait for. */
+/** Page size of a snapshot. Small, because building a page blocks the event loop. */
 const SNAPSHOT_PAGE = { rows: 2000, highWaterMarkBytes: 512 * 1024 };
 
-/** An iterator of LevelDB sees the database as it was when the iterator was made. */
+/** Creates a point-in-time snapshot, using a LevelDB iterator. */
 export function snapshotOf(db: Db, folder: string): StoreSnapshot {
   const { rows, ...readAhead } = SNAPSHOT_PAGE;
   const iterator = db.iterator<Uint8Array, Uint8Array>({ keyEncoding: 'view', ...readAhead });
   return {
     next: () =>
       iterator.nextv(rows).catch((cause: unknown) => {
-        // Otherwise the database was closed under it: the process stops, or a write has failed.
+        // Any other error means that the database was closed, at shutdown or after a failed write.
         const code = codeOf(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
         throw storeErrors(code, { folder, reason: describeError(innermost(cause)) }, { cause });
       }),
@@ -34,13 +34,13 @@ export function snapshotOf(db: Db, folder: string): StoreSnapshot {
   };
 }
 
-/** The rows of a store that no process has open, whatever they mean. */
+/** Opens a snapshot of a store that no process is using. */
 export async function snapshotOfFolder(folder: string): Promise<StoreSnapshot> {
   const db = await openLevel(folder);
   return { next: snapshotOf(db, folder).next, close: () => db.close() };
 }
 
-/** A new store with exactly these rows, on the disk and sealed when it resolves. */
+/** Creates a new store from raw rows, then syncs and seals it. */
 export async function createStoreFrom(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
   const db = await openLevel(folder);
   try {

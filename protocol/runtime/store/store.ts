@@ -1,17 +1,13 @@
 /**
- * The one key-value store of a process, on level (level-db.ts).
- *
- * Group commit: one synchronous batch is in flight; what arrives meanwhile goes into the next. So each caller gets
- * "fsynced" as an answer at a cost shared by all who wait (0.56 ms at the median, 30,000 a second on two cores, against
- * 1,100 a second when each write syncs alone).
- *
- * After a failed write (full disk, I/O error) the database is reopened before anybody is answered: LevelDB refuses all
- * further writes, and brings a batch back whose record reached its log, though the sync failed. A mark in the batch
- * (batch-mark.ts) then says whether it is there. If not, every caller in it fails, and memory that ran ahead must be
- * dropped by its owner, who is told through `onFailure`. Opening needs room, and a database that could not be opened again
- * cannot even be read: so the disk is tried first, and until it takes bytes the old one stays open for reading, and the
- * log is looked at instead: a batch that is not in it was not saved, of another nobody knows. Reads that meet the moment
- * of reopening wait for it and go on.
+ * This folder provides a process's key-value store on LevelDB. This file implements reads and group commit: one synced
+ * batch is in flight, and commits that arrive meanwhile share the next (0.56 ms median, 30,000 commits a second on two
+ * cores, against 1,100 with an fsync each).
+ * After a failed write, LevelDB rejects further writes, but may recover the batch when reopened. The database is
+ * therefore reopened before callers get a result, and a marker row (batch-mark.ts) shows whether the batch survived. If
+ * not, its callers fail, and `onFailure` listeners must discard uncommitted state.
+ * Reopening needs disk space, so the disk is probed first. Until the probe succeeds, the old database stays open for
+ * reading and its log is inspected instead: a batch that is not in the log was not saved, and otherwise the result is
+ * unknown. Reads wait during a reopening.
  */
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -41,32 +37,33 @@ export interface Range {
   limit?: number;
 }
 
-/** One write to the disk, with all the commits that waited for it. One is under way at a time. */
+/** Reports the start or end of one group commit. Only one runs at a time. */
 export type BatchEvent = { is: 'begun' } | { is: 'ended'; commits: number; failure: Error | undefined };
 
 export interface Store {
   get(ns: string, key: string): Promise<Uint8Array | undefined>;
   /**
-   * The same at once, some microseconds: for who reads a few small rows out of very many in one step. Errors: `store/failed` also
-   * while the database is being opened again after a failed write.
+   * A synchronous `get`, which takes microseconds, for reading a few small rows.
+   * @throws `store/failed`, also while the database is being reopened
    */
   getSync(ns: string, key: string): Uint8Array | undefined;
-  /** Keys come back without the namespace. */
+  /** Iterates over a key range of a namespace. The yielded keys exclude the namespace. */
   iterate(ns: string, range?: Range): AsyncIterable<[string, Uint8Array]>;
   /**
-   * Atomic and fsynced when it resolves. An empty list resolves at once. Not saved when it rejects, but with
-   * `store/unknown`: then it may be there when the store was opened again.
+   * Commits the operations atomically, and resolves after the fsync. A rejection means that they were not saved, except
+   * for `store/unknown`, after which they may reappear.
    */
   commit(ops: readonly StoreOp[]): Promise<void>;
-  /** Called after a failed batch: whoever keeps memory ahead of the disk must forget it. */
+  /** Registers a listener for failed batches. It must discard any in-memory state that is ahead of the disk. */
   onFailure(listener: () => void): () => void;
-  /** For whoever watches the disk. A store that is on no disk has none. */
+  /** Registers a listener for batch starts and ends, for disk monitoring. Absent from in-memory stores. */
   onBatch?(listener: (event: BatchEvent) => void): () => void;
-  /** All that was committed when this is called, whatever is written later. A store that is not on a disk has none. */
+  /** Returns a point-in-time snapshot of all committed rows. Absent from in-memory stores. */
   snapshot?(): StoreSnapshot;
   /**
-   * Rewrites the store's files without the rows that were deleted before. `personalKeys` names the namespaces whose
-   * deleted keys must vanish too. One call at a time. Errors: `store/failed` while a snapshot is open.
+   * Rewrites the store's files without deleted rows. For the namespaces in `personalKeys`, deleted keys are removed
+   * from metadata files too. Calls must not overlap.
+   * @throws `store/failed` while a snapshot is open
    */
   compact?(personalKeys: readonly string[]): Promise<void>;
   close(): Promise<void>;
@@ -75,37 +72,37 @@ export interface Store {
 /** Sorts above every key of a namespace, whatever characters it has. */
 const AFTER_SEPARATOR = '\u0001';
 
-interface Waiting {
+interface PendingCommit {
   ops: readonly StoreOp[];
   resolve: () => void;
   reject: (error: unknown) => void;
 }
 
-/** Each piece of a range takes a turn of the event loop, which is long on a busy node. */
+/** Iterator read-ahead. Each refill costs an event loop turn, which is slow on a busy node. */
 const READ_AHEAD = { highWaterMarkBytes: 64 * 1024 };
 
-/** What an opening of the database writes at most before it is done: its buffer, once. */
-const ROOM_TO_OPEN_BYTES = 4 * 1024 * 1024;
+/** The free space needed to open the database, which may flush its write buffer once. */
+const REOPEN_SPACE_BYTES = 4 * 1024 * 1024;
 
 export interface StoreDeps {
-  /** Given by tests that want a disk which fails. */
+  /** Opens the database. Tests replace it to inject disk failures. */
   openDb: (folder: string) => Promise<Db>;
-  /** Throws while the disk takes no bytes. */
+  /** Probes the disk, and throws if it is not writable. */
   tryDisk: (folder: string) => Promise<void>;
 }
 
 export async function openStore(folder: string, deps: Partial<StoreDeps> = {}): Promise<Store> {
   const openDb = deps.openDb ?? openLevel;
-  // Looked at with its seal, before that is taken away.
+  // Verify the store against its seal before removing the seal.
   refuseDamaged(folder);
   unsealStore(folder);
   const db = await openDb(folder);
-  // Another process may have closed it in between, and sealed what is now written to.
+  // Another process may have closed and sealed the store in the meantime.
   unsealStore(folder);
   return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk }, db);
 }
 
-/** How a process comes by its store. */
+/** Checks and opens stores. A program can be given another implementation. */
 export interface Stores {
   refuseDamaged(folder: string, options?: FindOptions): void;
   open(folder: string): Promise<Store>;
@@ -114,7 +111,7 @@ export interface Stores {
 export const levelStores: Stores = { refuseDamaged, open: (folder) => openStore(folder) };
 
 class LevelStore implements Store {
-  private waiting: Waiting[] = [];
+  private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
   private readonly batches = new Listeners<BatchEvent>();
@@ -124,9 +121,9 @@ class LevelStore implements Store {
   private isReopenDue = false;
   private broken = false;
   private closed = false;
-  /** What is damaged, looked for once. */
+  /** The cached result of the scan for damaged tables. */
   private damage: Promise<string | undefined> | undefined;
-  /** While the database is closed and opened again. */
+  /** Pending while the database is being closed and reopened. */
   private reopening: Promise<void> | undefined;
 
   constructor(
@@ -215,7 +212,7 @@ class LevelStore implements Store {
 
   snapshot(): StoreSnapshot {
     if (this.reopening !== undefined || this.db.status !== 'open') {
-      throw storeErrors('failed', { folder: this.folder, reason: 'it is not open just now' });
+      throw storeErrors('failed', { folder: this.folder, reason: 'it is not currently open' });
     }
     const snapshot = snapshotOf(this.db, this.folder);
     this.snapshots.add(snapshot);
@@ -238,7 +235,7 @@ class LevelStore implements Store {
     await removeOldInfoLog(this.folder);
   }
 
-  /** An open iterator keeps deleted rows and replaced tables on the disk. */
+  /** Closes all open iterators, which would keep deleted rows and obsolete tables on disk. */
   private async interruptReaders(): Promise<void> {
     if (this.snapshots.size > 0) throw storeErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
     await Promise.all([...this.iterators].map((iterator) => iterator.close()));
@@ -262,18 +259,18 @@ class LevelStore implements Store {
         for (const waiting of group) waiting.resolve();
         continue;
       }
-      // Callers queued behind the failed batch computed on memory that is now forgotten: they fail with it.
+      // Fail the queued commits too, because they were computed from state that is now discarded.
       const behind = this.waiting;
       this.waiting = [];
-      const error = this.tellFailure(failure);
+      const error = this.notifyFailure(failure);
       for (const waiting of [...group, ...behind]) waiting.reject(error);
     }
-    // In the same turn as the loop's last look: a later one would leave a caller waiting for nobody.
+    // Reset in the same tick as the last queue check. Otherwise a new commit could be left without a flush.
     this.flushing = undefined;
   }
 
-  /** Undefined: it is saved. */
-  private async write(group: readonly Waiting[]): Promise<Error | undefined> {
+  /** Writes a group of commits as one batch. Returns the error, or undefined on success. */
+  private async write(group: readonly PendingCommit[]): Promise<Error | undefined> {
     const mark = this.marks.next();
     try {
       if (this.broken || this.isReopenDue) await this.reopen();
@@ -288,12 +285,12 @@ class LevelStore implements Store {
       return undefined;
     } catch (cause) {
       this.broken = true;
-      return this.settle(mark, cause);
+      return this.resolveFailedWrite(mark, cause);
     }
   }
 
-  /** What came of a batch whose write failed because of `cause`. Undefined: it is saved all the same. */
-  private async settle(mark: string, cause: unknown): Promise<Error | undefined> {
+  /** Determines the fate of a batch whose write failed. Returns undefined if it was saved nevertheless. */
+  private async resolveFailedWrite(mark: string, cause: unknown): Promise<Error | undefined> {
     const { folder } = this;
     const unknown = () => storeErrors('unknown', { folder, reason: describeError(innermost(cause)) }, { cause });
     try {
@@ -313,8 +310,11 @@ class LevelStore implements Store {
     }
   }
 
-  /** A listener that fails is a fault of ours, and may have kept what it should forget: the callers hear of both. */
-  private tellFailure(error: Error): Error {
+  /**
+   * Notifies failure listeners. If one throws, it may retain stale state, so its error is returned along with the
+   * original.
+   */
+  private notifyFailure(error: Error): Error {
     const faults: unknown[] = [];
     this.listeners.tell(undefined, (fault) => faults.push(fault));
     return faults.length === 0 ? error : new AggregateError([error, ...faults], 'a listener of the store failed');
@@ -337,7 +337,7 @@ class LevelStore implements Store {
     this.isReopenDue = false;
   }
 
-  /** The database, when it is not just being opened again. One whose opening failed gives its own error. */
+  /** Returns the database, after waiting for any reopening. If that failed, reads from it will throw. */
   private async readable(): Promise<Db> {
     while (this.reopening !== undefined) await this.reopening;
     return this.db;
@@ -347,11 +347,11 @@ class LevelStore implements Store {
     const { folder } = this;
     if (this.closed || db.status === 'open') {
       if (codeOf(error) !== 'LEVEL_CORRUPTION') return error;
-      this.damage ??= nameDamage(folder);
+      this.damage ??= describeDamage(folder);
       const reason = (await this.damage) ?? describeError(innermost(error as Error));
       return storeErrors('damaged', { folder, reason }, { cause: error });
     }
-    return storeErrors('failed', { folder, reason: 'it could not be opened again' }, { cause: error });
+    return storeErrors('failed', { folder, reason: 'it could not be reopened' }, { cause: error });
   }
 
   private isReplaced(db: Db): boolean {
@@ -359,8 +359,8 @@ class LevelStore implements Store {
   }
 }
 
-/** Reads every table, one at a turn: everything else goes on meanwhile. */
-async function nameDamage(folder: string): Promise<string | undefined> {
+/** Scans all tables for damage, yielding to the event loop after each. */
+async function describeDamage(folder: string): Promise<string | undefined> {
   for (const damage of damagedTables(folder, Number.POSITIVE_INFINITY)) {
     if (damage !== undefined) return damage;
     await nextTurn();
@@ -368,13 +368,13 @@ async function nameDamage(folder: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** A full disk is better found out with a file of our own than with the database closed. */
+/** Writes a probe file, to detect a full disk before closing the database. */
 async function tryDisk(folder: string): Promise<void> {
   const path = join(folder, 'room.tmp');
   try {
     const file = await open(path, 'w');
     try {
-      await file.writeFile(Buffer.alloc(ROOM_TO_OPEN_BYTES));
+      await file.writeFile(Buffer.alloc(REOPEN_SPACE_BYTES));
       await file.sync();
     } finally {
       await file.close();
@@ -389,7 +389,7 @@ function toLevelOp(op: StoreOp): LevelOp {
   return 'delete' in op ? { type: 'del', key } : { type: 'put', key, value: op.value };
 }
 
-/** JSON values under one namespace. The caller's schema has seen each value before it was written. */
+/** Parses a stored JSON value without validation. Values are validated before they are written. */
 export function readJson<T>(bytes: Uint8Array | undefined): T | undefined {
   return bytes === undefined ? undefined : (JSON.parse(Buffer.from(bytes).toString('utf8')) as T);
 }

@@ -1,10 +1,10 @@
-/** Numbers as people read them: the one place for sizes, lengths of time and counts in texts. */
+/** Formats sizes, durations, dates and counts for display. */
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
 
 export function inBytes(bytes: number): string {
   let size = bytes;
   let unit = 0;
-  // What would be rounded up to 1000.0 belongs to the next unit.
+  // Use the next unit for values that would round to 1000.0.
   while (size >= (unit === 0 ? 999.5 : 999.95) && unit < UNITS.length - 1) {
     size /= 1000;
     unit += 1;
@@ -12,7 +12,7 @@ export function inBytes(bytes: number): string {
   return `${unit === 0 ? Math.round(size) : size.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** Never "0 s": what is under way takes at least a moment. */
+/** Formats a duration in seconds, minutes or hours. The minimum is "1 s". */
 export function inTime(ms: number): string {
   const seconds = Math.max(1, Math.round(ms / 1000));
   if (seconds < 90) return `${seconds} s`;
@@ -20,19 +20,19 @@ export function inTime(ms: number): string {
   return `${(seconds / 3600).toFixed(1)} h`;
 }
 
-/** A moment, for operators anywhere: "2026-03-01 14:20 UTC". */
+/** Formats a timestamp in UTC, for example "2026-03-01 14:20 UTC". */
 export function inDate(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
-/** "1 dataset", "2 datasets". */
+/** Formats a count with a singular or plural noun: "1 dataset", "2 datasets". */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
 const GALAXY_UNITS = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB'];
 
-/** As Galaxy says it, where users compare with what its pages show. */
+/** Formats a size as Galaxy does, in multiples of 1024, so that it matches what Galaxy's pages show. */
 export function niceSize(bytes: number): string {
   let size = bytes;
   let unit = 0;

@@ -1,21 +1,22 @@
-/** What somebody may have meant who wrote a name that is not there. */
+/** "Did you mean" suggestions for misspelt names. */
 
-/** The nearest name, if it differs by at most `most` letters: without it by two, in short names by one or none. */
+/** Returns the closest name within the given edit distance, which defaults to 2, or less for short names. */
 export function nearMiss(
   name: string,
   names: Iterable<string>,
-  most = Math.min(2, Math.floor(name.length / 3)),
+  distanceMax = Math.min(2, Math.floor(name.length / 3)),
 ): string | undefined {
   let best: { name: string; distance: number } | undefined;
   for (const candidate of names) {
-    if (Math.abs(candidate.length - name.length) > most) continue;
+    if (Math.abs(candidate.length - name.length) > distanceMax) continue;
     const distance = editDistance(name.toLowerCase(), candidate.toLowerCase());
-    if (distance <= most && (best === undefined || distance < best.distance)) best = { name: candidate, distance };
+    if (distance <= distanceMax && (best === undefined || distance < best.distance))
+      best = { name: candidate, distance };
   }
   return best?.name;
 }
 
-/** Letters put in, left out, exchanged, or two that changed places. */
+/** Returns the number of insertions, deletions, substitutions and adjacent swaps between two strings. */
 function editDistance(a: string, b: string): number {
   let before: number[] = [];
   let row = Array.from({ length: b.length + 1 }, (_, index) => index);

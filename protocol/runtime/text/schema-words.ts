@@ -1,28 +1,26 @@
 /**
- * What a zod schema refuses, in plain words: `must be text, got a number`, to stand after the name of the field. zod's own
- * messages are written for programmers ("Too big: expected string to have <=3 characters"). A message that a schema gives
- * itself is kept, so such a message is written to stand after the name as well.
- *
- * Rejected: zod's global error map, which would make what is said depend on which module was loaded first.
+ * Rewrites zod's validation errors for users, as phrases that follow the field name: `must be text, got a number`. A
+ * schema's custom message is used as it is, so it must be phrased in the same way.
+ * zod's global error map was rejected, because messages would then depend on module load order.
  */
 import { z } from 'zod';
 import { printable } from '../errors.js';
 
 export interface Problem {
-  /** Where in the value: `items.0.name`; empty for the value as a whole. */
+  /** The dotted path of the invalid field, such as `items.0.name`. Empty for the value as a whole. */
   path: string;
   keys: readonly PropertyKey[];
-  /** `must be text, got a number`: without the name and without a full stop. */
+  /** The problem, without the field name or a full stop: `must be text, got a number`. */
   reason: string;
 }
 
 export type Checked<T> = { data: T; problem?: undefined } | { data?: undefined; problem: Problem };
 
-/** The value as the schema has it, or the first thing that is wrong with it. */
+/** Validates a value, and returns either the parsed data or the first problem. */
 export function check<S extends z.ZodType>(schema: S, value: unknown): Checked<z.output<S>> {
-  const { data, issue } = parseToFirstIssue(schema, value, wordsFor);
+  const { data, issue } = parseToFirstIssue(schema, value, describeIssue);
   if (issue === undefined) return { data };
-  const { keys, message } = deepest([issue]);
+  const { keys, message } = findDeepestIssue([issue]);
   const path = keys.map(String).join('.');
   return { problem: { path, keys, reason: printable(message).replace(/\.+$/, '') } };
 }
@@ -55,7 +53,10 @@ export function parseToFirstIssue<S extends z.ZodType>(
   }
 }
 
-/** `name must be text, got a number`; `whole` is what the value as a whole is called. */
+/**
+ * Formats a problem with its field name: `name must be text, got a number`. `whole` names the value if the path is
+ * empty.
+ */
 export function sentenceOf({ path, reason }: Problem, whole = 'it'): string {
   return `${path || whole} ${reason}`;
 }
@@ -63,47 +64,49 @@ export function sentenceOf({ path, reason }: Problem, whole = 'it'): string {
 type Issue = z.core.$ZodIssue;
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 
-const NO_FORM_FITS = 'has none of the forms that are possible here';
-/** A union that fails describes every issue of each of its options. */
+const NO_UNION_MATCH = 'does not match any of the accepted formats';
+/** Maximum number of issues to describe. A failing union describes every issue of each of its options. */
 const DESCRIBED_MAX = 50_000;
 const SHOWN_CHARS_MAX = 40;
 const VALUES_SHOWN_MAX = 20;
+/** Maximum length of a list of values, so that the message is not truncated before it names the invalid value. */
+const LIST_CHARS_MAX = 200;
 
-/** The first issue; of a union the one of the form that fitted best. */
-function deepest(issues: readonly Issue[]): { keys: PropertyKey[]; message: string } {
+/** Returns the first issue. For a union, uses the option that matched most deeply. */
+function findDeepestIssue(issues: readonly Issue[]): { keys: PropertyKey[]; message: string } {
   const [issue] = issues;
   if (issue === undefined) return { keys: [], message: 'is not valid' };
-  if (issue.code !== 'invalid_union' || issue.message !== NO_FORM_FITS) {
+  if (issue.code !== 'invalid_union' || issue.message !== NO_UNION_MATCH) {
     return { keys: [...issue.path], message: issue.message };
   }
-  const forms = issue.errors.map(deepest).sort((a, b) => b.keys.length - a.keys.length);
+  const forms = issue.errors.map(findDeepestIssue).sort((a, b) => b.keys.length - a.keys.length);
   const [best] = forms;
   if (best === undefined || best.keys.length === 0) return { keys: [...issue.path], message: issue.message };
   return { keys: [...issue.path, ...best.keys], message: best.message };
 }
 
-const wordsFor: z.core.$ZodErrorMap = (issue) => {
+const describeIssue: z.core.$ZodErrorMap = (issue) => {
   switch (issue.code) {
     case 'invalid_type':
       return wrongType([issue.expected], issue.input);
     case 'too_big':
-      return bound(issue, issue.inclusive === false ? 'less than' : 'at most', Number(issue.maximum));
+      return describeLimit(issue, issue.inclusive === false ? 'less than' : 'at most', Number(issue.maximum));
     case 'too_small':
-      return bound(issue, issue.inclusive === false ? 'more than' : 'at least', Number(issue.minimum));
+      return describeLimit(issue, issue.inclusive === false ? 'more than' : 'at least', Number(issue.minimum));
     case 'invalid_format':
-      return FORMATS[issue.format] ?? 'does not have the expected form';
+      return FORMATS[issue.format] ?? 'does not have the expected format';
     case 'not_multiple_of':
       return `must be a multiple of ${issue.divisor}`;
     case 'unrecognized_keys':
       return `has the unknown ${issue.keys.length > 1 ? 'fields' : 'field'} ${quoted(issue.keys)}`;
     case 'invalid_value': {
       const values = quoted(issue.values.map(String));
-      const got = typeof issue.input === 'string' ? quoted([issue.input]) : nameOf(issue.input);
+      const got = typeof issue.input === 'string' ? quoted([issue.input]) : describeType(issue.input);
       if (issue.input === undefined) return 'is missing';
       return `must be ${issue.values.length > 1 ? 'one of ' : ''}${values}, got ${got}`;
     }
     case 'invalid_union':
-      return noForm(issue);
+      return describeUnionFailure(issue);
     case 'invalid_key':
       return 'is not allowed as a name';
     case 'invalid_element':
@@ -116,24 +119,24 @@ const wordsFor: z.core.$ZodErrorMap = (issue) => {
 function wrongType(expected: readonly string[], input: unknown): string {
   if (input === undefined) return 'is missing';
   const names = [...new Set(expected.map((type) => TYPES[type] ?? type))].join(' or ');
-  // A text that was to be read as a number, and was none.
+  // NaN comes from coercing non-numeric text, so do not report it as a number.
   if (Number.isNaN(input)) return `must be ${names}`;
-  const got = expected.includes('int') && typeof input === 'number' ? String(input) : nameOf(input);
+  const got = expected.includes('int') && typeof input === 'number' ? String(input) : describeType(input);
   return `must be ${names}, got ${got}`;
 }
 
-function noForm(issue: RawIssue & { code: 'invalid_union' }): string {
+function describeUnionFailure(issue: RawIssue & { code: 'invalid_union' }): string {
   const { discriminator, options } = issue as { discriminator?: string; options?: readonly unknown[] };
   if (discriminator !== undefined && options !== undefined) return `must be one of ${quoted(options.map(String))}`;
   const expected: string[] = [];
   for (const [first] of issue.errors) {
-    if (first?.code !== 'invalid_type' || first.path.length > 0) return NO_FORM_FITS;
+    if (first?.code !== 'invalid_type' || first.path.length > 0) return NO_UNION_MATCH;
     expected.push(first.expected);
   }
   return wrongType(expected, issue.input);
 }
 
-function bound(issue: { origin: string; input?: unknown }, how: string, limit: number): string {
+function describeLimit(issue: { origin: string; input?: unknown }, how: string, limit: number): string {
   const { input } = issue;
   if (typeof input === 'number' || typeof input === 'bigint') return `must be ${how} ${limit}, got ${input}`;
   const unit = typeof input === 'string' ? 'character' : typeof input === 'object' ? 'item' : undefined;
@@ -176,7 +179,7 @@ const FORMATS: Record<string, string> = {
   ipv6: 'must be an IP address',
 };
 
-function nameOf(input: unknown): string {
+function describeType(input: unknown): string {
   if (input === undefined) return 'nothing';
   if (input === null) return 'null';
   if (Array.isArray(input)) return 'a list';
@@ -185,5 +188,6 @@ function nameOf(input: unknown): string {
 
 function quoted(texts: readonly string[]): string {
   const shown = texts.slice(0, VALUES_SHOWN_MAX).map((text) => `"${printable(text).slice(0, SHOWN_CHARS_MAX)}"`);
+  while (shown.join(', ').length > LIST_CHARS_MAX) shown.pop();
   return `${shown.join(', ')}${texts.length > shown.length ? ', …' : ''}`;
 }

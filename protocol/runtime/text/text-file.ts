@@ -1,34 +1,38 @@
 /**
- * The text of a file that a person has written, in the encodings that editors save without asking. Pure.
- *
- * Rejected: refusing all but UTF-8. One umlaut in a comment would then keep a service from starting.
+ * Decodes hand-edited text files in the encodings that editors commonly use. Accepting only UTF-8 was rejected, because
+ * one umlaut in a comment could prevent a service from starting.
  */
 import { isUtf8 } from 'node:buffer';
 
 export type Encoding = 'UTF-8' | 'UTF-16' | 'Windows-1252';
 
-/** Bytes 0x80 to 0x9f; the others are Latin-1. Some releases of Node decode these as control characters. */
+/**
+ * The Windows-1252 characters for bytes 0x80 to 0x9f, which some Node releases decode as control characters. The rest
+ * equals Latin-1.
+ */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
 const BYTE_ORDER_MARK = /^\ufeff/;
 
-/** Undefined when the bytes are no text in any of the three encodings. */
+/** Detects UTF-8, UTF-16 or Windows-1252 and decodes the bytes. Returns undefined for binary data. */
 export function decodeText(bytes: Buffer): { text: string; encoding: Encoding } | undefined {
-  const order = byteOrderOf(bytes);
+  const order = detectByteOrder(bytes);
   if (order !== undefined && bytes.length % 2 === 1) return undefined;
   const encoding = order !== undefined ? 'UTF-16' : isUtf8(bytes) ? 'UTF-8' : 'Windows-1252';
   const text =
-    order === undefined ? byLines(bytes) : (order === 'big' ? Buffer.from(bytes).swap16() : bytes).toString('utf16le');
+    order === undefined
+      ? decodeLines(bytes)
+      : (order === 'big' ? Buffer.from(bytes).swap16() : bytes).toString('utf16le');
   return text.includes('\0') ? undefined : { text: text.replace(BYTE_ORDER_MARK, ''), encoding };
 }
 
-/** UTF-16 shows by its mark, or by the zero byte in a first character that is ASCII. */
-function byteOrderOf([first, second]: Buffer): 'little' | 'big' | undefined {
+/** Detects UTF-16 and its byte order, from the BOM or from the zero byte of a leading ASCII character. */
+function detectByteOrder([first, second]: Buffer): 'little' | 'big' | undefined {
   if ((first === 0xff && second === 0xfe) || second === 0) return 'little';
   return (first === 0xfe && second === 0xff) || first === 0 ? 'big' : undefined;
 }
 
-/** Each line is judged alone, because two editors may have written to one file. */
-function byLines(bytes: Buffer): string {
+/** Decodes each line as UTF-8 or Windows-1252 separately, since different editors may have changed the file. */
+function decodeLines(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString('utf8');
   const lines = bytes.toString('latin1').split('\n');
   return lines

@@ -1,6 +1,7 @@
 /**
- * Texts from outside, before they are shown. Control characters: C0, DEL, C1 and the two Unicode line ends. They move cursors, end lines of
- * logs and headers, and browsers drop some of them from addresses, so that what is left may be another address.
+ * This folder formats and decodes text. This file sanitises untrusted text for display. Control characters (C0, DEL, C1
+ * and the two Unicode line separators) can move cursors, split log lines and headers, and change a URL when a browser
+ * drops them.
  */
 const CONTROL = /[\p{Cc}\u2028\u2029]/u;
 const EACH = new RegExp(CONTROL, 'gu');
@@ -10,24 +11,24 @@ export function hasControlCharacters(text: string): boolean {
   return CONTROL.test(text);
 }
 
-/** Each run of them becomes one space. */
+/** Replaces each run of control characters with one space. */
 export function withoutControlCharacters(text: string): string {
   return text.replace(RUNS, ' ');
 }
 
-/** Each of them becomes `put`, except those that `keep` contains. */
-export function replaceControlCharacters(text: string, put: string, keep: string): string {
-  return text.replace(EACH, (found) => (keep.includes(found) ? found : put));
+/** Replaces each control character, except those in `keep`. */
+export function replaceControlCharacters(text: string, replacement: string, keep: string): string {
+  return text.replace(EACH, (found) => (keep.includes(found) ? found : replacement));
 }
 
 const NAMES: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&#39;' };
 
-/** For HTML, between tags and in the value of an attribute. */
+/** Escapes text for HTML content and attribute values. */
 export function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (char) => NAMES[char] as string);
 }
 
-/** For XML, between tags and in the value of an attribute in double quotes. */
+/** Escapes text for XML content and double-quoted attribute values. */
 export function escapeXml(text: string): string {
   return text.replace(/[&<>"]/g, (char) => NAMES[char] as string);
 }

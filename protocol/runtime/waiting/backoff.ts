@@ -1,17 +1,20 @@
 export interface PauseBounds {
-  /** After 0 failures. */
+  /** The initial delay, before any doubling. */
   firstMs: number;
+  /** The maximum delay. */
   mostMs: number;
 }
 
-const USUAL: PauseBounds = { firstMs: 250, mostMs: 15_000 };
+const DEFAULT_BACKOFF: PauseBounds = { firstMs: 250, mostMs: 15_000 };
 
-/** Twice as long after each failure. */
+/** Returns an exponential back-off delay, which doubles with each failure up to `mostMs`. */
 export function pauseAfter(failures: number, { firstMs, mostMs }: PauseBounds): number {
   return Math.min(mostMs, firstMs * 2 ** Math.min(40, failures));
 }
 
-/** From 250 ms to 15 s. `chance`, from 0 to 1, takes up to half of it, which keeps a crowd from retrying in step. */
-export function backoffMs(failures: number, chance: number): number {
-  return Math.round(pauseAfter(failures, USUAL) * (0.5 + chance / 2));
+/**
+ * Returns a back-off delay of 250 ms to 15 s. `jitter`, from 0 to 1, scales it to 50–100 % so that retries spread out.
+ */
+export function backoffMs(failures: number, jitter: number): number {
+  return Math.round(pauseAfter(failures, DEFAULT_BACKOFF) * (0.5 + jitter / 2));
 }

@@ -1,16 +1,19 @@
-/** Waits that end: by the work itself, by the time on the injected clock, or by a signal that was given. */
+/**
+ * This folder provides concurrency primitives: timeouts, locks, listeners and throttles. This file implements timeouts
+ * and cancellation on the injected clock.
+ */
 import type { Cancel, Clock } from '../clock.js';
 
 export interface Deadline {
-  /** Aborts with a TimeoutError after the time, or with a given signal's reason. */
+  /** Aborts with a `TimeoutError` at the deadline, or with a parent signal's reason. */
   readonly signal: AbortSignal;
-  /** Ends the watch; nothing of it stays behind, which matters where there are thousands a second. */
+  /** Clears the timer and removes the listeners from the parent signals. */
   cancel(): void;
 }
 
 /**
- * Work that gets `ms` and no longer: the signal it is given aborts then, or with `signal`. When the work has ended, nothing
- * of the watch stays behind, so what the work leaves open (a stream, a body) goes on without a limit.
+ * Runs `work` with a signal that aborts after `ms` or when `signal` does. The timeout is cleared when `work` settles,
+ * so it does not apply to a returned stream or body.
  */
 export async function within<T>(
   clock: Clock,
@@ -26,7 +29,10 @@ export async function within<T>(
   }
 }
 
-/** For waits that `within` does not fit: several signals, or a generator. Its owner cancels it. */
+/**
+ * Starts a deadline that the caller must cancel. For cases that `within` does not cover, such as several signals or a
+ * generator.
+ */
 export function startDeadline(clock: Clock, ms: number, ...signals: (AbortSignal | undefined)[]): Deadline {
   const controller = new AbortController();
   const undo: (() => void)[] = [];
@@ -37,7 +43,7 @@ export function startDeadline(clock: Clock, ms: number, ...signals: (AbortSignal
   const cancel = () => {
     for (const one of undo.splice(0)) one();
   };
-  undo.push(clock.after(ms, () => end(new DOMException(`no answer within ${ms} ms`, 'TimeoutError'))));
+  undo.push(clock.after(ms, () => end(new DOMException(`no response within ${ms} ms`, 'TimeoutError'))));
   for (const signal of signals) {
     if (signal === undefined) continue;
     const onAbort = () => end(signal.reason);
@@ -50,7 +56,10 @@ export function startDeadline(clock: Clock, ms: number, ...signals: (AbortSignal
   return { signal: controller.signal, cancel };
 }
 
-/** Waits for work that goes on by itself, and no longer than `ms`. Rejects when the work does in that time. */
+/**
+ * Waits up to `ms` for a promise, without cancelling it. Resolves on timeout, and rejects only if the promise rejects
+ * first.
+ */
 export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown>): Promise<void> {
   let cancel: Cancel = () => {};
   const late = new Promise<void>((resolve) => {
@@ -59,7 +68,7 @@ export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown
   await Promise.race([work, late]).finally(() => cancel());
 }
 
-/** For work that does not listen to the signal itself: it goes on, and who waits for it does not. */
+/** Settles like `work`, but rejects as soon as the signal aborts. The work itself is not cancelled. */
 export function orAborted<T>(work: Promise<T>, signal: AbortSignal, error = (): unknown => signal.reason): Promise<T> {
   return new Promise((resolve, reject) => {
     const onAbort = () => reject(error());

@@ -1,25 +1,29 @@
 /**
- * Checks of passwords, when only so many may still fail. No more run at once than may fail, so guessing in parallel gains
- * nothing. The others wait their turn, so a crowd with right passwords is not refused. The caller counts the failures.
+ * Limits concurrent password checks to the number of failures still allowed, so that parallel guessing gains nothing.
+ * Further checks are queued, so that many users with correct passwords are not rejected. The caller counts the
+ * failures.
  */
 import type { Cancel, Clock } from '../clock.js';
 
 export interface Allowance {
-  /** Whose it is: an address, say, or a name. */
+  /** The subject of the limit, such as an IP address or a username. */
   key: string;
-  /** How many checks may run at this moment: never more than may still fail. At 0 or less, whoever comes or waits is refused. */
+  /**
+   * Returns how many checks may run now, at most the remaining allowed failures. At 0 or less, new and queued checks
+   * are rejected.
+   */
   left: () => number;
 }
 
 export interface GuessesOptions {
   atOnceMax: number;
   waitingMax: number;
-  /** For one allowance, so that nobody fills the line alone. */
+  /** Maximum number of queued checks per key, so that one client cannot fill the queue. */
   waitingPerKeyMax: number;
   waitMs: number;
-  /** The line is full, or the wait is over. */
+  /** Creates the error for a full queue or an expired wait. */
   busy: () => Error;
-  /** An allowance is used up. */
+  /** Creates the error for when no more failures are allowed. */
   spent: () => Error;
 }
 
@@ -31,17 +35,17 @@ interface Waiter {
 }
 
 export class Guesses {
-  private readonly running = new Tally();
-  private readonly waiting = new Tally();
-  /** In order of arrival. */
-  private readonly line = new Set<Waiter>();
+  private readonly running = new KeyCounter();
+  private readonly waiting = new KeyCounter();
+  /** Queued checks, in arrival order. */
+  private readonly queue = new Set<Waiter>();
 
   constructor(
     private readonly deps: { clock: Pick<Clock, 'after'> },
     private readonly options: GuessesOptions,
   ) {}
 
-  /** `check` counts its failure before it ends. */
+  /** Runs a password check once all limits allow it. `check` must record a failure before it settles. */
   async run<T>(allowances: readonly Allowance[], check: () => Promise<T>): Promise<T> {
     if (isSpent(allowances)) throw this.options.spent();
     if (!this.begin(allowances)) await this.wait(allowances);
@@ -62,27 +66,27 @@ export class Guesses {
 
   private wait(allowances: readonly Allowance[]): Promise<void> {
     const { waitingMax, waitingPerKeyMax, waitMs, busy } = this.options;
-    if (this.line.size >= waitingMax || allowances.some(({ key }) => this.waiting.of(key) >= waitingPerKeyMax)) {
+    if (this.queue.size >= waitingMax || allowances.some(({ key }) => this.waiting.of(key) >= waitingPerKeyMax)) {
       throw busy();
     }
     return new Promise((go, refuse) => {
-      const cancel = this.deps.clock.after(waitMs, () => this.takeOut(waiter).refuse(busy()));
+      const cancel = this.deps.clock.after(waitMs, () => this.dequeue(waiter).refuse(busy()));
       const waiter: Waiter = { allowances, go, refuse, cancel };
-      this.line.add(waiter);
+      this.queue.add(waiter);
       this.waiting.add(allowances, 1);
     });
   }
 
   private callNext(): void {
-    for (const waiter of this.line) {
-      if (isSpent(waiter.allowances)) this.takeOut(waiter).refuse(this.options.spent());
-      else if (this.begin(waiter.allowances)) this.takeOut(waiter).go();
+    for (const waiter of this.queue) {
+      if (isSpent(waiter.allowances)) this.dequeue(waiter).refuse(this.options.spent());
+      else if (this.begin(waiter.allowances)) this.dequeue(waiter).go();
     }
   }
 
-  private takeOut(waiter: Waiter): Waiter {
+  private dequeue(waiter: Waiter): Waiter {
     waiter.cancel();
-    this.line.delete(waiter);
+    this.queue.delete(waiter);
     this.waiting.add(waiter.allowances, -1);
     return waiter;
   }
@@ -92,9 +96,9 @@ function isSpent(allowances: readonly Allowance[]): boolean {
   return allowances.some(({ left }) => left() <= 0);
 }
 
-class Tally {
+class KeyCounter {
   total = 0;
-  /** Holds no zero. */
+  /** The count per key. Keys are removed when their count reaches zero. */
   private readonly counts = new Map<string, number>();
 
   of(key: string): number {

@@ -1,27 +1,27 @@
 export interface Line {
-  /** So many may wait; who comes then gets this error. */
+  /** Maximum number of waiters. Further callers get the error from `full`. */
   max: number;
   full: () => Error;
 }
 
-/** At most so many at a time; the others wait in order. */
+/** A counting semaphore with a FIFO queue. */
 export class Limit {
   private count = 0;
   private readonly waiting: (() => void)[] = [];
 
   constructor(
-    private readonly atOnceMax: number,
-    private readonly line?: Line,
+    private readonly permits: number,
+    private readonly queueLimit?: Line,
   ) {}
 
-  /** How many are in. */
+  /** The number of permits in use. */
   get taken(): number {
     return this.count;
   }
 
-  /** Begins at once when there is a place, and then costs no turn. */
+  /** Runs `work` while holding a permit. Starts synchronously if one is free. */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (!this.isRoom()) await this.wait();
+    if (!this.tryAcquire()) await this.wait();
     try {
       return await work();
     } finally {
@@ -29,27 +29,27 @@ export class Limit {
     }
   }
 
-  /** For work that is no one function: whoever enters leaves, once. Rejects with the signal's reason. */
+  /** Acquires a permit, which must be released with exactly one `leave`. Rejects with the signal's reason on abort. */
   async enter(signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
-    if (!this.isRoom()) await this.wait(signal);
+    if (!this.tryAcquire()) await this.wait(signal);
   }
 
   leave(): void {
-    // The place goes straight to the next in line, so that a newcomer cannot slip between.
+    // Hand the permit directly to the next waiter, so that a new caller cannot jump the queue.
     const next = this.waiting.shift();
     if (next === undefined) this.count -= 1;
     else next();
   }
 
-  private isRoom(): boolean {
-    if (this.count >= this.atOnceMax) return false;
+  private tryAcquire(): boolean {
+    if (this.count >= this.permits) return false;
     this.count += 1;
     return true;
   }
 
   private wait(signal?: AbortSignal): Promise<void> {
-    if (this.line !== undefined && this.waiting.length >= this.line.max) throw this.line.full();
+    if (this.queueLimit !== undefined && this.waiting.length >= this.queueLimit.max) throw this.queueLimit.full();
     return new Promise((resolve, reject) => {
       const enter = () => {
         signal?.removeEventListener('abort', onAbort);

@@ -1,4 +1,4 @@
-/** Who wants to hear of something, for as long as they want to. */
+/** A set of listeners for one typed event. */
 export class Listeners<T = void> {
   private readonly all = new Set<(event: T) => void>();
 
@@ -6,15 +6,15 @@ export class Listeners<T = void> {
     return this.all.size;
   }
 
-  /** Returns what takes it back. */
+  /** Adds a listener. Returns a function that removes it. */
   add(listener: (event: T) => void): () => void {
     this.all.add(listener);
     return () => this.all.delete(listener);
   }
 
   /**
-   * Tells all that listen when it begins, except those that another one takes back meanwhile. What a listener throws ends
-   * the round and comes out here, unless `onFault` takes it.
+   * Emits an event to the current listeners, skipping any that are removed meanwhile. A listener's exception stops the
+   * emission and propagates, unless `onFault` handles it.
    */
   tell(event: T, onFault?: (error: unknown) => void): void {
     for (const listener of [...this.all]) {
@@ -28,7 +28,10 @@ export class Listeners<T = void> {
     }
   }
 
-  /** What is told next; rejects with the signal's reason before. `while (!isSo()) await changes.next(signal)` misses nothing. */
+  /**
+   * Resolves with the next event, or rejects on abort. `while (!condition()) await changes.next(signal)` misses no
+   * change.
+   */
   next(signal?: AbortSignal): Promise<T> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '../clock.js';
 
-/** At most so much a second, over all who take of it; they go in order of coming. */
+/** Limits the combined rate of all callers to an amount per second, in arrival order. */
 export class Throttle {
   private freeAt = 0;
 
@@ -9,7 +9,7 @@ export class Throttle {
     private readonly perSecond: number,
   ) {}
 
-  /** Resolves when it may go. Rejects with the signal's reason. */
+  /** Waits until the rate limit allows the given amount. Rejects with the signal's reason on abort. */
   async take(amount: number, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     const now = this.clock.monotonic();

@@ -1,4 +1,4 @@
-/** Something that one side waits for and another ends. */
+/** A promise together with the function that resolves it. */
 export interface Waited {
   ended: Promise<void>;
   end: () => void;

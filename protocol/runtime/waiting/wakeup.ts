@@ -1,4 +1,4 @@
-/** A loop that sleeps until something changed, or until a delay has passed: no polling, and no change is missed. */
+/** Lets a loop sleep until it is woken or a delay has passed. A wake-up between two waits is not lost. */
 import type { Cancel, Clock } from '../clock.js';
 
 export class Wakeup {
@@ -12,7 +12,10 @@ export class Wakeup {
     this.release?.();
   }
 
-  /** Resolves at the next `wake` (at once, when one came since the last wait), after `delayMs`, or on abort. */
+  /**
+   * Resolves on the next `wake`, after `delayMs` or on abort. Resolves immediately if `wake` was called since the last
+   * wait.
+   */
   wait(signal: AbortSignal, delayMs?: number): Promise<void> {
     if (this.pending || signal.aborted) {
       this.pending = false;

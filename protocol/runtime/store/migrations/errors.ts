@@ -1,46 +1,46 @@
-/** What can stand in the way of changing the format of a data folder. */
+/** Errors of upgrading and downgrading a data folder. */
 import { defineErrors } from '../../errors.js';
 
 export const upgradeErrors = defineErrors('upgrade', {
   'too-old': {
     kind: 'bad-request',
-    say: '{folder} has format {found}; this program upgrades folders from format {oldest} on.',
-    mend: 'Upgrade it with the versions in between first. Nothing was changed.',
+    say: '{folder} has format {found}, but this version can only upgrade folders of format {oldest} or later.',
+    mend: 'Upgrade the folder with the intermediate versions first. Nothing was changed.',
   },
   'no-copy-made': {
     kind: 'unavailable',
-    say: 'The store of {folder} could not be copied before its format changes: {reason}.',
-    mend: 'The format is as it was. Make room on that disk, check the permissions of the folder, and try again.',
+    say: 'Could not create a rollback copy of the store in {folder} before changing its format: {reason}.',
+    mend: 'The format was not changed. Free up space on that disk, check the permissions of the folder, and try again.',
   },
   failed: {
     kind: 'unavailable',
-    say: 'Bringing {folder} to format {format} stopped while {doing}: {reason}',
-    mend: 'Mend the cause and repeat the command: it goes on where it stopped.',
+    say: 'Converting {folder} to format {format} failed while {doing}: {reason}',
+    mend: 'Fix the cause and run the command again to resume the conversion.',
   },
   'no-way-back': {
     kind: 'bad-request',
-    say: '{folder} has format {found}, and this program knows no format before that.',
+    say: '{folder} has format {found}, and this version supports no earlier format.',
     mend: 'There is nothing to undo.',
   },
   'in-the-way': {
     kind: 'conflict',
-    say: '{folder} cannot go back to format {format}: {obstacles}.',
+    say: '{folder} cannot be downgraded to format {format}: {obstacles}.',
     mend: 'Its data was not changed.',
   },
   'no-copy': {
     kind: 'not-found',
-    say: '{folder} has no copy of its store in format {format}.',
-    mend: 'Go back without --from-copy, or restore a backup.',
+    say: '{folder} has no rollback copy of its store in format {format}.',
+    mend: 'Run `upgrade --undo` without --from-copy, or restore a backup.',
   },
   'would-forget': {
     kind: 'conflict',
-    say: 'With its old store this coordinator would forget what it has told its nodes since the upgrade.',
-    mend: 'Go back without --from-copy: that keeps everything.',
+    say: 'Restoring the old store would make this coordinator lose state that it has sent to its nodes since the upgrade.',
+    mend: 'Run `upgrade --undo` without --from-copy, which preserves all data.',
   },
   unfinished: {
     kind: 'conflict',
-    say: 'The upgrade of {folder}, or its undoing, has not ended, and may still need the copies.',
-    mend: 'Let it end first. Nothing was deleted.',
+    say: 'An upgrade or downgrade of {folder} is unfinished and may still need the rollback copies.',
+    mend: 'Finish the upgrade or downgrade first. Nothing was deleted.',
   },
   flags: {
     kind: 'bad-request',

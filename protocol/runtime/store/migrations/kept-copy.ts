@@ -1,7 +1,7 @@
 /**
- * The copy of a closed store that is kept before its format changes: `upgrade/format-N/` in the data folder, with `store/`,
- * `folder.json` and a note. LevelDB never changes a table, so tables are hard links where the file system has them: the copy
- * of a large store takes a moment and at first no room. A copy gets its name when it is whole.
+ * Rollback copies of a closed store, taken before a format change. Each is in `upgrade/format-N/`, with `store/`,
+ * `folder.json` and `copy.json`. LevelDB's tables are immutable, so they are hard-linked where possible, which is fast
+ * and initially needs no space. A copy is renamed into place when complete.
  */
 import {
   closeSync,
@@ -26,19 +26,19 @@ import { upgradeErrors } from './errors.js';
 import { STORE, writeStoreFormat } from './store-format.js';
 
 const COPIES = 'upgrade';
-const NOTE = 'copy.json';
-/** While this file is there, the store is being replaced by the copy of the format that it names. */
-const PUTTING_BACK = 'putting-back';
+const METADATA_FILE = 'copy.json';
+/** Marker file that exists while a rollback copy is being restored. It contains the copy's format. */
+const RESTORE_MARKER = 'putting-back';
 const TABLE = /^\d+\.(?:ldb|sst)$/;
-const WHOLE = /^format-([1-9]\d{0,8})$/;
+const COPY_NAME = /^format-([1-9]\d{0,8})$/;
 
-const note = z.object({
+const metadataSchema = z.object({
   takenAt: z.number(),
-  /** The change that it was taken for has ended, so the store may have gone on since. */
+  /** Whether the format change has finished, so that the live store may have newer data than this copy. */
   isOvertaken: z.boolean(),
 });
 
-export interface KeptCopy extends z.output<typeof note> {
+export interface KeptCopy extends z.output<typeof metadataSchema> {
   format: number;
   path: string;
   bytes: number;
@@ -47,48 +47,51 @@ export interface KeptCopy extends z.output<typeof note> {
 export type BytesDone = (done: number, total: number) => void;
 type Folder = Pick<DataFolder, 'path' | 'file'>;
 
-function pathOf(folder: Folder, format: number): string {
+function getCopyPath(folder: Folder, format: number): string {
   return folder.file(COPIES, `format-${format}`);
 }
 
-/** In place of an earlier copy of that format. The store is closed. Error: `upgrade/no-copy-made`. */
+/**
+ * Creates a rollback copy of the closed store, replacing any earlier copy of that format.
+ * @throws `upgrade/no-copy-made`
+ */
 export async function takeCopy(folder: Folder, format: number, now: number, progress: BytesDone): Promise<void> {
-  const path = pathOf(folder, format);
-  const aside = `${path}.tmp`;
+  const path = getCopyPath(folder, format);
+  const tempPath = `${path}.tmp`;
   try {
-    rmSync(aside, { recursive: true, force: true });
-    await clone(folder.file(STORE), join(aside, STORE), progress);
-    writeStoreFormat(join(aside, STORE), format);
-    refuseDamaged(join(aside, STORE), { mustExist: true });
-    writeDurably(aside, 'folder.json', readFileSync(folder.file('folder.json')));
-    writeDurably(aside, NOTE, JSON.stringify({ takenAt: now, isOvertaken: false }));
+    rmSync(tempPath, { recursive: true, force: true });
+    await clone(folder.file(STORE), join(tempPath, STORE), progress);
+    writeStoreFormat(join(tempPath, STORE), format);
+    refuseDamaged(join(tempPath, STORE), { mustExist: true });
+    writeDurably(tempPath, 'folder.json', readFileSync(folder.file('folder.json')));
+    writeDurably(tempPath, METADATA_FILE, JSON.stringify({ takenAt: now, isOvertaken: false }));
     remove(path);
-    renameSync(aside, path);
+    renameSync(tempPath, path);
     sync(folder.file(COPIES));
     sync(folder.path);
   } catch (cause) {
-    if (existsSync(aside)) rmSync(aside, { recursive: true });
+    if (existsSync(tempPath)) rmSync(tempPath, { recursive: true });
     const reason = (isDomainError(cause) ? cause.message : describeError(cause)).replace(/\.$/, '');
     throw upgradeErrors('no-copy-made', { folder: folder.path, reason }, { cause });
   }
 }
 
-/** Oldest format first. One whose note cannot be read is no copy. */
+/** Lists the rollback copies, oldest format first. Ignores those without readable metadata. */
 export function keptCopies(folder: Folder): KeptCopy[] {
   const names = existsSync(folder.file(COPIES)) ? readdirSync(folder.file(COPIES)) : [];
   return names
     .flatMap((name) => {
-      const format = Number(WHOLE.exec(name)?.[1] ?? 0);
+      const format = Number(COPY_NAME.exec(name)?.[1] ?? 0);
       return format === 0 ? [] : (keptCopy(folder, format) ?? []);
     })
     .sort((a, b) => a.format - b.format);
 }
 
 export function keptCopy(folder: Folder, format: number): KeptCopy | undefined {
-  const path = pathOf(folder, format);
+  const path = getCopyPath(folder, format);
   try {
-    const noted = note.parse(JSON.parse(readFileSync(join(path, NOTE), 'utf8')));
-    return { format, path, bytes: storeBytes(join(path, STORE)), ...noted };
+    const metadata = metadataSchema.parse(JSON.parse(readFileSync(join(path, METADATA_FILE), 'utf8')));
+    return { format, path, bytes: storeBytes(join(path, STORE)), ...metadata };
   } catch {
     return undefined;
   }
@@ -96,7 +99,8 @@ export function keptCopy(folder: Folder, format: number): KeptCopy | undefined {
 
 export function noteOvertaken(folder: Folder, format: number): void {
   const copy = keptCopy(folder, format);
-  if (copy !== undefined) writeDurably(copy.path, NOTE, JSON.stringify({ takenAt: copy.takenAt, isOvertaken: true }));
+  if (copy !== undefined)
+    writeDurably(copy.path, METADATA_FILE, JSON.stringify({ takenAt: copy.takenAt, isOvertaken: true }));
 }
 
 export function removeCopies(folder: Folder): void {
@@ -104,26 +108,30 @@ export function removeCopies(folder: Folder): void {
   rmSync(folder.file(COPIES), { recursive: true, force: true });
 }
 
-/** The store becomes what the copy is. Its folder stays, because it may be a link or a mount point. The copy stays too. */
+/**
+ * Replaces the store's files with a rollback copy, which is retained. The store's folder stays, since it may be a link
+ * or mount point.
+ */
 export async function putBack(folder: DataFolder, copy: KeptCopy, progress: BytesDone): Promise<void> {
-  writeDurably(folder.file(COPIES), PUTTING_BACK, String(copy.format));
+  writeDurably(folder.file(COPIES), RESTORE_MARKER, String(copy.format));
   await finishPuttingBack(folder, progress);
 }
 
 export function isPuttingBack(folder: Folder): boolean {
-  return existsSync(folder.file(COPIES, PUTTING_BACK));
+  return existsSync(folder.file(COPIES, RESTORE_MARKER));
 }
 
-/** Before anybody looks at the store: after a crash in `putBack` it is half there. True: there was something to finish. */
+/** Completes a pending restore of a rollback copy, and returns whether there was one. Call before opening the store. */
 export async function finishPuttingBack(folder: DataFolder, progress: BytesDone = () => {}): Promise<boolean> {
   if (!isPuttingBack(folder)) return false;
-  const file = folder.file(COPIES, PUTTING_BACK);
+  const file = folder.file(COPIES, RESTORE_MARKER);
   const copy = keptCopy(folder, Number(readFileSync(file, 'latin1')));
-  if (copy === undefined) throw folderErrors('damaged', { file, reason: 'the copy that it names is not there' });
+  if (copy === undefined)
+    throw folderErrors('damaged', { file, reason: 'the rollback copy that it refers to is missing' });
   const store = folder.file(STORE);
-  for (const name of filesOf(store)) rmSync(join(store, name));
+  for (const name of listFiles(store)) rmSync(join(store, name));
   await clone(join(copy.path, STORE), store, progress);
-  // In this order: once an older program may run here, nothing may replace its store again.
+  // Remove the marker before lowering the format: once an older version can run, its store must not be replaced again.
   rmSync(file);
   sync(folder.file(COPIES));
   folder.setFormat(copy.format);
@@ -133,10 +141,10 @@ export async function finishPuttingBack(folder: DataFolder, progress: BytesDone 
 export function storeBytes(store: string): number {
   // A running process may delete a file at any moment.
   const sizeOf = (name: string) => statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0;
-  return filesOf(store).reduce((sum, name) => sum + sizeOf(name), 0);
+  return listFiles(store).reduce((sum, name) => sum + sizeOf(name), 0);
 }
 
-function filesOf(folder: string): string[] {
+function listFiles(folder: string): string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => (entry.isFile() ? [entry.name] : []));
 }
@@ -146,9 +154,9 @@ async function clone(from: string, to: string, progress: BytesDone): Promise<voi
   const total = storeBytes(from);
   let done = 0;
   progress(done, total);
-  for (const name of filesOf(from)) {
+  for (const name of listFiles(from)) {
     const [source, target] = [join(from, name), join(to, name)];
-    if (!TABLE.test(name) || !isLinked(source, target)) {
+    if (!TABLE.test(name) || !tryLink(source, target)) {
       copyFileSync(source, target);
       sync(target);
     }
@@ -159,7 +167,7 @@ async function clone(from: string, to: string, progress: BytesDone): Promise<voi
   sync(to);
 }
 
-function isLinked(source: string, target: string): boolean {
+function tryLink(source: string, target: string): boolean {
   try {
     linkSync(source, target);
     return true;
@@ -168,9 +176,9 @@ function isLinked(source: string, target: string): boolean {
   }
 }
 
-/** The note goes first: what a crash leaves of the rest is then taken for no copy. */
+/** Deletes a copy, metadata first, so that remains after a crash are not mistaken for a valid copy. */
 function remove(copy: string): void {
-  rmSync(join(copy, NOTE), { force: true });
+  rmSync(join(copy, METADATA_FILE), { force: true });
   rmSync(copy, { recursive: true, force: true });
 }
 

@@ -1,4 +1,4 @@
-/** What a migration is, and which ones a data folder needs. Pure. Each program has its list in `migrations.ts`. */
+/** Defines migrations and selects those that a data folder needs. Each program lists its own in `migrations.ts`. */
 import type { Clock } from '../../clock.js';
 import type { DataFolder } from '../../data-folder.js';
 import type { Logger } from '../../logging/logger.js';
@@ -13,25 +13,25 @@ export interface StepDeps {
 }
 
 /**
- * A step changes the store, and no file but to make it as the store says. It is not journalled: after a crash all steps run
- * again, in either direction. So it must do right on a store in which it, or a step of the other direction, was cut short at any commit.
+ * One step of a migration. It changes the store, and changes files only to match the store. After a crash all steps run
+ * again, in either direction, so each must cope with any step having been interrupted at any commit.
  */
 export interface Step {
-  /** For people: "indexing the accounts". */
+  /** The step's progress label, for example "indexing the accounts". */
   doing: string;
   run(deps: StepDeps): Promise<void>;
 }
 
 export interface Migration {
-  /** It leads from the format before this one. */
+  /** The format that this migration produces from format `to - 1`. */
   to: number;
-  /** The last version of the program that has the format before. */
+  /** The last release that uses the previous format. */
   versionBefore: string;
   forward: readonly Step[];
   back: readonly Step[];
-  /** Why the older program would not find the folder's files, each with its mend. */
+  /** Lists the reasons why the older version would not find the folder's files, each with a hint. */
   filesAway(folder: StepDeps['folder']): Promise<string[]>;
-  /** What the store holds that the older program would get wrong, each with its mend. */
+  /** Lists the stored data that prevents a downgrade, each with a hint. */
   obstacles(store: Store): Promise<string[]>;
 }
 
@@ -39,22 +39,25 @@ export async function obstaclesIn(store: Store, checks: readonly Migration['obst
   return (await Promise.all(checks.map((check) => check(store)))).flat();
 }
 
-/** A migration raises `folder` before its first change, and `store` after its last. Going back lowers them in reverse. */
+/**
+ * The format versions of a data folder and its store. An upgrade raises `folder` first and `store` last; a downgrade
+ * does the reverse.
+ */
 export interface Formats {
-  /** From `folder.json`: programs that read less refuse the folder. */
+  /** The format in `folder.json`. Versions that do not support it reject the folder. */
   folder: number;
-  /** From the store: what its contents are known to have. */
+  /** The format to which the store's content has been fully converted. */
   store: number;
 }
 
-/** In the order in which they run. Undefined: the list does not reach back so far. */
+/** Returns the pending migrations in order, or undefined if the folder is too old for the list. */
 export function pendingOf(migrations: readonly Migration[], formats: Formats): Migration[] | undefined {
   const whole = Math.min(formats.folder, formats.store);
   const pending = migrations.filter(({ to }) => to > whole).sort((a, b) => a.to - b.to);
   return pending.every(({ to }, index) => to === whole + 1 + index) ? pending : undefined;
 }
 
-/** Whether a change between this format and the one before has begun, in either direction, and has not ended. */
+/** Whether this migration, or its reversal, has started but not finished. */
 export function isUnderWay({ to }: Pick<Migration, 'to'>, formats: Formats): boolean {
   return formats.folder === to && formats.store < to;
 }

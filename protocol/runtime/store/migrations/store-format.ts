@@ -1,6 +1,6 @@
 /**
- * The store's own word on its format: the file FORMAT beside LevelDB's files. Rejected: a row, because reading one means
- * opening the database, which rewrites files of a store that may then be refused.
+ * The store's format version, in a FORMAT file next to LevelDB's files. It is not a row, because opening the database
+ * would modify a store that might then be rejected.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,10 @@ import type { Formats } from './migration.js';
 export const STORE = 'store';
 const FORMAT = 'FORMAT';
 
-/** Undefined: it does not say, as no store of format 1 does. Error: `folder/damaged`. */
+/**
+ * Reads the store's format version. Undefined if there is no FORMAT file, as in format 1.
+ * @throws `folder/damaged`
+ */
 export function storeFormat(storeFolder: string): number | undefined {
   const file = join(storeFolder, FORMAT);
   let text: string;
@@ -21,7 +24,8 @@ export function storeFormat(storeFolder: string): number | undefined {
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     throw folderErrors('damaged', { file, reason: message }, { cause });
   }
-  if (!/^[1-9]\d{0,8}\n?$/.test(text)) throw folderErrors('damaged', { file, reason: 'it holds no number' });
+  if (!/^[1-9]\d{0,8}\n?$/.test(text))
+    throw folderErrors('damaged', { file, reason: 'it does not contain a format number' });
   return Number(text);
 }
 
@@ -30,7 +34,10 @@ export function writeStoreFormat(storeFolder: string, format: number): void {
   writeDurably(storeFolder, FORMAT, `${format}\n`);
 }
 
-/** As they are on the disk at this moment. Errors: `folder/newer`, `folder/damaged`. */
+/**
+ * Reads the current format versions of the folder and its store from disk.
+ * @throws `folder/newer`, `folder/damaged`
+ */
 export function formatsOf(folder: DataFolder): Formats {
   const { format } = DataFolder.open(folder.path, folder.info.kind).info;
   const store = storeFormat(folder.file(STORE)) ?? format;

@@ -1,13 +1,11 @@
 /**
- * Brings a data folder to this program's format before its store is used, and takes it back by one format on request.
- * The caller has locked the folder. See docs/decisions/040-formats-and-versions.md.
- *
- * Forward: copy the store, raise `folder.json`, run the steps, raise the store's FORMAT.
- * Back:    copy the store, lower the store's FORMAT, run the steps, lower `folder.json`.
- *
- * So an older program opens the folder only while the store is wholly in its format, and between the two marks either
- * direction can be run again. The store is open while marks and rows change: LevelDB's lock is what keeps out a process
- * that `process.lock` does not show, such as one in another container.
+ * This folder converts data folders between formats. This file upgrades a locked folder before its store is used, and
+ * downgrades it by one format on request. See docs/decisions/040-formats-and-versions.md.
+ * Upgrade: copy the store, raise `folder.json`, run the steps, raise the store's FORMAT.
+ * Downgrade: copy the store, lower the store's FORMAT, run the steps, lower `folder.json`.
+ * An older version therefore opens the folder only when the store is entirely in its format, and an interrupted change
+ * can be rerun in either direction. The store stays open meanwhile, because only LevelDB's lock excludes processes in
+ * other containers.
  */
 import type { Clock } from '../../clock.js';
 import { DataFolder } from '../../data-folder.js';
@@ -32,7 +30,7 @@ export interface UpgradeDeps {
   stores: Stores;
   clock: Pick<Clock, 'now' | 'monotonic'>;
   log: Logger;
-  /** Without it progress is logged. */
+  /** Receives progress updates. By default they are logged. */
   onProgress?: (progress: UpgradeProgress) => void;
 }
 
@@ -43,30 +41,36 @@ export interface FormatChange {
 
 const LOG_EVERY_MS = 5000;
 
-/** Errors: `upgrade/…`, `folder/newer`, the store's. */
-export async function upgradeFolder(given: UpgradeDeps): Promise<FormatChange> {
-  const deps = withProgress(given);
+/**
+ * Runs all pending migrations on a data folder.
+ * @throws `upgrade/…`, `folder/newer`, or store errors
+ */
+export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<FormatChange> {
+  const deps = withProgress(baseDeps);
   const { folder, log } = deps;
-  await finishPuttingBack(folder, bytes(deps, 'putting the copy back'));
+  await finishPuttingBack(folder, bytes(deps, 'restoring the rollback copy'));
   const formats = formatsOf(folder);
   const from = Math.min(formats.folder, formats.store);
   const pending = pendingFor(deps);
   for (const migration of pending) {
     const change = { folder: folder.path, from: migration.to - 1, to: migration.to };
-    log.info(change, 'the data folder is upgraded; older versions refuse it from then on');
+    log.info(change, 'upgrading the data folder; older versions will no longer open it');
     await forward(deps, migration);
     log.info({ ...change, copy: keptCopy(folder, change.from)?.path }, 'the data folder was upgraded');
   }
   const to = pending.at(-1)?.to ?? from;
-  // Another process may have upgraded it since this one read `folder.json`.
+  // Another process may have upgraded the folder since this one read `folder.json`.
   if (folder.info.format !== to) folder.setFormat(to);
   const isNew = folder.info.boot === 0 && storeFormat(folder.file(STORE)) === undefined;
-  // A store that somebody hands in is not in this folder.
+  // An injected store is not in this folder, so it gets no FORMAT file.
   if (isNew && deps.stores === levelStores) writeStoreFormat(folder.file(STORE), to);
   return { from, to };
 }
 
-/** Only looks. Errors: `upgrade/too-old`, `folder/newer`. */
+/**
+ * Returns a folder's pending migrations without changing anything.
+ * @throws `upgrade/too-old`, `folder/newer`
+ */
 export function pendingFor({ folder, migrations }: Pick<UpgradeDeps, 'folder' | 'migrations'>): Migration[] {
   const formats = formatsOf(folder);
   const pending = pendingOf(migrations, formats);
@@ -78,7 +82,7 @@ export function pendingFor({ folder, migrations }: Pick<UpgradeDeps, 'folder' | 
 async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promise<void> {
   const { folder } = deps;
   const { to } = migration;
-  // A copy from an attempt that ended before the folder was raised is stale: the older program may have run since.
+  // Take a fresh copy unless resuming: the older version may have run since an attempt that never raised the format.
   if (!isUnderWay(migration, formatsOf(folder))) await copyStore(deps, to - 1);
   await withStore(deps, async (store) => {
     writeStoreFormat(folder.file(STORE), to - 1);
@@ -89,15 +93,18 @@ async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promi
   });
 }
 
-/** Goes back by one format and keeps everything that was stored since. Errors: `upgrade/…`, the store's. */
-export async function undoUpgrade(given: UpgradeDeps): Promise<FormatChange> {
-  const deps = withProgress(given);
+/**
+ * Downgrades a data folder by one format, preserving all data.
+ * @throws `upgrade/…`, or store errors
+ */
+export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<FormatChange> {
+  const deps = withProgress(baseDeps);
   const { folder } = deps;
-  const migration = lastOf(deps);
+  const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
-  if (await finishPuttingBack(folder, bytes(deps, 'putting the copy back'))) return change;
+  if (await finishPuttingBack(folder, bytes(deps, 'restoring the rollback copy'))) return change;
   const obstacles = await withStore(deps, (store) => migration.obstacles(store));
-  refuseObstacles(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
+  assertNoBlockers(folder, change, [...(await migration.filesAway(folder)), ...obstacles]);
   if (!isUnderWay(migration, formatsOf(folder))) await copyStore(deps, change.from);
   await withStore(deps, async (store) => {
     writeStoreFormat(folder.file(STORE), change.to);
@@ -109,52 +116,54 @@ export async function undoUpgrade(given: UpgradeDeps): Promise<FormatChange> {
 }
 
 /**
- * Goes back by one format to the store as it was before the upgrade. Unless that upgrade never ended, the store runs
- * backwards: the present one is kept as a copy, and the folder gets the new `storeId`, by which a network knows that it was
- * restored. Errors: `upgrade/…`, the store's.
+ * Downgrades by restoring the copy taken before the upgrade. If the upgrade had finished, this reverts later changes,
+ * so the current store is saved as a copy and the folder gets the new `storeId`, which signals a restore to the
+ * network.
+ * @throws `upgrade/…`, or store errors
  */
 export async function undoFromCopy(
-  given: UpgradeDeps,
+  baseDeps: UpgradeDeps,
   storeId: string,
 ): Promise<FormatChange & { isRestored: boolean }> {
-  const deps = withProgress(given);
+  const deps = withProgress(baseDeps);
   const { folder, stores, clock } = deps;
-  const migration = lastOf(deps);
+  const migration = getLastMigration(deps);
   const change = { from: migration.to, to: migration.to - 1 };
   const copy = keptCopy(folder, change.to);
   if (copy === undefined) throw upgradeErrors('no-copy', { folder: folder.path, format: change.to });
   const done = { ...change, isRestored: copy.isOvertaken };
-  const progress = bytes(deps, 'putting the copy back');
+  const progress = bytes(deps, 'restoring the rollback copy');
   if (await finishPuttingBack(folder, progress)) return done;
   stores.refuseDamaged(`${copy.path}/${STORE}`, { mustExist: true });
   if (copy.isOvertaken) {
-    // An older coordinator would give out numbers and epochs a second time.
+    // A rolled-back coordinator would reissue node numbers and epochs.
     if (folder.info.kind === 'coordinator') throw upgradeErrors('would-forget');
-    refuseObstacles(folder, change, await migration.filesAway(folder));
+    assertNoBlockers(folder, change, await migration.filesAway(folder));
   }
   if (copy.isOvertaken && !isUnderWay(migration, formatsOf(folder))) await copyStore(deps, change.from);
   else await withStore(deps, async () => {});
-  // First, so that the old store never stands under the old name.
+  // Change the store id first, so that the old data never appears under the current id.
   if (copy.isOvertaken) folder.beginAnew(storeId, clock.now());
   await putBack(folder, copy, progress);
   return done;
 }
 
 /** The migration that led to the folder's format. */
-function lastOf({ folder, migrations }: UpgradeDeps): Migration {
+function getLastMigration({ folder, migrations }: UpgradeDeps): Migration {
   const found = formatsOf(folder).folder;
   const migration = migrations.find(({ to }) => to === found);
   if (migration === undefined) throw upgradeErrors('no-way-back', { folder: folder.path, found });
   return migration;
 }
 
-function refuseObstacles(folder: DataFolder, { to }: FormatChange, obstacles: readonly string[]): void {
+function assertNoBlockers(folder: DataFolder, { to }: FormatChange, obstacles: readonly string[]): void {
   if (obstacles.length === 0) return;
   throw upgradeErrors('in-the-way', { folder: folder.path, format: to, obstacles: obstacles.join('; ') });
 }
 
 async function copyStore(deps: Required<UpgradeDeps>, format: number): Promise<void> {
-  // Opening shows that nobody else has it and ends what a crash left; closing seals it, so that the copy can be checked.
+  // Opening the store proves exclusive access and recovers from a crash. Closing seals it, so that the copy can be
+  // verified.
   await withStore(deps, async () => {});
   await takeCopy(deps.folder, format, deps.clock.now(), bytes(deps, 'copying the store'));
 }
@@ -193,7 +202,7 @@ function withProgress(deps: UpgradeDeps): Required<UpgradeDeps> {
     const at = deps.clock.monotonic();
     if (last?.doing === progress.doing && at - last.at < LOG_EVERY_MS) return;
     last = { doing: progress.doing, at };
-    deps.log.info(progress, 'the upgrade of the data folder goes on');
+    deps.log.info(progress, 'data folder upgrade in progress');
   };
   return { ...deps, onProgress: deps.onProgress ?? logged };
 }
