@@ -32,7 +32,7 @@ export function withoutCode(need: Fingerprint): Fingerprint {
   return need.slice(0, 2 * FINGERPRINT_BYTES);
 }
 
-/** The catalog entries that a fingerprint consists of: the version or content, and then the code and the node. */
+/** Splits a fingerprint into catalog entries: the version or content, followed by the code and the accepting node. */
 function toCatalogEntries(need: Fingerprint): string[] {
   const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];

@@ -77,7 +77,7 @@ export const content = z.object({
   info: z.string().max(4096),
   /** Datatype metadata by Galaxy's names: data_lines, columns, column_types, sequences, … */
   metadata: jsonObject,
-  /** The original name, when the content was an upload. */
+  /** The original file name, if the content was uploaded. */
   createdFrom: z.string().max(1024).optional(),
 });
 export type Content = z.output<typeof content>;

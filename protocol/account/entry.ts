@@ -45,7 +45,10 @@ export interface Draft {
   payload: JsonObject;
 }
 
-/** Orders two writes of one field: hybrid time, then writer. 32 hex digits; unique within an account. */
+/**
+ * Orders writes to a field: a hybrid timestamp followed by the writer id. It has 32 hex digits and is unique within an
+ * account.
+ */
 export type Stamp = string;
 
 export function stampOf(entry: Pick<Entry, 'time' | 'writer'>): Stamp {

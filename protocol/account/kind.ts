@@ -106,7 +106,7 @@ export interface KindDefinition<
    * before the creation entry has arrived.
    */
   needs?(record: Partial<R>, outcomeOf: (job: string) => MadeFiles | undefined): NamedBlob[];
-  /** Derives fields from the lists that were written in parts. The record's creation may not have arrived. */
+  /** Derives fields from lists that were split across entries. May be called before the creation entry has arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
   /** Phantom property that carries the record type. Never set at runtime. */
   readonly record?: R;

@@ -2,7 +2,9 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 
-/** A line of a data table. Two institutions can use one key for different files, so `digest` identifies the content. */
+/**
+ * A row of a tool data table. Two institutions can use one key for different files, so `digest` identifies the content.
+ */
 export const referenceSchema = z.object({
   table: z.string().max(255),
   key: z.string().max(1024),
@@ -64,7 +66,7 @@ export const LOCAL_DIGEST = 'local:';
  */
 export const UNLISTED_DIGEST = `${LOCAL_DIGEST}unlisted:`;
 
-/** Whether hashing can still replace the digest by one that other nodes can match. */
+/** Whether the digest is a node-local placeholder that will be replaced once the files have been hashed. */
 export function isProvisional({ digest = '' }: Reference): boolean {
   return digest.startsWith(LOCAL_DIGEST) && !digest.startsWith(UNLISTED_DIGEST);
 }

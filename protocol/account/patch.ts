@@ -33,7 +33,7 @@ export interface RankedValue {
 export interface StoredRecord {
   kind: string;
   id: string;
-  /** Stamp of the earliest creation; absent while only later entries have arrived. */
+  /** The stamp of the earliest creation entry. Absent if only updates have arrived so far. */
   created?: Stamp;
   last: { [field: string]: [Stamp, JsonValue] };
   keys: { [field: string]: { [key: string]: [Stamp, JsonValue] } };

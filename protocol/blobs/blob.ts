@@ -139,7 +139,7 @@ export interface BlobStore extends Part {
    * a bucket.
    */
   wasDamaged?(ids: Iterable<BlobId>, ranMs: number, signal?: AbortSignal): Promise<boolean>;
-  /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
+  /** Quarantines a damaged blob, so that it is no longer served and can be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Re-verifies a damaged blob's file, and serves the blob again if the file is intact. */
   reinstate(id: BlobId): Promise<Reinstated>;

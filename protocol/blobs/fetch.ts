@@ -18,7 +18,7 @@ export interface FetchRequest {
   id: BlobId;
   /** The expected size, if known. It prevents a source from sending an oversized manifest. */
   size?: number;
-  /** Lets a small blob share a stream with others, as `size` does. A wrong hint costs only time. */
+  /** An estimated size, which lets a small blob be fetched over a shared stream. A wrong estimate only costs time. */
   sizeHint?: number | undefined;
   /** The peers to fetch from, in order of preference. */
   sources: readonly BlobSource[];

@@ -64,7 +64,7 @@ export class Siblings {
   private readonly attempts = new Set<AbortController>();
   private isStopped = false;
 
-  /** `folder` is this node's own subfolder. */
+  /** `folder` is this node's own subfolder of the shared folder. */
   constructor(
     private readonly deps: SiblingsDeps,
     private readonly folder: string,

@@ -1,4 +1,4 @@
-/** Asks the coordinator, over `/galaxy/deletion/1`, which blobs nothing refers to any more. */
+/** Queries the coordinator, over `/galaxy/deletion/1`, for the blobs that can be deleted. */
 import type { KeptBlob } from '../blobs/blob.js';
 import { mayDeleteCall } from '../calls/deletion.js';
 import type { Host } from '../runtime/p2p/host.js';

@@ -35,7 +35,7 @@ export class Tombstones {
     const tombstones = new Tombstones(store);
     for await (const [account, bytes] of store.iterate(TOMBSTONES_NAMESPACE)) {
       const erasure = row.parse(readJson(bytes));
-      // An older version ignores tombstones, so the log may have returned while one ran on this folder.
+      // Older versions ignore tombstones, so the log may have been replicated back while one of them was running.
       const hasLog = (await store.get(LOG_NAMESPACE.account, account)) !== undefined;
       tombstones.erasures.set(account, hasLog ? { ...erasure, stage: 'ordered' } : erasure);
     }

@@ -39,7 +39,7 @@ export interface JournalItem {
   position: number;
   key: SegmentKey;
   seq: number;
-  /** The account was erased, so this position has no entry any more. */
+  /** Set if the account was erased, so that this journal position no longer has an entry. */
   isErased?: true;
 }
 

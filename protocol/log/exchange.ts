@@ -87,7 +87,7 @@ export const logCalls = {
       after: position,
       through: position,
       runs: z.array(wireRun).max(RUNS_MAX),
-      /** How many of the positions belong to erased accounts and come without an entry. */
+      /** The number of journal positions that have no entry because their account was erased. */
       erased: position.optional(),
     }),
     response: z.object({ position, storeId }),
@@ -394,7 +394,7 @@ async function checkOrigin(
   { key, lease }: z.output<typeof wireRun>,
   mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>,
 ): Promise<void> {
-  // The lease for an institution's log proves by itself who may write.
+  // An institution log needs no origin check, because its lease proves who may write.
   if (key.epoch !== 0 || isInstitutionLog(key.account)) return;
   const segment = segmentKeyText(key);
   const { node } = checkLease(lease, { coordinator: undefined });

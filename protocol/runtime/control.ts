@@ -367,14 +367,14 @@ function privateFolder(): { uid: number; outside: string } {
 }
 
 /**
- * The folder of this user's control sockets that do not fit into their data folders. It is created now if `folder` needs it,
- * because jobs may start before the socket opens, and only an existing folder can be hidden from them.
+ * Returns the temporary folder for control sockets whose data folder path is too long. Creates it early if needed,
+ * because only an existing folder can be hidden from jobs, which may start before the socket opens.
  */
 export function outsideSocketFolder(folder: string): string {
   try {
     socketPath(folder);
   } catch {
-    // The start of the control server reports this error.
+    // Ignore the error here: `ControlServer.start` reports it.
   }
   return privateFolder().outside;
 }

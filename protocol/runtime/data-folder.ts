@@ -330,7 +330,7 @@ export function refuseForeign(path: string, expected: readonly string[], kind: F
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
     throw toFolderError(folder, error);
   }
-  // An interrupted write leaves a `.tmp`.
+  // Allow the `.tmp` files that an interrupted write leaves behind.
   const foreign = names
     .filter((name) => !FILE_SYSTEM_ENTRIES.has(name) && !expected.includes(name.replace(/\.tmp$/, '')))
     .sort();

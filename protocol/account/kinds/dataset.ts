@@ -92,7 +92,7 @@ function withGrants<P extends { access?: string[] | undefined; manage?: unknown;
   payload: P,
 ) {
   if (payload.access === undefined || payload.grants !== undefined) return payload;
-  // Saving the untouched permissions form of 0.2.0 wrote an empty list together with `manage`.
+  // In 0.2.0, saving the permissions form unchanged wrote an empty `access` list with `manage`, which is not a grant.
   return { ...payload, grants: payload.access.length === 0 && payload.manage !== undefined ? false : 'unknown' };
 }
 

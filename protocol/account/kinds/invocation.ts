@@ -32,7 +32,7 @@ const created = z.object({
   useCached: z.boolean().optional(),
   /** The tool versions and reference data that the workflow was invoked with. Absent before 0.3.0. */
   needs: stepNeedsSchema.optional(),
-  /** The data that the request named by URL, each with its step. No job is planned before all of it has arrived. */
+  /** Inputs given as URLs, each with its step. No job is scheduled until all of them have been downloaded. */
   fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
   /** Whether step values that a changed tool no longer accepts are replaced with the tool's defaults. */
   corrected: z.literal(true).optional(),
@@ -42,7 +42,7 @@ const created = z.object({
   told: z.literal(true).optional(),
   /** For a subworkflow: the parent invocation and the index of the subworkflow's step in it. */
   parent: z.object({ invocation: entityId, step: z.number().int().nonnegative() }).optional(),
-  /** The `when` of this subworkflow was false: none of its steps runs. */
+  /** Set if the subworkflow's `when` condition was false, so that none of its steps run. */
   skipped: z.literal(true).optional(),
   /**
    * For a mapped subworkflow, which runs once per element: the collection, the number of outer levels mapped over, and

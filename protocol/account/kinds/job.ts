@@ -20,7 +20,9 @@ import { outcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
 
-/** The effect of a workflow step's actions on an output whose datasets, or their properties, appear when the job ends. */
+/**
+ * A workflow step's post-job actions, for an output whose datasets or properties are known only when the job finishes.
+ */
 const outputChange = z.object({
   name: z.string().max(1024).optional(),
   extension: z.string().max(255).optional(),
@@ -48,7 +50,10 @@ const submitted = z.object({
   /** The earlier job whose cached result this job reused instead of running. */
   copiedFrom: entityId.optional(),
   outputChanges: z.record(z.string(), outputChange).optional(),
-  /** A collection operation in a skipped step: its outputs get their structure, and every dataset in them is null. */
+  /**
+   * Set for a collection operation in a skipped step. Its outputs have their usual structure, but contain null
+   * datasets.
+   */
   skipped: z.literal(true).optional(),
   /** Whether the outputs are validated against their datatypes before the job finishes. */
   validates: z.literal(true).optional(),
@@ -57,7 +62,7 @@ const submitted = z.object({
    * 0.3.0.
    */
   toolCode: toolCodeSchema.optional(),
-  /** The data table lines that the job was accepted with. Absent if its tool reads no table, and before 0.3.0. */
+  /** The data table rows that the job was submitted with. Absent if its tool reads no table, and before 0.3.0. */
   references: referencesSchema.optional(),
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),

@@ -1,4 +1,4 @@
-/** The records that let several logs hold one library. See docs/decisions/023-libraries.md. */
+/** Records that allow one data library to be spread over several account logs. See docs/decisions/023-libraries.md. */
 import { z } from 'zod';
 import { derivedId } from '../../wire/ids.js';
 import type { JsonObject, JsonValue } from '../entry.js';

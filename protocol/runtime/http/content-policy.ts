@@ -43,7 +43,7 @@ export function addDefaultPolicy(_request: unknown, reply: Reply, _payload: unkn
   done();
 }
 
-/** The whole policy of the client's pages at nodes before 0.3.0. */
+/** The Content-Security-Policy that nodes before 0.3.0 send with the web client's pages. */
 const OLD_CLIENT_POLICY = "frame-ancestors 'self'";
 
 /**

@@ -1,7 +1,7 @@
 /**
- * The page on which a new visitor's browser times a few nodes (docs/NEAREST.md). It is served in place of the requested page, and
- * then requests the same URL with the timings as a last query parameter. The server keeps no state between the two requests, so
- * different machines may answer them.
+ * The page on which a new user's browser measures its latency to a few nodes (docs/NEAREST.md). It is served instead of
+ * the requested page, and reloads that URL with the results in a query parameter. The server is stateless, so different
+ * machines may handle the two requests.
  */
 import { escapeHtml } from '../text/text.js';
 import { contentPolicy, POLICY_HEADER, scriptHash } from './content-policy.js';
@@ -83,7 +83,10 @@ function isOwnPath(url: string): boolean {
   return /^\/(?![/\\])/.test(url);
 }
 
-/** Separates the URL that the visitor asked for from what the timing page appended. With `reported`, `url` is safe to redirect to. */
+/**
+ * Splits a URL into the original URL and the appended latency report. If `reported` is set, `url` is safe to redirect
+ * to.
+ */
 export function splitTimings(requested: string): { url: string; reported: string | undefined } {
   const at = requested.lastIndexOf(`${PARAMETER}=`);
   const url = requested.slice(0, Math.max(0, at - 1));

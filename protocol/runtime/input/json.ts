@@ -6,7 +6,7 @@
 import { DOCUMENT_DEPTH_MAX, endOfString, refuseDeepText, tooDeep } from '../json-bounds.js';
 import { Budget } from './limits.js';
 
-/** The start of a list, an object, or a string that may hold one. */
+/** Matches the start of a JSON array, object or string. */
 const JSON_START = /^\s*[[{"]/;
 const SEPARATOR = /[,;|\n\t]/g;
 /** The cost of a failed parse, in values. Throwing takes as long as processing this many. */
@@ -43,8 +43,7 @@ export function checkJsonValue(value: unknown, budget: Budget): void {
 }
 
 /**
- * Parses JSON from a string of a document that was counted on arrival, or that is already stored.
- * @returns undefined if the text is not JSON.
+ * Parses JSON nested in a string of an already checked or stored document. Returns undefined if it is not JSON.
  * @throws `json/too-deep`
  */
 export function parseNestedJson(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
@@ -102,7 +101,7 @@ class JsonCounter {
     for (let at = 0; at < text.length; at++) {
       switch (text[at]) {
         case '"': {
-          // A parser stops at two strings in a row, and at an invalid string, so the rest costs nothing.
+          // `JSON.parse` fails at two adjacent strings or an invalid string, so the rest need not be counted.
           if (string !== undefined) return at;
           const end = endOfString(text, at);
           string = text.slice(at + 1, end);

@@ -120,7 +120,7 @@ export class Shares {
     await nextTurn();
     caller.usedMs = 0;
     if (isOver) {
-      // A request that arrived meanwhile needs one turn to be accepted and another to be read.
+      // Yield twice: another caller's new request needs one event loop turn to be accepted and one to be read.
       await nextTurn();
       await nextTurn();
       const other = this.latest.name === caller.name ? this.previous : this.latest;

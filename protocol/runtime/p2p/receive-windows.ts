@@ -7,10 +7,10 @@ import type { Clock } from '../clock.js';
 import { ESTABLISHED, UNANSWERED_BYTES_MAX } from './window-updates.js';
 
 const MiB = 2 ** 20;
-/** Both ends assume this window when a stream opens, so it must be the same on every host. */
+/** The initial receive window. Both ends assume it when a stream opens, so it must be the same on every host. */
 export const WINDOW_BYTES_MIN = MiB / 4;
 export const WINDOW_BYTES_MAX = 16 * MiB;
-/** Every stream may grow to this size. The rest comes from a pool that the host's streams share. */
+/** The window size that every stream may reach. Larger windows borrow from a pool shared by all streams. */
 export const WINDOW_BYTES_OWN = 2 * MiB;
 export const WINDOW_POOL_BYTES = 128 * MiB;
 /**
@@ -36,7 +36,7 @@ export class ReceiveWindows {
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** Replaces yamux's own sizing. Call the result when the stream has closed. */
+  /** Takes over a stream's window sizing from yamux. Call the returned function when the stream has closed. */
   manage(stream: SizedStream, roundTripMs: () => number): () => void {
     const send = stream.sendWindowUpdate.bind(stream);
     const consumed = new RecentBytes(this.clock.monotonic());
@@ -57,7 +57,8 @@ export class ReceiveWindows {
       const periodMs = Math.max(PERIOD_MS_MIN, ms);
       const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);
       const wanted = WINDOW_BYTES_MIN + 2 * recent;
-      // The pool gives only what the reader consumes in two round trips, which may be much less than two periods.
+      // Borrow from the pool only what the reader consumes in two round trips, which may be much shorter than two
+      // periods.
       const needed = Math.min(WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
       const useful = Math.max(WINDOW_BYTES_OWN, Math.min(WINDOW_BYTES_MAX, needed));
       const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_OWN + borrowed + this.pool));
@@ -81,7 +82,10 @@ class RecentBytes {
 
   constructor(private lastMs: number) {}
 
-  /** Returns the bytes of the last period. Bytes that took longer than a period, as with a slow reader, count in proportion. */
+  /**
+   * Adds a sample and returns the bytes consumed in the last period. A sample that spans more than a period is scaled
+   * down.
+   */
   add(all: number, nowMs: number, periodMs: number): number {
     const bytes = Math.ceil((all * periodMs) / Math.max(periodMs, nowMs - this.lastMs));
     this.lastMs = nowMs;

@@ -9,7 +9,7 @@ import type { Db } from './level-db.js';
 /** These namespaces sort before and after all others, so a table with a row of each overlaps every other table. */
 export const OUTER_NAMESPACES = ['!compaction', '~compaction'];
 
-/** On Node.js `level` is classic-level, which has this method. Its types describe only what browsers have too. */
+/** The compaction method of classic-level, which `level` uses on Node.js but omits from its types. */
 interface Compactable {
   compactRange(start: string, end: string): Promise<void>;
 }
