@@ -1,7 +1,8 @@
 /**
- * The coordinator, put together: the store, the core (app/core.ts), then the adapters (app/adapters.ts); stopping is the reverse.
- * A standby runs other parts on the same store; app/role.ts builds either set.
- * Read this first. Core parts know neither libp2p nor HTTP; the adapters (peers/, http/, dashboard/) do.
+ * This folder is the coordinator: the network's node registry, account directory, gateway and main repository.
+ * This file is its composition root; read it first. It starts the store, the core (app/core.ts) and then the adapters
+ * (app/adapters.ts), and stops them in reverse order. A standby runs different services on the same store; app/role.ts
+ * builds either set. Only the adapters (peers/, http/, dashboard/) depend on libp2p or HTTP.
  */
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
@@ -49,32 +50,32 @@ import { CoordinatorRoles } from './standby/roles.js';
 export type { CoordinatorAddresses, CoordinatorStatus };
 
 export interface CoordinatorDeps {
-  /** Locked by the caller for this process. */
+  /** The data folder, which the caller has locked for this process. */
   folder: DataFolder;
   key: NodeKey;
   log: Logger;
-  /** Where the options came from, and are read again at a reload. */
+  /** The configuration sources, which are read again on reload. */
   sources?: ConfigSources;
   clock?: Clock;
   random?: Random;
-  /** Without it the event loop is not watched. */
+  /** Creates the event loop monitor. If omitted, the event loop is not monitored. */
   eventLoop?: OpenEventLoop;
   fetch?: typeof fetch;
   createHost?: CreateHost;
   stores?: Stores;
-  /** Keeps the repository's bytes. */
+  /** Opens the repository's blob store. */
   openBlobs?: typeof openBlobStore;
-  /** The usage tables follow the logs from the start on, and not only once somebody has asked. */
+  /** Whether to keep the usage tables up to date from startup, instead of from the first query. */
   followsUsage?: boolean;
-  /** Users' way in. */
+  /** Creates the HTTP server for users. */
   createDoor?: CreateDoor;
   /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */
   geoSource?: GeoSource;
-  /** Replaces etcd. */
+  /** A custom leader election backend, used instead of etcd. */
   leaderKey?: LeaderKey | undefined;
 }
 
-/** For whoever embeds a coordinator in a program of its own. */
+/** Internal services exposed to programs that embed a coordinator. */
 export interface CoordinatorParts {
   directory: Directory;
   homes: Homes;
@@ -85,47 +86,62 @@ export interface CoordinatorParts {
   usage: Usage;
 }
 
-/** At a standby, whatever concerns members, invitations or `parts` fails with `standby/passive`. */
+/** A coordinator instance. On a standby, `parts` and all member and invitation methods throw `standby/passive`. */
 export interface Coordinator {
-  /** Changes options while it runs. */
+  /** Allows options to be changed at runtime. */
   readonly live: LiveCoordinatorOptions;
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** After `start`. */
+  /** Returns the listening addresses. Call it after `start`. */
   addresses(): CoordinatorAddresses;
-  /** The line to paste. `at`: 'LAT,LON'. */
+  /** Creates an invitation and returns the text that a node needs to join. `at` is the location as 'LAT,LON'. */
   invite(invitation: { name: string; at?: string; days?: number }): Promise<{ line: string; expiresAt: number }>;
   invitations(): Promise<OpenInvitation[]>;
   withdraw(id: string): Promise<OpenInvitation>;
-  /** The way into the operator's page. */
+  /** Manages sign-in to the operator dashboard. */
   readonly dashboard: OperatorAccess;
-  /** Nodes that left long ago only when `all` is asked for. */
+  /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */
   peers(all?: boolean): PeerListing;
-  /** By PeerId or name. Final. Errors: `coordinator/no-such-peer`, `coordinator/peer-ambiguous`. */
+  /**
+   * Permanently revokes a node, given its PeerId or name.
+   * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
+   */
   revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
-  /** Approves a node as an entrance, or withdraws that. Errors: those of `revoke`, and `coordinator/no-entrance`. */
+  /**
+   * Grants or withdraws a node's approval as an entrance.
+   * @throws `coordinator/no-entrance`, and the errors of `revoke`
+   */
   setEntrance(who: string, isApproved: boolean): Promise<EntranceRow>;
   entrances(): EntranceRow[];
   /**
-   * Gives a user, or everybody at home on a node, another home at once, which they prefer from then on. Errors:
-   * `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`.
+   * Immediately moves one user, or all users of a node, to a new home node, which becomes their preferred node.
+   * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
    */
   rehome(who: { login: string } | { from: string }, to: string): Promise<{ moved: number; to: string }>;
   status(): CoordinatorStatus;
-  /** Returns the roster for the standby's data folder. Errors: `standby/exists`, `standby/older-members`. */
+  /**
+   * Adds a standby and returns the signed coordinator list for its data folder.
+   * @throws `standby/exists`, `standby/older-members`
+   */
   addStandby(institution: string): Promise<{ roster: string }>;
-  /** Errors: `standby/none`, `standby/no-authority`. */
+  /**
+   * Removes the standby from the network.
+   * @throws `standby/none`, `standby/no-authority`
+   */
   removeStandby(): Promise<void>;
-  /** Makes a standby active. Errors: `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`. */
+  /**
+   * Promotes this standby to active coordinator.
+   * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`
+   */
   promote(): Promise<Promotion>;
-  /** Resolves when no change between active and standby is under way. */
+  /** Resolves when no switch between the active and standby roles is in progress. */
   settled(): Promise<void>;
-  /** What `backup` asks through the control socket. */
+  /** Control socket handlers used by the `backup` command. */
   readonly backupCommands: Record<string, ControlHandler>;
   readonly parts: CoordinatorParts;
 }
 
-/** Opens the store; `start` does the rest. */
+/** Opens the store and builds a coordinator. Call `start` to run it. */
 export async function createCoordinator(options: CoordinatorOptions, deps: CoordinatorDeps): Promise<Coordinator> {
   const { folder, key, log, clock = systemClock, random = systemRandom, fetch: fetcher = fetch } = deps;
   const { createHost = hostOnLibp2p, stores = levelStores, openBlobs = openBlobStore } = deps;
@@ -145,11 +161,11 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
   async function compose(): Promise<Coordinator> {
     const seat = await Seat.open({ store: opened, signer: key, clock, random }, folder.info);
-    const surroundings = { seat, key, createHost, clock, log };
+    const commonDeps = { seat, key, createHost, clock, log };
     const build = (): Promise<CoordinatorRole> =>
       createRole(options, {
         ...deps,
-        ...surroundings,
+        ...commonDeps,
         random,
         fetch: fetcher,
         openBlobs,
@@ -157,8 +173,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         storeFolder,
         election,
       });
-    const roles = lifecycle.add('role', new CoordinatorRoles({ ...surroundings, store: opened, build }));
-    // A program written for an earlier release passes options without these.
+    const roles = lifecycle.add('role', new CoordinatorRoles({ ...commonDeps, store: opened, build }));
+    // Programs written for an earlier release do not pass the etcd options.
     const hasEtcd = options['etcd.endpoints']?.length > 0;
     const leaderKey =
       deps.leaderKey ?? (hasEtcd ? new EtcdLeaderKey({ coordinator: key.peerId, clock }, options) : undefined);

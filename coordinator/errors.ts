@@ -1,11 +1,11 @@
-/** What the coordinator refuses by itself. What crosses the wire to nodes is in protocol/calls/*-errors.ts. */
+/** Errors raised locally by the coordinator. Errors sent to nodes are defined in protocol/calls/*-errors.ts. */
 import { defineErrors } from '../protocol/runtime/errors.js';
 
 export const coordinatorErrors = defineErrors('coordinator', {
   'bad-location': {
     kind: 'bad-request',
-    say: 'The location "{text}" is not a pair LAT,LON: {reason}.',
-    mend: 'Write for example 59.86,17.64.',
+    say: 'The location "{text}" is not a valid LAT,LON pair: {reason}.',
+    mend: 'Give the latitude and longitude in degrees, for example 59.86,17.64.',
   },
   'no-geo-database': {
     kind: 'bad-request',
@@ -14,42 +14,42 @@ export const coordinatorErrors = defineErrors('coordinator', {
   },
   'other-network': {
     kind: 'conflict',
-    say: 'The data folder belongs to the network "{stored}", the configuration says "{configured}".',
-    mend: 'Use the folder of this network, or set networkName back.',
+    say: 'The data folder belongs to the network "{stored}", but the configured network is "{configured}".',
+    mend: 'Use the data folder of the configured network, or restore the previous value of networkName.',
   },
   'other-key': {
     kind: 'conflict',
-    say: 'The data folder belongs to the coordinator {stored}, the key is of {actual}.',
+    say: 'The data folder belongs to the coordinator {stored}, but the key belongs to {actual}.',
     mend: 'Restore the key that belongs to this folder.',
   },
   unheard: {
     kind: 'unavailable',
-    say: 'This coordinator was made anew from its key, and no node has shown yet how far it was.',
-    mend: 'Wait for the first node of the network to register. If it never had one, make a coordinator with a key of its own.',
+    say: 'This coordinator was recreated from its key, and has not yet recovered its counters from a node.',
+    mend: 'Wait for a node to register. If the network never had a node, create a coordinator with a new key.',
   },
   'no-credentials': {
     kind: 'bad-request',
-    say: 'There are no credentials for the bucket of the repository: {reason}.',
-    mend: 'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with both in repository.s3.credentialsFile.',
+    say: "No credentials were found for the repository's S3 bucket: {reason}.",
+    mend: 'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set repository.s3.credentialsFile to a file that contains both.',
   },
   'bucket-refused': {
     kind: 'bad-request',
     say: 'The bucket {bucket} cannot be used: {reason}.',
-    mend: 'Check that it exists, and the options repository.s3.* and the credentials.',
+    mend: 'Check that the bucket exists, and that the repository.s3.* options and the credentials are correct.',
   },
   'no-such-peer': {
     kind: 'not-found',
-    say: 'No member is called or has the PeerId "{peer}".',
+    say: 'No member has the name or PeerId "{peer}".',
     mend: '`galaxy-coordinator peers` lists the members.',
   },
   'peer-ambiguous': {
     kind: 'bad-request',
     say: 'Several members are called "{peer}".',
-    mend: 'Name one by its PeerId.',
+    mend: 'Specify the member by its PeerId.',
   },
   'no-such-user': {
     kind: 'not-found',
-    say: 'Nobody in this network has the e-mail address or public name "{login}".',
+    say: 'No user in this network has the e-mail address or public name "{login}".',
     mend: 'Check the spelling.',
   },
   'no-entrance': {
@@ -59,8 +59,8 @@ export const coordinatorErrors = defineErrors('coordinator', {
   },
   'takes-nobody': {
     kind: 'conflict',
-    say: '{name} takes nobody now: {reason}.',
-    mend: 'See `galaxy-coordinator peers`, and try again when it serves.',
+    say: '{name} cannot accept users at the moment: {reason}.',
+    mend: 'Check the node with `galaxy-coordinator peers`, and try again when it is serving.',
   },
   'unknown-invitation': {
     kind: 'not-found',
@@ -69,66 +69,66 @@ export const coordinatorErrors = defineErrors('coordinator', {
   },
   'invitation-used': {
     kind: 'conflict',
-    say: 'The invitation for {name} was used: it cannot be withdrawn.',
-    mend: 'To shut that node out: `galaxy-coordinator revoke`.',
+    say: 'The invitation for {name} has already been used and cannot be withdrawn.',
+    mend: 'To remove that node from the network, run `galaxy-coordinator revoke`.',
   },
   'reserved-name': {
     kind: 'bad-request',
-    say: 'No institution can be called "{name}": that is the coordinator\'s own store.',
+    say: 'An institution cannot be named "{name}": the name is reserved for the coordinator\'s repository.',
     mend: 'Choose another name.',
   },
   'too-many-invitations': {
     kind: 'too-many',
-    say: 'There are {max} invitations already.',
-    mend: 'Wait: each is forgotten 30 days after it was used or has expired.',
+    say: 'The limit of {max} invitations has been reached.',
+    mend: 'Try again later. Invitations are deleted 30 days after they are used or expire.',
   },
   'numbers-exhausted': {
     kind: 'unavailable',
-    say: 'All {max} node numbers are used; they are never used again.',
-    mend: 'Nodes of this network can no longer be admitted.',
+    say: 'All {max} node numbers have been assigned, and numbers are never reused.',
+    mend: 'No more nodes can join this network.',
   },
   'too-many-peers': {
     kind: 'too-many',
-    say: 'This network has its full {max} members.',
-    mend: 'Revoke members that are gone, or raise the limit.',
+    say: 'This network has reached its limit of {max} members.',
+    mend: 'Revoke members that no longer exist, or raise the option peersMax.',
   },
 });
 
-/** What a visitor at the network's address is told; the texts are shown to users. */
+/** Errors that the gateway shows to users at the network's address. */
 export const gatewayErrors = defineErrors('gateway', {
   'no-node': {
     kind: 'unavailable',
-    say: 'No Galaxy node can take you at the moment.',
+    say: 'No Galaxy node is available at the moment.',
     mend: 'Try again in a few seconds.',
   },
   'key-revoked': {
     kind: 'unauthenticated',
     say: 'This API key has been revoked.',
-    mend: 'Make a new one on the page of your API key.',
+    mend: 'Create a new key under Preferences, Manage API Key.',
   },
   'no-allowed-home': {
     kind: 'unavailable',
-    say: 'No node that may hold your data is available at the moment: {reason}.',
-    mend: 'You can go on when such a node is back. Your administrator can tell you when that will be.',
+    say: 'None of the nodes that are allowed to store your data is available at the moment: {reason}.',
+    mend: 'You can continue when one of these nodes is back. Ask your administrator when that will be.',
   },
   'home-away': {
     kind: 'unavailable',
-    say: 'Your Galaxy node does not answer at the moment: {reason}.',
-    mend: 'Try again in a few seconds; nothing that was saved is lost.',
+    say: 'Your Galaxy node is not responding: {reason}.',
+    mend: 'Try again in a few seconds. Your saved work is not lost.',
   },
   'node-failed': {
     kind: 'unavailable',
-    say: 'The Galaxy node broke the connection before it answered.',
+    say: 'The Galaxy node closed the connection before it responded.',
     mend: 'Check whether the request took effect before you repeat it.',
   },
   'too-many-streams': {
     kind: 'too-many',
-    say: 'Too many requests of your address are under way (at most {max}).',
-    mend: 'Let some finish first.',
+    say: 'There are too many concurrent requests from your IP address (the limit is {max}).',
+    mend: 'Wait for some requests to finish, then try again.',
   },
   'bad-token': {
     kind: 'unauthenticated',
-    say: 'The sign-in link is not valid any more.',
+    say: 'The sign-in link is no longer valid.',
     mend: 'Sign in again.',
   },
   'too-many-sign-ins': {
@@ -138,8 +138,8 @@ export const gatewayErrors = defineErrors('gateway', {
   },
   'other-browser': {
     kind: 'forbidden',
-    say: 'This sign-in was not begun in this browser, and nothing was changed by it.',
-    mend: 'Sign in here yourself. If you came by a link that somebody sent you, do not use it again. Signing in needs cookies.',
+    say: 'The sign-in was rejected because it was not started in this browser. Nothing was changed.',
+    mend: 'Enable cookies and sign in from this browser. If someone sent you this link, do not use it again.',
   },
   'bad-parameter': {
     kind: 'bad-request',
@@ -148,7 +148,7 @@ export const gatewayErrors = defineErrors('gateway', {
   },
   'bad-target': {
     kind: 'bad-request',
-    say: 'The address to go to is not a path of this network.',
-    mend: 'Start at the first page.',
+    say: 'The redirect target is not a page of this network.',
+    mend: 'Start again from the home page.',
   },
 });

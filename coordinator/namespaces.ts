@@ -1,10 +1,10 @@
-/** Every storage namespace of the coordinator, in one place: two parts that shared one would overwrite each other. */
+/** All storage namespaces of the coordinator, listed in one place so that no two services use the same one. */
 export const NAMESPACES = {
-  /** Counters and facts about this coordinator: term, last epoch, last node number, network key, list version. */
+  /** Coordinator metadata and counters: term, last epoch, last node number, network key, member list version. */
   meta: 'meta',
   /** The signed member list; see protocol/trust/members.ts. */
   members: 'members',
-  /** PeerId → what else must be remembered of a peer. */
+  /** PeerId → the registry's persistent record of the node. */
   peers: 'peers',
   /** Invitation id → invitation. */
   invitations: 'invitations',
@@ -14,27 +14,27 @@ export const NAMESPACES = {
   emails: 'emails',
   /** Lower-case public name → account id. */
   usernames: 'usernames',
-  /** SHA-256 of an API key → account id, or revoked for ever. */
+  /** SHA-256 of an API key → account id, or a permanent revocation marker. */
   keys: 'keys',
-  /** `<home>/<account>`: the accounts of a home without reading all of them. */
+  /** Index of accounts by home node, with keys `<home>/<account>`. */
   homes: 'homes',
-  /** Account id → what its open and recent work needs; see homes/demands.ts. */
+  /** Account id → the tools and reference data that its current and recent work needs; see homes/demands.ts. */
   demands: 'demands',
   /** Ids of accounts whose home may lack entries that the repository has; see forwarding.ts. */
   forwarding: 'forwarding',
-  /** Ids of files whose loss has made the repository another store, until they are back; see losses.ts. */
+  /** Ids of lost files that caused the repository's store id to change, until they are recovered; see losses.ts. */
   lost: 'lost',
-  /** Ids of single-use tokens, until they would have expired. */
+  /** Ids of single-use tokens that have been used, retained until they expire. */
   spent: 'spent',
-  /** Number → what happened, for the operator's page; see watch/event-log.ts. */
+  /** Event number → event shown on the operator dashboard; see watch/event-log.ts. */
   events: 'events',
-  /** Hash of an operator's session → when it expires. */
+  /** Hash of an operator's session token → expiry time. */
   operators: 'operators',
-  /** Drains under way; see inventories.ts. */
+  /** Drains in progress; see inventories.ts. */
   drains: 'drains',
   inventories: 'inventories',
   comparisons: 'comparisons',
-  /** `<account>/<PeerId>` → what that node has confirmed of the account's erasure. */
+  /** `<account>/<PeerId>` → that node's confirmation of the account's erasure. */
   erasures: 'erasure.confirmed',
   /** Receipt id → signed receipt. */
   receipts: 'receipts',

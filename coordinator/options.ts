@@ -19,45 +19,53 @@ export const COORDINATOR_OPTIONS = {
   dataFolder: option(
     z.string().min(1),
     './coordinator-data',
-    'Where everything of this coordinator and of its repository lives. This is the folder to back up.',
+    'Folder for all data of this coordinator and its repository. This is the folder to back up.',
   ),
   networkName: option(
     z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and hyphens'),
     'galaxy',
     "The network's name. It is part of every credential and cannot be changed later.",
   ),
-  listen: option(hostPort, '127.0.0.1:8070', "Address and port of the network's web address. Port 0 takes a free one."),
+  listen: option(
+    hostPort,
+    '127.0.0.1:8070',
+    "Address and port on which the network's web server listens. Port 0 selects a free port.",
+  ),
   publicUrl: option(
     z.url({ protocol: /^https?$/ }).nullable(),
     null,
-    "The network's address as users type it. null: http:// and the address listened on.",
+    "The network's URL as users type it. null: http:// followed by the listen address.",
   ),
   logLevel: liveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
-    'How much is logged (to standard error).',
+    'Minimum level of the messages logged to standard error.',
   ),
   'lobby.listen': option(
     multiaddrList,
     ['/ip4/0.0.0.0/tcp/4071'],
-    'Where strangers with an invitation are met. Serves nothing but the joining of nodes.',
+    'Listen addresses of the lobby, where invited nodes join the network. The lobby accepts only join requests.',
   ),
   'lobby.announce': option(
     multiaddrList,
     [],
-    'Lobby addresses written into invitations instead of those listened on, behind a NAT.',
+    'Lobby addresses to put in invitations instead of the listen addresses, for example behind a NAT.',
   ),
-  'network.listen': option(multiaddrList, ['/ip4/0.0.0.0/tcp/4070'], 'Where members connect.'),
-  'network.announce': option(multiaddrList, [], 'Addresses told to members instead of those listened on.'),
+  'network.listen': option(
+    multiaddrList,
+    ['/ip4/0.0.0.0/tcp/4070'],
+    'Listen addresses for connections from member nodes.',
+  ),
+  'network.announce': option(multiaddrList, [], 'Addresses to advertise to members instead of the listen addresses.'),
   'network.fastLane': option(
     z.boolean(),
     true,
-    'Large files travel on TLS connections of their own, to the ports of network.listen. false: they stay inside libp2p, which is slower.',
+    'Transfer large files over dedicated TLS connections to the ports of network.listen. false: transfer them over libp2p, which is slower.',
   ),
   locations: liveOption(
     z.record(z.string(), z.string()),
     {},
-    'Address range → \'LAT,LON\' of the visitors there, for example {"192.0.2.0/24": "59.86,17.64"}. Wins over the database.',
+    'Maps IP address ranges to the \'LAT,LON\' of their users, for example {"192.0.2.0/24": "59.86,17.64"}. Overrides the location database.',
   ),
   'geo.database': liveOption(
     z.string().nullable(),
@@ -72,116 +80,116 @@ export const COORDINATOR_OPTIONS = {
   'gateway.timeNodes': option(
     z.boolean(),
     true,
-    "Whether a new visitor's browser times a few nodes, for at most a second, to find the nearest.",
+    "Whether a new visitor's browser measures its latency to a few nodes, for at most a second, to find the nearest.",
   ),
   trustedProxies: liveOption(
     z.array(addressRange),
     [],
-    'Address ranges of reverse proxies whose X-Forwarded-For is believed.',
+    'Address ranges of reverse proxies whose X-Forwarded-For header is trusted.',
   ),
   ...METRICS_OPTIONS,
   ...LOOP_OPTIONS,
   allowPlainHttp: liveOption(
     z.boolean(),
     false,
-    'Whether public URLs of nodes may be plain http. In a network on loopback they always may.',
+    'Allow nodes to have plain HTTP public URLs. They are always allowed in a loopback network.',
   ),
   requireReachableUrl: liveOption(
     z.boolean(),
     false,
-    'Refuse nodes whose public URL the coordinator cannot fetch. Off: their users are served through the coordinator.',
+    'Reject nodes whose public URL the coordinator cannot reach. false: the coordinator proxies their users.',
   ),
   copies: liveOption(
     z.number().int().min(1).max(10),
     2,
-    'Verified holders in distinct failure domains before a drained node gets its receipt.',
+    'Number of verified copies, in distinct failure domains, required before a draining node gets its receipt.',
   ),
-  peersMax: option(z.number().int().min(1).max(100_000), 4096, 'Members at most.'),
-  invitationDays: liveOption(
-    z.number().positive().max(365),
-    7,
-    'How long an invitation is valid unless it says so itself.',
-  ),
+  peersMax: option(z.number().int().min(1).max(100_000), 4096, 'Maximum number of member nodes.'),
+  invitationDays: liveOption(z.number().positive().max(365), 7, 'Default lifetime of an invitation, in days.'),
   sessionDays: liveOption(
     z.number().positive().max(365),
     30,
-    "How long a browser is remembered at the network's address.",
+    "Lifetime of a browser session at the network's address, in days.",
   ),
-  'dashboard.enabled': option(z.boolean(), true, "Whether the operator's page is served and its event log is kept."),
+  'dashboard.enabled': option(z.boolean(), true, 'Serve the operator dashboard and record its event log.'),
   'dashboard.listen': option(
     hostPort.nullable(),
     null,
-    "Address and port of the operator's page, apart from the pages of nodes and users. null: it is at the network's address, under /operator.",
+    "Separate address and port for the operator dashboard. null: serve it at the network's address, under /operator.",
   ),
   'dashboard.publicUrl': option(
     z.url({ protocol: /^https?$/ }).nullable(),
     null,
-    "With dashboard.listen: the address of the operator's page as a browser reaches it, without a path. null: http:// and the address listened on.",
+    'Public URL of the operator dashboard, without a path, when dashboard.listen is set. null: http:// followed by the listen address.',
   ),
   'dashboard.gameDay': option(
     z.boolean(),
     false,
-    "For test networks only: the operator's page may kill or cut off nodes that have network.gameDay set.",
+    'For test networks only: allow the operator dashboard to kill or disconnect nodes that have network.gameDay set.',
   ),
   'repository.capacityBytes': liveOption(
     bytes.nullable(),
     null,
-    'How much the main repository may hold, bytes. null: what the disk has.',
+    'Maximum size of the main repository, in bytes. null: limited only by the disk.',
   ),
   'repository.minFreeBytes': liveOption(
     bytes,
     512 * 2 ** 20,
-    'The repository takes nothing more when the disk has less than this left, bytes.',
+    'The repository stops accepting data when free disk space falls below this many bytes.',
   ),
   'repository.s3.endpoint': option(
     z.url({ protocol: /^https?$/ }).nullable(),
     null,
-    'Address of an S3-compatible store that keeps the files of the repository. null: they are in the data folder.',
+    "URL of an S3-compatible service that stores the repository's files. null: store them in the data folder.",
   ),
-  'repository.s3.bucket': option(z.string().min(1).max(255), 'galaxy', 'The bucket there. It must exist.'),
+  'repository.s3.bucket': option(
+    z.string().min(1).max(255),
+    'galaxy',
+    'Name of the S3 bucket, which must already exist.',
+  ),
   'repository.s3.prefix': option(
     z
       .string()
       .max(500)
       .regex(/^([^/].*\/)?$/, 'must end with a slash, for example galaxy-eu/'),
     '',
-    'What the names of its objects begin with, when others use the bucket too; it ends with a slash.',
+    'Prefix for object names, for use in a shared bucket. It must end with a slash.',
   ),
-  'repository.s3.region': option(z.string().min(1).max(100), 'us-east-1', 'The region, as that store calls it.'),
+  'repository.s3.region': option(z.string().min(1).max(100), 'us-east-1', 'Region name of the S3 service.'),
   'repository.s3.credentialsFile': option(
     z.string().min(1).nullable(),
     null,
-    'A file with lines aws_access_key_id = … and aws_secret_access_key = …. null: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY of the environment.',
+    'A file with the lines aws_access_key_id = … and aws_secret_access_key = …. null: use the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.',
   ),
   'repository.s3.cacheBytes': option(
     bytes,
     10 * 2 ** 30,
-    'With such a store: how much of it is also kept in the data folder, what was used last, bytes.',
+    'Size of the local cache of recently used S3 files, in bytes. The cache is in the data folder.',
   ),
   'repository.rebuildBytesPerSecond': liveOption(
     z.number().int().min(1000),
     50_000_000,
-    'How fast the repository fetches from nodes what it has lost, bytes a second.',
+    'Maximum rate at which the repository fetches lost files from nodes, in bytes per second.',
   ),
   'repository.graceDays': liveOption(
     z.number().min(GRACE_DAYS_MIN).max(3650),
     30,
-    'The repository deletes bytes that nothing in the network refers to any more after so many days.',
+    'Number of days after which the repository deletes files that are no longer referenced anywhere in the network.',
   ),
   'repository.memoryBytes': option(
     bytes.min(MEMORY_BYTES_MIN),
     MEMORY_BYTES,
-    'About so much memory holds the accounts that were written to last, bytes. Others are read from the disk when entries come for them.',
+    'Approximate memory for caching recently updated accounts, in bytes. Other accounts are loaded from disk when new log entries arrive.',
   ),
   'repository.scrubDays': liveOption(
     z.number().min(1).max(3650),
     30,
-    'The repository reads every file again within so many days. One that the disk has damaged is fetched again from the nodes.',
+    'The repository verifies every file within this many days. Corrupt files are fetched again from the nodes.',
   ),
   'usage.keepDays': option(
     z.number().int().min(1).max(36_500).nullable(),
     null,
-    'The usage tables, which `query` and `report` read, keep the records of so many days; null keeps all.',
+    'Number of days to retain records in the usage tables, which `query` and `report` read. null: retain all records.',
   ),
   'etcd.endpoints': option(
     z
@@ -190,7 +198,7 @@ export const COORDINATOR_OPTIONS = {
           .url({ protocol: /^https?$/ })
           .refine(
             (url) => !url.includes('@'),
-            'must not hold a user name or password (use etcd.user and etcd.passwordFile)',
+            'must not contain a user name or password (use etcd.user and etcd.passwordFile)',
           ),
       )
       .max(9),
@@ -205,7 +213,7 @@ export const COORDINATOR_OPTIONS = {
   'etcd.caFile': liveOption(
     z.string().min(1).nullable(),
     null,
-    "A PEM file with the authority of etcd's certificates. null: the usual public authorities.",
+    'A PEM file with the CA certificate for etcd. null: use the default public CAs.',
   ),
   'etcd.certFile': liveOption(
     z.string().min(1).nullable(),
@@ -215,52 +223,60 @@ export const COORDINATOR_OPTIONS = {
   'etcd.keyFile': liveOption(z.string().min(1).nullable(), null, 'A PEM file with the key of etcd.certFile.'),
   'etcd.user': liveOption(z.string().min(1).nullable(), null, 'The user for an etcd that has authentication enabled.'),
   'etcd.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that holds the password of etcd.user.'),
-  'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
+  'liveness.silentMs': liveOption(
+    milliseconds,
+    4000,
+    'No users are routed to a node that has sent no heartbeat for this many milliseconds.',
+  ),
   'liveness.deadMs': liveOption(
     milliseconds,
     5000,
-    'A node that cannot be reached for this long may lose the homes of users who ask for them, ms.',
+    'When a node has been unreachable for this many milliseconds, its users may be moved to another node on their next request.',
   ),
   'liveness.graceMinutes': liveOption(
     z.number().min(1).max(525_600),
     30,
-    'A node that cannot be reached for this long loses the homes of all its users, so that their copies are repaired, minutes.',
+    'When a node has been unreachable for this many minutes, all its users are moved to other nodes, so that their data is replicated again.',
   ),
-  'liveness.redialMs': liveOption(milliseconds, 700, 'How long the one redial after a lost registration may take, ms.'),
+  'liveness.redialMs': liveOption(
+    milliseconds,
+    700,
+    "Timeout of the single reconnection attempt after a node's registration is lost, in milliseconds.",
+  ),
   'liveness.massWindowMs': liveOption(
     milliseconds,
     10_000,
-    'When over 30 % of the nodes (and at least two) fall silent within this time, nobody is re-homed, ms.',
+    'Failover is suspended when over 30 % of the nodes (and at least two) stop responding within this many milliseconds.',
   ),
   'liveness.massHoldMs': liveOption(
     milliseconds,
     60_000,
-    'How long that holds at most after the last of them fell silent, ms. Not for users who would miss nothing, when other nodes do not reach their home either.',
+    'Maximum time that failover stays suspended after the last node of a mass outage stops responding, in milliseconds. Users who would miss no data are still moved if other nodes cannot reach their home node either.',
   ),
   'liveness.startGraceMs': option(
     milliseconds,
     15_000,
-    'After its own start the coordinator re-homes nobody for this long: nodes are coming back, ms.',
+    'Time after coordinator startup during which failover is suspended so that nodes can reconnect, in milliseconds.',
   ),
   'liveness.wellMs': liveOption(
     milliseconds,
     60_000,
-    'A node must have served for so long before accounts go back to it whose users prefer it, ms.',
+    'Time for which a node must have been serving before users who prefer it are moved back to it, in milliseconds.',
   ),
   'liveness.loopLateMs': liveOption(
     milliseconds,
     1000,
-    "When the coordinator's own timers are later than this it accuses nobody, ms.",
+    "Failover is suspended while the coordinator's own event loop lags by more than this many milliseconds.",
   ),
   'gateway.streamsPerClientMax': liveOption(
     z.number().int().min(1).max(10_000),
     64,
-    'Requests of one client address under way at the same time. Further ones wait their turn.',
+    'Maximum number of concurrent requests from one client address. Further requests are queued.',
   ),
   'gateway.streamsPerNodeMax': option(
     z.number().int().min(1).max(400),
     256,
-    'Requests to one node under way at the same time.',
+    'Maximum number of concurrent requests to one node.',
   ),
 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * The doors around the coordinator's core: users' way in (http/, dashboard/) and the nodes' (peers/). Part of the composition
- * root (coordinator.ts). They start after every part of the core, and stop before it.
+ * Builds the coordinator's adapters for users (http/, dashboard/) and for nodes (peers/). Part of the composition root
+ * (coordinator.ts). The adapters start after the core and stop before it.
  */
 
 import type { Server } from 'node:http';
@@ -43,11 +43,11 @@ export type CreateDoor = (
 
 export interface DoorsDeps {
   core: CoordinatorCore;
-  /** The doors and the hosts are added to it. */
+  /** The lifecycle to which the adapters and libp2p hosts are added. */
   lifecycle: Lifecycle;
   createDoor?: CreateDoor | undefined;
   monitor?: HttpDeps['monitor'];
-  /** What the operator's page lists and draws. */
+  /** The usage reports shown on the operator dashboard. */
   reports?: Reports | undefined;
 }
 
@@ -64,17 +64,24 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   const network = options.networkName;
 
   const agent = new TunnelAgent({ host, clock }, { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] });
-  const places = new Places({ placesMax: options['gateway.streamsPerNodeMax'], waitingMax: WAITING_PER_NODE_MAX });
-  const networkUrl = (): string => options.publicUrl?.replace(/\/$/, '') ?? door.address ?? `http://${options.listen}`;
-  const facts: DoorFacts = { networkUrl, problemOf: (peer, audience) => registrations.problemOf(peer, audience) };
-  const page = createOperatorPage({ core, facts, lifecycle, reports: deps.reports });
+  const requestSlots = new Places({
+    placesMax: options['gateway.streamsPerNodeMax'],
+    waitingMax: WAITING_PER_NODE_MAX,
+  });
+  const networkUrl = (): string =>
+    options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
+  const statusSource: DoorFacts = {
+    networkUrl,
+    problemOf: (peer, audience) => registrations.problemOf(peer, audience),
+  };
+  const page = createOperatorPage({ core, facts: statusSource, lifecycle, reports: deps.reports });
   const proxies = new ProxyRules(core);
   const usesDbIp = () => core.geoStatus().state === 'ready';
   const firstVisits = new FirstVisits({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
   const gateway = new Gateway(
     {
       agent,
-      places,
+      places: requestSlots,
       clock,
       log,
       sessions,
@@ -92,7 +99,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       streamsPerClientMax: options['gateway.streamsPerClientMax'],
     })),
   );
-  const door = createDoor(
+  const httpServer = createDoor(
     {
       monitor: deps.monitor,
       gateway,
@@ -101,8 +108,8 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       registry,
       random,
       clock,
-      status: () => statusOf(core, facts, 'public'),
-      pages: dashboardPages({ listing: () => peerListing(core, facts, 'public'), more: page.mount }),
+      status: () => statusOf(core, statusSource, 'public'),
+      pages: dashboardPages({ listing: () => peerListing(core, statusSource, 'public'), more: page.mount }),
     },
     { listen: options.listen, trustedProxies },
   );
@@ -135,13 +142,13 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
   lifecycle.add('placement rules', createRuleExchange(core));
   lifecycle.add('registrations', registrations);
-  // The address of users first: what nodes are told in their welcome names its port.
-  lifecycle.add('http', door);
+  // Start HTTP before the libp2p host, because the welcome message to nodes includes the HTTP port.
+  lifecycle.add('http', httpServer);
   lifecycle.add('relayed requests', {
     start: () =>
       host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
-        if (door.server === undefined) stream.abort(new Error('this coordinator serves no HTTP'));
-        else await acceptTunnel(door.server, stream, { clock });
+        if (httpServer.server === undefined) stream.abort(new Error('this coordinator has no HTTP server'));
+        else await acceptTunnel(httpServer.server, stream, { clock });
       }),
   });
   lifecycle.add('network', host);
@@ -152,22 +159,25 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     },
   });
   lifecycle.add('lobby', lobby);
-  const where = () => ({ addresses: rosterAddresses(host.addresses()), lobby: rosterAddresses(lobby.addresses()) });
-  lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, where()) });
+  const getAddresses = () => ({
+    addresses: rosterAddresses(host.addresses()),
+    lobby: rosterAddresses(lobby.addresses()),
+  });
+  lifecycle.add('roster', { start: () => core.seat.publish(network, terms.term, getAddresses()) });
   lifecycle.add('member search', new MemberSearch(core));
-  // Stopped before the hosts under them, so that nobody takes the end for a crash.
+  // Stop the adapters before their hosts, so that the shutdown is not mistaken for a crash.
   lifecycle.add('doors', {
     stop: async () => {
-      await door.stop?.();
+      await httpServer.stop?.();
       agent.destroy();
       await registrations.stop();
     },
   });
 
-  return { ...facts, http: door, registrations, page };
+  return { ...statusSource, http: httpServer, registrations, page };
 }
 
-/** What members, and strangers in the lobby, may ask. */
+/** Registers the RPC handlers for members and for nodes that join through the lobby. */
 async function serveCalls(
   core: CoordinatorCore,
   networkUrl: () => string,

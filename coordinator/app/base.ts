@@ -1,4 +1,7 @@
-/** Opens what every service of the coordinator is built on: the store's lineage, the network key, the bucket and the locator. */
+/**
+ * Opens the resources that all coordinator services depend on: restore tracking, the network key, the S3 bucket and IP
+ * geolocation.
+ */
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { Tombstones } from '../../protocol/erasure/tombstones.js';
@@ -44,10 +47,13 @@ export interface CoreDeps {
   lifecycle: Lifecycle;
   followsUsage?: boolean;
   geoSource?: GeoSource;
-  /** A program that builds the core by itself leaves these out, and has no standby. */
+  /**
+   * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
+   * have no standby.
+   */
   seat?: Seat;
   feeds?: StandbyFeeds;
-  /** Undefined without etcd. */
+  /** The leader election, or undefined if etcd is not configured. */
   election?: Pick<Election, 'status'> | undefined;
   /** Called when every node must register again; never before the coordinator has started. */
   onRenewed: () => void;

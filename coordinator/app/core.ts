@@ -1,6 +1,6 @@
 /**
- * The coordinator without its adapters: each service is built once, in the order in which it starts. Part of the
- * composition root (coordinator.ts).
+ * This folder wires the coordinator together, and holds its operator commands, status, metrics and migrations.
+ * This file builds the core (all services except the adapters), each service once and in start order.
  */
 
 import type { Scrub } from '../../protocol/blobs/scrub.js';
@@ -63,15 +63,15 @@ import {
   createUsage,
 } from './repository-services.js';
 
-/** Everything that adapters and commands are built on. */
+/** The coordinator's core services, which the adapters and commands use. */
 export interface CoordinatorCore
   extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random' | 'createHost' | 'election'> {
-  /** The values in force: live ones change in place. */
+  /** The current option values. Live options are updated in place. */
   options: CoordinatorOptions;
   live: LiveCoordinatorOptions;
   store: Store;
   trustedProxies: Cidr[];
-  /** Where a user's IP address is on the map. */
+  /** Returns the geographic location of an IP address. */
   locationOf: (address: string) => Located['location'];
   /** The location of an IP address, with an explanation of how it was found. */
   locate: (address: string) => Located;
@@ -83,9 +83,11 @@ export interface CoordinatorCore
   directory: Directory;
   registry: Registry;
   heads: Heads;
+  /** Asks other nodes whether they can reach a lost node. */
   witnesses: Witnesses;
   homes: Homes;
   catalogs: Catalogs;
+  /** The tools and reference data that each account requires. */
   demands: Demands;
   moves: Moves;
   sessions: Sessions;
@@ -98,9 +100,11 @@ export interface CoordinatorCore
   repository: Repository;
   /** The usage tables, and the named reports on them. */
   usage: Usage;
+  /** Recovers directory entries after a restore. */
   reminders: Reminders;
   rebuild: Rebuild;
   reports: Reports;
+  /** Decides which blobs may be deleted. */
   judges: DeletionJudges;
   deletion: Deletion;
   scrub: Scrub;
@@ -112,26 +116,28 @@ export interface CoordinatorCore
   reachability: ReachabilityCheck;
   drains: Drains;
   evicted: EvictedLogs;
+  /** This machine's role and its entry in the coordinator list. */
   seat: Seat;
   feeds: StandbyFeeds;
   authority: Authority;
+  /** Replicates directory changes to the standby, or else to the members. */
   secondMachine: SecondMachine;
 }
 
 export async function createCore(options: CoordinatorOptions, deps: CoreDeps): Promise<CoordinatorCore> {
   const base = await openBase(options, deps);
-  // Some services call others that start after them.
+  // Lazy accessors for services that depend on others created after them.
   const later = {
     host: (): Host => hosts.host,
     forwarding: (): Forwarding => storage.forwarding,
     repository: (): Repository => storage.repository,
     sources: (): MemberSources => sources,
   };
-  const registers = createRegisters(base, later);
-  const homes = createHomeServices(base, registers, later);
-  const access = createAccessServices(base, registers);
-  const hosts = await createHosts(base, registers);
-  const services = { ...registers, ...homes, ...access, ...hosts };
+  const registries = createRegisters(base, later);
+  const homes = createHomeServices(base, registries, later);
+  const access = createAccessServices(base, registries);
+  const hosts = await createHosts(base, registries);
+  const services = { ...registries, ...homes, ...access, ...hosts };
   const storage = createStorage(base, services, later);
   const usage = createUsage(base, services, storage);
   const { reminders, sources, rebuild } = createRecovery(base, services, storage);
@@ -155,7 +161,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     locate,
     geoStatus: base.geoStatus,
     locationOf: (address) => locate(address).location,
-    ...registers,
+    ...registries,
     ...homes,
     ...access,
     host: hosts.host,

@@ -1,17 +1,17 @@
-/** Keeps a data folder from being started as the coordinator of another network, or with another key. */
+/** Prevents a data folder from being used for a different network or with a different key. */
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { coordinatorErrors } from '../errors.js';
 import { NAMESPACES } from '../namespaces.js';
 
 /**
- * What this folder is the coordinator of, written at its first start and checked at every other. Gives the network key; undefined when
- * the network has one that is to be heard of first.
+ * Stores the network name and PeerId on the first start, and verifies them on later starts.
+ * @returns The network key, or undefined if it must first be recovered from a node.
  */
 export async function settleIdentity(
   store: Store,
   random: Random,
-  mine: { network: string; peerId: string },
+  identity: { network: string; peerId: string },
   isFromKey: boolean,
 ): Promise<string | undefined> {
   const read = async (name: string) => {
@@ -19,15 +19,15 @@ export async function settleIdentity(
     return bytes === undefined ? undefined : Buffer.from(bytes).toString('utf8');
   };
   const stored = { network: await read('network'), peerId: await read('peerId'), networkKey: await read('networkKey') };
-  if (stored.network !== undefined && stored.network !== mine.network) {
-    throw coordinatorErrors('other-network', { stored: stored.network, configured: mine.network });
+  if (stored.network !== undefined && stored.network !== identity.network) {
+    throw coordinatorErrors('other-network', { stored: stored.network, configured: identity.network });
   }
-  if (stored.peerId !== undefined && stored.peerId !== mine.peerId) {
-    throw coordinatorErrors('other-key', { stored: stored.peerId, actual: mine.peerId });
+  if (stored.peerId !== undefined && stored.peerId !== identity.peerId) {
+    throw coordinatorErrors('other-key', { stored: stored.peerId, actual: identity.peerId });
   }
   const networkKey = stored.networkKey ?? (isFromKey ? undefined : randomHex(random, 32));
   await store.commit(
-    Object.entries({ ...mine, ...(networkKey && { networkKey }) }).map(([key, value]) => ({
+    Object.entries({ ...identity, ...(networkKey && { networkKey }) }).map(([key, value]) => ({
       ns: NAMESPACES.meta,
       key,
       value,

@@ -43,7 +43,7 @@ export type HomeServices = ReturnType<typeof createHomeServices>;
 export type AccessServices = ReturnType<typeof createAccessServices>;
 export type Hosts = Awaited<ReturnType<typeof createHosts>>;
 
-/** The persistent lists of members and accounts. */
+/** Creates the persistent registries of members and accounts. */
 export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding; host(): Host }) {
   const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
   const counters = lifecycle.add('counters', new Counters({ store, seat }, { isFromKey }));
@@ -95,7 +95,7 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
   return { authority, counters, members, directory, registry };
 }
 
-/** The services that assign each account its home node. */
+/** Creates the services that assign each account its home node. */
 export function createHomeServices(
   base: CoreBase,
   { directory, registry }: Registers,
@@ -113,7 +113,7 @@ export function createHomeServices(
     }),
   );
   const catalogs = new Catalogs({ registry });
-  // Nodes repeat their reports, so losing one to a restore must not count as lost history.
+  // Nodes repeat their requirement reports, so these writes are excluded from restore detection.
   const demands = new Demands({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
   const homes = new Homes(
     {
@@ -125,7 +125,7 @@ export function createHomeServices(
         return { demand, gapOf: gapsFor(demand, catalogs) };
       },
       placement: base.placement,
-      // The repository cannot tell what a local-only account would miss.
+      // The repository has no log of a local-only account, so the missing entries are unknown.
       missing: async (account) =>
         base.placement.isLocalOnly(account)
           ? undefined
@@ -152,7 +152,7 @@ export function createHomeServices(
   return { heads, witnesses, homes, catalogs, demands, moves };
 }
 
-/** Sign-in for users; invitations and terms for nodes. */
+/** Creates the services for user sign-in, node invitations and coordinator terms. */
 export function createAccessServices(base: CoreBase, { counters, members, directory, registry, authority }: Registers) {
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
   const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
@@ -184,7 +184,7 @@ export function createAccessServices(base: CoreBase, { counters, members, direct
   return { sessions, signIn, invitations, terms };
 }
 
-/** One host for members, and the lobby for nodes that want to join. adapters.ts starts both. */
+/** Creates two libp2p hosts: one for members, and the lobby for joining nodes. adapters.ts starts both. */
 export async function createHosts(base: CoreBase, { members }: Registers) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
@@ -209,7 +209,7 @@ export async function createHosts(base: CoreBase, { members }: Registers) {
   return { host, fastLane, lobby };
 }
 
-/** The services that react when a member is lost, unreachable or draining. */
+/** Creates the services that react when a member is lost, unreachable or draining. */
 export function createSupervision(base: CoreBase, services: Registers & HomeServices & Hosts, repository: Repository) {
   const { options, live, lifecycle, network, key, store, fetch: fetcher, clock, random, log } = base;
   const { counters, directory, registry, homes, witnesses, host } = services;

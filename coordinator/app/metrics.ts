@@ -1,4 +1,6 @@
-/** Where the coordinator's metrics come from. The root (coordinator.ts) calls it after the core is built, before it starts. */
+/**
+ * Registers the coordinator's metrics. The composition root calls this after building the core and before starting it.
+ */
 import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
 import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
@@ -12,19 +14,19 @@ type Sources = Pick<
   'folder' | 'host' | 'registry' | 'directory' | 'repository' | 'rebuild' | 'scrub' | 'deletion'
 >;
 
-/** What it returns starts after the repository. */
+/** Registers the coordinator's metrics. The returned service must start after the repository. */
 export function declareCoordinator(metrics: Metrics, core: Sources): Part {
   const { folder, host, directory, repository, rebuild, scrub, deletion } = core;
   const disk = declareDisk(metrics, { folders: { data: folder.path }, blobs: () => repository.blobs, scrub, deletion });
   declareHost(metrics, () => host.figures?.());
   declareNodes(metrics, core);
-  const moves = metrics.counter('galaxy_network_account_moves_total', 'Accounts that were given another home.');
+  const moves = metrics.counter('galaxy_network_account_moves_total', 'Accounts moved to another home node.');
   directory.onRehomed(({ from, to }) => {
     if (from !== to) moves.inc();
   });
   metrics.gauge(
     'galaxy_repository_accepting',
-    '1 while the repository has room and its bucket, if it has one, works.',
+    '1 if the repository has free space and its bucket, if any, is working.',
     () => {
       const { freeBytes, problem } = repository.usage();
       return Number(freeBytes > 0 && problem === null);
@@ -44,7 +46,7 @@ export function declareCoordinator(metrics: Metrics, core: Sources): Part {
   return disk;
 }
 
-/** Both roles report these. A network without a standby has no samples. */
+/** Registers the standby metrics, which both roles report. A network without a standby has no samples. */
 export function declareStandby(metrics: Metrics, read: () => StandbyStatus | null): void {
   const status = metrics.once(read);
   const gauge = (name: string, help: string, value: (known: StandbyStatus) => number | boolean | undefined) =>
@@ -54,20 +56,16 @@ export function declareStandby(metrics: Metrics, read: () => StandbyStatus | nul
       return found === undefined ? undefined : Number(found);
     });
   const seconds = (ms: number | null) => (ms === null ? undefined : ms / 1000);
-  gauge(
-    'galaxy_coordinator_active',
-    '1 at the active coordinator, and 0 at its standby.',
-    ({ role }) => role === 'active',
-  );
-  gauge('galaxy_coordinator_term', 'The term, which rises with each takeover.', ({ term }) => term);
+  gauge('galaxy_coordinator_active', '1 on the active coordinator, 0 on its standby.', ({ role }) => role === 'active');
+  gauge('galaxy_coordinator_term', 'The coordinator term, which increases with each takeover.', ({ term }) => term);
   gauge(
     'galaxy_coordinator_authority',
-    '1 while the active coordinator has the lease or hears a majority.',
+    '1 if the active coordinator holds the etcd lease or is in contact with a majority.',
     ({ hasAuthority }) => hasAuthority,
   );
   gauge(
     'galaxy_standby_connected',
-    '1 while the standby and the active coordinator hear each other.',
+    '1 if the standby is connected to the active coordinator.',
     ({ isConnected }) => isConnected,
   );
   gauge('galaxy_standby_directory_lag_seconds', 'Age of the oldest directory change that the standby lacks.', (known) =>

@@ -1,4 +1,4 @@
-/** The nodes of the network as metrics: how many are in which state, and a few series for each. */
+/** Metrics about the network's nodes: counts by state, and a few series per node. */
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countBy, inSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { Directory } from '../directory/directory.js';
@@ -13,16 +13,16 @@ export interface NodeSources {
 
 export const NODES_WITH_SERIES_MAX = 1000;
 const PRESENCES: readonly Presence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
-/** The nodes of one institution share its name, and differ by their number. */
+/** Per-node labels. Nodes of one institution share a name, so the node number distinguishes them. */
 const LABELS = ['node', 'number'];
 
-/** A node that has left, was revoked or has never started is not missed by anybody. */
+/** Whether the node should be running: it has started before, and has neither left nor been revoked. */
 function isExpected({ record: { state }, presence }: Peer): boolean {
   return state !== 'revoked' && state !== 'joined' && presence !== 'left';
 }
 
-/** Nodes that are down come first, so that their alerts fire in a network of every size. */
-function withSeries(expected: readonly Peer[]): Peer[] {
+/** Selects the nodes that get their own series. Nodes that are down come first, so that their alerts always fire. */
+function selectReportedNodes(expected: readonly Peer[]): Peer[] {
   const rank = ({ presence }: Peer) => Number(presence === 'alive');
   return [...expected]
     .sort((a, b) => rank(a) - rank(b) || a.record.nodeNumber - b.record.nodeNumber)
@@ -32,7 +32,7 @@ function withSeries(expected: readonly Peer[]): Peer[] {
 export function declareNodes(metrics: Metrics, { registry, directory }: NodeSources): void {
   const all = metrics.once(() => registry.list());
   const expected = metrics.once(() => all().filter(isExpected));
-  const shown = metrics.once(() => withSeries(expected()));
+  const shown = metrics.once(() => selectReportedNodes(expected()));
   metrics.gauges('galaxy_network_nodes', `Nodes by state: ${PEER_STATES.join(', ')}.`, ['state'], () =>
     countBy(PEER_STATES, all(), ({ record }) => record.state),
   );
@@ -52,14 +52,14 @@ export function declareNodes(metrics: Metrics, { registry, directory }: NodeSour
   );
   metrics.gauge(
     'galaxy_network_nodes_omitted',
-    `Nodes beyond the ${NODES_WITH_SERIES_MAX} that have series of their own.`,
+    `Nodes that have no per-node series because the limit of ${NODES_WITH_SERIES_MAX} was reached.`,
     () => expected().length - shown().length,
   );
 
   const labelsOf = ({ record }: Peer) => [record.name, String(record.nodeNumber)];
-  const each = (name: string, help: string, read: (peer: Peer) => number | undefined) =>
+  const perNodeGauge = (name: string, help: string, read: (peer: Peer) => number | undefined) =>
     metrics.gauges(name, help, LABELS, () => shown().map((peer) => [labelsOf(peer), read(peer)]));
-  // What a node said last is not true of it once it is silent.
+  // The last reported load is stale once a node stops sending heartbeats.
   const loadOf = (peer: Peer) => (peer.presence === 'alive' ? peer.load : undefined);
   metrics.gauges(
     'galaxy_network_node_info',
@@ -67,22 +67,28 @@ export function declareNodes(metrics: Metrics, { registry, directory }: NodeSour
     [...LABELS, 'peer', 'version'],
     () => shown().map((peer) => [[...labelsOf(peer), peer.record.peerId, peer.record.version], 1]),
   );
-  each('galaxy_network_node_up', '1 while the coordinator hears the node.', ({ presence }) =>
-    Number(presence === 'alive'),
+  perNodeGauge(
+    'galaxy_network_node_up',
+    '1 if the coordinator is receiving heartbeats from the node.',
+    ({ presence }) => Number(presence === 'alive'),
   );
-  each(
+  perNodeGauge(
     'galaxy_network_node_away_until_timestamp_seconds',
     'When a node that announced its absence is expected back.',
     (peer) => inSeconds(peer.awayUntil),
   );
-  each('galaxy_network_node_accounts', 'Accounts that are at home on the node.', ({ record }) =>
+  perNodeGauge('galaxy_network_node_accounts', 'Accounts whose home is the node.', ({ record }) =>
     directory.homes(record.peerId),
   );
-  each('galaxy_network_node_slots', "The node's job slots.", (peer) => loadOf(peer)?.slots);
-  each('galaxy_network_node_running_jobs', 'Jobs that run on the node.', (peer) => loadOf(peer)?.running);
-  each('galaxy_network_node_queued_jobs', 'Jobs that wait on the node.', (peer) => loadOf(peer)?.queued);
-  each('galaxy_network_node_room_bytes', "The node's room for copies.", (peer) => loadOf(peer)?.freeBytes);
-  each(
+  perNodeGauge('galaxy_network_node_slots', "The node's job slots.", (peer) => loadOf(peer)?.slots);
+  perNodeGauge('galaxy_network_node_running_jobs', 'Jobs running on the node.', (peer) => loadOf(peer)?.running);
+  perNodeGauge('galaxy_network_node_queued_jobs', 'Jobs queued on the node.', (peer) => loadOf(peer)?.queued);
+  perNodeGauge(
+    'galaxy_network_node_room_bytes',
+    "The node's free space for replicas.",
+    (peer) => loadOf(peer)?.freeBytes,
+  );
+  perNodeGauge(
     'galaxy_network_node_at_risk_bytes',
     "Size of the node's files that have too few copies.",
     (peer) => loadOf(peer)?.atRiskBytes,

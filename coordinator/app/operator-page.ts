@@ -1,4 +1,4 @@
-/** The operator's page, put together: what watches the network (watch/) and its door (dashboard/). Part of the composition root. */
+/** Builds the operator dashboard from the monitoring services (watch/) and its HTTP adapter (dashboard/). */
 
 import { faultCall } from '../../protocol/calls/fault.js';
 import type { Reports } from '../../protocol/ops/usage/report.js';
@@ -29,18 +29,21 @@ import { invite, revoke } from './operator.js';
 import { standbyStatusOf } from './standby-services.js';
 import { type DoorFacts, peerListing } from './status.js';
 
-/** What a game day allows beyond the thresholds of the options. */
+/** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
 
 export interface OperatorAccess {
-  /** A link that signs in once. Error: `dashboard/off`. */
+  /**
+   * Creates a single-use sign-in link.
+   * @throws `dashboard/off`
+   */
   link(): { url: string; expiresAt: number };
-  /** Ends every session, and says how many there were. */
+  /** Signs out all operators and returns the number of sessions closed. */
   signOutAll(): Promise<number>;
 }
 
 export interface OperatorPage extends OperatorAccess {
-  /** Adds its routes to the network's address. */
+  /** Adds the dashboard's routes to the network's HTTP server. */
   mount: HttpDeps['pages'];
   ways: Ways;
   feed: Feed;
@@ -51,7 +54,7 @@ export interface OperatorPageDeps {
   core: CoordinatorCore;
   facts: DoorFacts;
   lifecycle: Lifecycle;
-  /** Without them the page says that there are none. */
+  /** The usage reports. If undefined, the dashboard shows that no reports are available. */
   reports: Reports | undefined;
 }
 
@@ -59,7 +62,7 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
   const { options, clock, random, log, registry, invitations } = core;
   const isOn = options['dashboard.enabled'];
   const listen = isOn ? options['dashboard.listen'] : null;
-  // Nothing here is a promise to a node, so it makes no mark in the coordinator's lineage.
+  // No node depends on dashboard data, so its writes are excluded from restore detection.
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
   const events = new EventLog({ store, clock, log });
   const sessions = new OperatorSessions({ store, clock, random });
@@ -67,9 +70,11 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
   const loads = new LoadHistory();
   const drains = new DrainWatch(core);
   const gameDay = createGameDay(core, events);
-  const feed = new Feed({ look: () => lookAt(core, facts, events), ways: () => ways.list(), clock });
+  const feed = new Feed({ look: () => getDashboardSnapshot(core, facts, events), ways: () => ways.list(), clock });
   const url = (): string =>
-    own === undefined ? facts.networkUrl() : (options['dashboard.publicUrl']?.replace(/\/$/, '') ?? own.address ?? '');
+    ownListener === undefined
+      ? facts.networkUrl()
+      : (options['dashboard.publicUrl']?.replace(/\/$/, '') ?? ownListener.address ?? '');
   const site: Parameters<typeof addSite>[1] = {
     ...{ sessions, feed, events, loads, drains, gameDay, reports, registry, invitations, clock, log },
     receipts: new ReceiptBook({ store, coordinator: core.key.peerId }),
@@ -79,7 +84,7 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
     isSecure: () => url().startsWith('https:'),
     isOwnOrigin: listen !== null,
   };
-  const own = listen === null ? undefined : new OwnListener(site, { listen });
+  const ownListener = listen === null ? undefined : new OwnListener(site, { listen });
 
   if (isOn) {
     let release: Cancel | undefined;
@@ -97,7 +102,7 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
     lifecycle.add('drain watch', drains);
     lifecycle.add('game day', gameDay);
     lifecycle.add('feed', feed);
-    if (own !== undefined) lifecycle.add("operator's listener", own);
+    if (ownListener !== undefined) lifecycle.add("operator's listener", ownListener);
   }
 
   return {
@@ -105,7 +110,7 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
     feed,
     gameDay,
     mount: (app) => {
-      if (!isOn || own !== undefined) return addRefusal(app, isOn ? 'elsewhere' : 'off');
+      if (!isOn || ownListener !== undefined) return addRefusal(app, isOn ? 'elsewhere' : 'off');
       refuseRootWorkers(app);
       addSite(app, site);
     },
@@ -117,22 +122,22 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
     signOutAll: async () => {
       if (!isOn) throw dashboardErrors('off');
       const count = await sessions.endAll();
-      events.add({ kind: 'operator', tone: 'plain', text: 'Every operator was signed out', nodes: [] });
+      events.add({ kind: 'operator', tone: 'plain', text: 'All operators were signed out', nodes: [] });
       return count;
     },
   };
 }
 
-function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): ReturnType<FeedDeps['look']> {
+function getDashboardSnapshot(core: CoordinatorCore, facts: DoorFacts, events: EventLog): ReturnType<FeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = peerListing(core, facts, 'operator');
   const standby = standbyStatusOf(core);
   const notices = [
     notice,
     core.geoStatus().problem,
     ...(standby === null ? [] : standbyWarnings(standby)).map(({ problem, remedy }) => `${problem} ${remedy}`),
-    repository.problem && `The repository takes nothing new: ${repository.problem}`,
+    repository.problem && `The repository is not accepting new data: ${repository.problem}`,
     rebuild &&
-      `The repository is fetching from the nodes what it ${rebuild.isTakeover ? 'lacks' : 'lost'}. It holds ${inBytes(repository.bytes)}.`,
+      `The repository is fetching ${rebuild.isTakeover ? 'missing' : 'lost'} data from the nodes. It holds ${inBytes(repository.bytes)}.`,
   ];
   return {
     nodes: peers,

@@ -1,4 +1,4 @@
-/** The operator's commands that change the network. `Coordinator` (coordinator.ts) says what each promises. */
+/** Operator commands that change the network. They are documented on `Coordinator` (coordinator.ts). */
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
 import { revocationKey } from '../../protocol/trust/members.js';
 import { issueRevocation } from '../../protocol/trust/revocation.js';
@@ -22,12 +22,12 @@ export function invite(
 export async function revoke(
   core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'> &
     Partial<Pick<CoordinatorCore, 'secondMachine'>>,
-  who: string,
+  selector: string,
   reason: string,
 ): Promise<{ peerId: string; name: string }> {
   const { key, clock, store, counters, members, registry } = core;
   const network = core.options.networkName;
-  const { peerId, name } = registry.find(who).record;
+  const { peerId, name } = registry.find(selector).record;
   if (members.revocationOf(peerId) === undefined) {
     const { number, op } = counters.nextRevocation();
     await store.commit([op]);
@@ -39,7 +39,7 @@ export async function revoke(
 
 export async function rehome(
   { registry, directory, homes }: Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>,
-  who: { login: string } | { from: string },
+  selector: { login: string } | { from: string },
   to: string,
 ): Promise<{ moved: number; to: string }> {
   const target = registry.find(to);
@@ -49,12 +49,13 @@ export async function rehome(
     throw coordinatorErrors('takes-nobody', { name, reason });
   }
   if (target.awayUntil !== undefined)
-    throw coordinatorErrors('takes-nobody', { name, reason: 'it goes away for a while' });
-  const accounts = 'from' in who ? directory.homedAt(registry.find(who.from).record.peerId) : [who.login];
-  // All accounts are checked first, so that a refusal changes nothing.
+    throw coordinatorErrors('takes-nobody', { name, reason: 'it has announced a temporary absence' });
+  const accounts =
+    'from' in selector ? directory.homedAt(registry.find(selector.from).record.peerId) : [selector.login];
+  // Check all accounts first, so that a rejection changes nothing.
   const allowed: string[] = [];
   for await (const login of accounts) {
-    const account = 'from' in who ? await directory.byId(login) : await directory.find(login);
+    const account = 'from' in selector ? await directory.byId(login) : await directory.find(login);
     if (account === undefined) throw coordinatorErrors('no-such-user', { login });
     await homes.requireSafe(account, peerId);
     allowed.push(account.account);
@@ -63,7 +64,7 @@ export async function rehome(
   for (const account of allowed) {
     const preferring = await directory.prefer(account, peerId);
     if (preferring.home === peerId) continue;
-    await homes.move(preferring, peerId, 'an operator said so');
+    await homes.move(preferring, peerId, 'requested by an operator');
     moved += 1;
   }
   return { moved, to: name };

@@ -25,13 +25,16 @@ import { standbyName } from '../standby/status.js';
 import type { CoreBase } from './base.js';
 import type { AccessServices, HomeServices, Hosts, Registers } from './member-services.js';
 
-/** The institution asks again if the standby needs longer. */
+/** How long to wait for the standby to confirm an eviction. The institution retries after a timeout. */
 const STANDBY_EVICTION_MS = 10_000;
 
 type MemberServices = Registers & HomeServices & AccessServices & Hosts;
 type Storage = ReturnType<typeof createStorage>;
 
-/** `later.sources` is built on the repository, and must not be called during construction. */
+/**
+ * Creates the repository and entry forwarding. `later.sources` depends on the repository, so it must not be called
+ * during construction.
+ */
 export function createStorage(base: CoreBase, services: MemberServices, later: { sources(): MemberSources }) {
   const { lifecycle, key, store, openBlobs, bucket, clock, random, log } = base;
   const { members, directory, registry, heads, terms, host, fastLane } = services;
@@ -114,7 +117,7 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
   );
 }
 
-/** The services that refill the repository from the members' copies. */
+/** Creates the services that rebuild the repository from the members' copies. */
 export function createRecovery(base: CoreBase, services: MemberServices, { forwarding, repository }: Storage) {
   const { options, live, lifecycle, key, store, lineage, clock, log } = base;
   const { members, directory, registry, terms, host, fastLane } = services;
@@ -149,7 +152,7 @@ export function createRecovery(base: CoreBase, services: MemberServices, { forwa
   return { reminders, sources, rebuild };
 }
 
-/** The services that delete unneeded blobs and repair damaged ones. */
+/** Creates the services that delete unneeded blobs and repair damaged ones. */
 export function createMaintenance(base: CoreBase, services: MemberServices, { repository }: Storage, rebuild: Rebuild) {
   const { options, live, clock } = base;
   const { authority, counters, members, registry, terms } = services;
@@ -167,15 +170,15 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
     { accounts: () => repository.accounts, reports, clock: new CautiousClock(clock) },
     grace,
   );
-  const care = createBlobCare(base, repository, judges, {
+  const maintenance = createBlobCare(base, repository, judges, {
     heal: (blob, signal) => rebuild.bring(blob, signal),
     isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
     isBusy: () => rebuild.isBusy,
   });
-  return { reports, judges, ...care };
+  return { reports, judges, ...maintenance };
 }
 
-/** Deletion and scrubbing, which a standby runs too. */
+/** Creates the blob deletion and scrub services, which also run on a standby. */
 export function createBlobCare(
   { options, live, lifecycle, lineage, clock, log }: CoreBase,
   repository: Repository,
@@ -213,7 +216,7 @@ export function createBlobCare(
   return { deletion, scrub };
 }
 
-/** The services that erase accounts: at the coordinator itself, and throughout the network. */
+/** Creates the services that erase accounts, both on the coordinator and throughout the network. */
 export function createErasures(
   base: CoreBase,
   { directory, members, registry, demands, authority }: MemberServices,
@@ -259,7 +262,7 @@ export function createErasures(
   return erasures;
 }
 
-/** Erases the repository's copies of accounts that have become local-only. */
+/** Creates the service that erases the repository's copies of accounts that have become local-only. */
 export function createEviction(
   { lifecycle, blobRules, evicted, store, seat, feeds }: CoreBase,
   { repository }: Storage,

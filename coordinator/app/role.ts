@@ -1,4 +1,4 @@
-/** Builds the parts of the role that the seat names: the core and its adapters, or a standby. Part of the composition root. */
+/** Builds the services for this machine's current role: the active coordinator's core and adapters, or a standby. */
 
 import { declareBackups } from '../../protocol/ops/monitor/backups.js';
 import { Monitor } from '../../protocol/ops/monitor/monitor.js';
@@ -28,7 +28,7 @@ export interface CoordinatorAddresses {
   http: string;
   /** The network's address for users. */
   networkUrl: string;
-  /** With `metrics.listen`. */
+  /** URL of the metrics endpoint, if `metrics.listen` is set. */
   metricsUrl?: string | undefined;
   lobby: string[];
   network: string[];
@@ -38,7 +38,7 @@ export interface CoordinatorRole extends RunningRole {
   live: LiveCoordinatorOptions;
   monitor: Monitor;
   repository: Repository;
-  /** Undefined at a standby. */
+  /** The active coordinator's core and adapters. Undefined on a standby. */
   active: { core: CoordinatorCore; doors: CoordinatorDoors } | undefined;
   addresses(): CoordinatorAddresses;
   status(): CoordinatorStatus;
@@ -51,8 +51,8 @@ export interface RoleDeps extends Omit<CoreDeps, 'live' | 'lifecycle' | 'feeds' 
   createDoor?: CreateDoor | undefined;
 }
 
-type RoleParts = Omit<CoordinatorRole, 'live' | 'monitor' | 'lifecycle'>;
-type PartDeps = RoleDeps & Omit<CoreDeps, 'onRenewed'>;
+type RoleServices = Omit<CoordinatorRole, 'live' | 'monitor' | 'lifecycle'>;
+type ServiceDeps = RoleDeps & Omit<CoreDeps, 'onRenewed'>;
 
 export async function createRole(options: CoordinatorOptions, deps: RoleDeps): Promise<CoordinatorRole> {
   const { folder, storeFolder, eventLoop, clock, log } = deps;
@@ -68,7 +68,7 @@ export async function createRole(options: CoordinatorOptions, deps: RoleDeps): P
   );
   lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
   if (monitor.metrics) declareBackups(monitor.metrics, folder.path);
-  const parts = await (isStandby ? standbyParts : activeParts)(
+  const parts = await (isStandby ? createStandbyServices : createActiveServices)(
     options,
     { ...deps, live, lifecycle, feeds, opened },
     monitor,
@@ -84,7 +84,11 @@ export async function createRole(options: CoordinatorOptions, deps: RoleDeps): P
   };
 }
 
-async function activeParts(options: CoordinatorOptions, deps: PartDeps, monitor: Monitor): Promise<RoleParts> {
+async function createActiveServices(
+  options: CoordinatorOptions,
+  deps: ServiceDeps,
+  monitor: Monitor,
+): Promise<RoleServices> {
   const { lifecycle, createDoor } = deps;
   const core = await createCore(options, { ...deps, onRenewed: (): void => doors.registrations.welcomeAgain() });
   if (monitor.metrics) {
@@ -106,8 +110,12 @@ async function activeParts(options: CoordinatorOptions, deps: PartDeps, monitor:
   };
 }
 
-async function standbyParts(options: CoordinatorOptions, deps: PartDeps, monitor: Monitor): Promise<RoleParts> {
-  // A program that supplies its own HTTP adapter does not want a port opened for it.
+async function createStandbyServices(
+  options: CoordinatorOptions,
+  deps: ServiceDeps,
+  monitor: Monitor,
+): Promise<RoleServices> {
+  // Open no port if the embedding program supplies its own HTTP adapter.
   const standby = await createStandbyRole(
     options,
     { ...deps, onRenewed: () => {} },

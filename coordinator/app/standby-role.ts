@@ -1,6 +1,6 @@
 /**
- * The standby, put together: a repository under the seat's PeerId, and what keeps it current. It erases, evicts and deletes with
- * the same parts as any holder, and asks the active coordinator for the verdicts. Part of the composition root.
+ * Builds the standby: a repository under the standby's own PeerId, and the services that keep it in sync. It erases,
+ * evicts and deletes data like any other holder, and asks the active coordinator what may be deleted.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -85,17 +85,17 @@ export async function createStandbyRole(
       host,
       directory,
       repository: new RepositoryCopy({ ...base, host, fastLane, repository, sources, eviction }),
-      lobby: () => futureLobby(options, host.addresses()),
+      lobby: () => predictLobbyAddresses(options, host.addresses()),
       untouched: () => untouchedCopiesOf(folder),
     }),
   );
-  const standbyStatus = () => ownStatus(base, directory, follower);
+  const standbyStatus = () => getOwnStatus(base, directory, follower);
   if (monitor.metrics) {
     const disk = { folders: { data: folder.path }, blobs: () => repository.blobs, scrub, deletion };
     lifecycle.add('metrics', declareDisk(monitor.metrics, disk));
     declareStandby(monitor.metrics, standbyStatus);
   }
-  const port = servesHttp ? lifecycle.add('http', standbyPort(monitor, options.listen)) : undefined;
+  const port = servesHttp ? lifecycle.add('http', createStandbyServer(monitor, options.listen)) : undefined;
   const networkUrl = () => options.publicUrl?.replace(/\/$/, '') ?? port?.url ?? `http://${options.listen}`;
   return {
     repository,
@@ -128,7 +128,7 @@ function createRepository(base: CoreBase, host: Host, fastLane: FastLane): Repos
     host,
     fastLane,
     signer: key,
-    // A standby serves nobody: it starts every transfer itself.
+    // A standby accepts no incoming requests; it initiates every transfer.
     members: { admits: () => false },
     registry: { get: () => undefined },
     directory: {
@@ -154,12 +154,13 @@ function createCleaners(base: CoreBase, host: Host, repository: Repository, sour
   const isNeeded = async (blob: string) => (await repository.accounts.needs.of(blob)).neededBy.size > 0;
   const holder: ErasureHolder = {
     personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
-    // The copy of the directory deletes the rows, and the store must be compacted after that.
+    // Directory replication deletes the rows. Wait for that, because the store must be compacted afterwards.
     forget: async (account) => {
-      if (await store.get(NAMESPACES.accounts, account)) throw new Error('the directory still has the account');
+      if (await store.get(NAMESPACES.accounts, account))
+        throw new Error('the account has not been removed from the directory yet');
     },
     unsharedFiles: async (account, after, signal) => {
-      // A former coordinator's log may name files that the repository never heard of.
+      // A former coordinator's log may reference files that are unknown to the active repository.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
         await call(host, coordinator, erasureCalls.addFiles, { account, blobs }, signal);
       }
@@ -184,43 +185,46 @@ function createCleaners(base: CoreBase, host: Host, repository: Repository, sour
   };
 }
 
-/** A standby has no lobby yet, so the addresses come from its options and from those of its host. */
-function futureLobby(options: CoordinatorOptions, hostAddresses: readonly string[]): string[] {
+/** Predicts the lobby addresses that this standby will have after promotion, from its options and host addresses. */
+function predictLobbyAddresses(options: CoordinatorOptions, hostAddresses: readonly string[]): string[] {
   if (options['lobby.announce'].length > 0) return options['lobby.announce'];
   return options['lobby.listen'].flatMap((address) => {
-    const [place, port] = address.split('/tcp/');
-    const isWildcard = place === '/ip4/0.0.0.0' || place === '/ip6/::';
+    const [ipPrefix, port] = address.split('/tcp/');
+    const isWildcard = ipPrefix === '/ip4/0.0.0.0' || ipPrefix === '/ip6/::';
     return isWildcard ? hostAddresses.map((own) => `${own.split('/tcp/')[0]}/tcp/${port}`) : [address];
   });
 }
 
-/** Answers health checks, so that a load balancer finds the active machine, and refuses everything else. */
-function standbyPort(monitor: Monitor, listen: string): MonitorPort {
+/**
+ * Creates an HTTP server that answers health checks, so that a load balancer finds the active machine, and rejects all
+ * other requests.
+ */
+function createStandbyServer(monitor: Monitor, listen: string): MonitorPort {
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'retry-after': '5',
     'cache-control': 'no-store',
   };
-  const refusal = {
+  const rejection = {
     status: 503,
     headers,
     body: JSON.stringify({ err_msg: describeError(standbyErrors('passive')), err_code: 503000 }),
   };
   return new MonitorPort(
-    async (path, request) => (MONITOR_PATHS.includes(path) ? monitor.answer(path, request) : refusal),
+    async (path, request) => (MONITOR_PATHS.includes(path) ? monitor.answer(path, request) : rejection),
     listen,
     webListenError,
   );
 }
 
-function ownStatus(
+function getOwnStatus(
   { seat, election, clock }: CoreBase,
   { heard, caughtUpAtMs }: DirectoryCopy,
   { problem }: Follower,
 ): StandbyStatus {
   const now = clock.monotonic();
   const isConnected = heard !== undefined && now - heard.atMs < PARTNER_SILENT_MS;
-  // The active coordinator sends changes at once, so a copy that has caught up lately lacks nothing.
+  // The active coordinator sends changes immediately, so a replica that caught up recently has no lag.
   const sinceMs = Math.round(now - (caughtUpAtMs ?? now));
   const lagMs = sinceMs < PARTNER_SILENT_MS ? 0 : sinceMs;
   return {

@@ -1,4 +1,4 @@
-/** What the active coordinator runs for its standby, and reports about it. Part of the composition root. */
+/** The active coordinator's services and status reporting for its standby. Part of the composition root. */
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { SOLE_SEAT } from '../../protocol/trust/roster.js';
@@ -9,7 +9,10 @@ import type { StandbyStatus } from '../standby/status.js';
 import { surveyRosters } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
 
-/** Starts before the adapters, so that a promoted coordinator has the members' deposits before it answers anybody. */
+/**
+ * Creates the service that feeds changes to the standby. It starts before the adapters, so that a promoted coordinator
+ * collects the changes deposited with members before it serves requests.
+ */
 export function standbyPreparation(core: CoordinatorCore): Part {
   const { seat, feeds, repository, store, members, counters, authority, secondMachine } = core;
   const releases: Cancel[] = [];
@@ -21,7 +24,7 @@ export function standbyPreparation(core: CoordinatorCore): Part {
       releases.push(
         repository.accounts.onApplied(({ account }) => feeds.repository.add({ kind: 'log', id: account })),
         repository.blobs.onAdded(({ blob }) => feeds.repository.add({ kind: 'file', id: blob })),
-        // A failed batch may be on the disk without being in the feed.
+        // Reset the feeds after a failed write, which may have reached the disk without being added to a feed.
         store.onFailure(() => feeds.reset()),
         members.onChange(noteNumbers),
       );
@@ -36,7 +39,7 @@ export function standbyPreparation(core: CoordinatorCore): Part {
   };
 }
 
-/** The part of a registration that compares terms, and collects the member's deposits. */
+/** Creates the registration hooks that compare coordinator terms and collect the changes deposited with the member. */
 export function rosterKeeping({
   seat,
   terms,
@@ -56,7 +59,7 @@ export function rosterKeeping({
   };
 }
 
-/** Null in a network without a standby. */
+/** Returns the standby's status as the active coordinator sees it, or null if the network has no standby. */
 export function standbyStatusOf({
   seat,
   feeds,
@@ -84,21 +87,21 @@ export function standbyStatusOf({
   };
 }
 
-/** Returns the roster that assigns the standby its seat. */
+/** Adds a standby and returns the signed coordinator list that includes it. */
 export async function addStandby(
   { seat, counters, store, authority }: CoordinatorCore,
   institution: string,
 ): Promise<string> {
   counters.assertHeard();
   requireUpgraded(authority.voters().map(({ record }) => record));
-  // A coordinator that has given no number yet has no counters for the standby to copy.
+  // Persist the counters: a coordinator that has issued no number yet has none for the standby to copy.
   await store.commit([counters.sameTerm()]);
   await seat.addStandby(institution);
   return seat.token;
 }
 
 export async function removeStandby({ seat, authority, feeds, host }: CoordinatorCore): Promise<void> {
-  // Otherwise both sides of a partition could remove each other.
+  // Require authority, or the two sides of a network partition could remove each other.
   await authority.require();
   const standby = seat.partner?.peerId;
   await seat.removeStandby();

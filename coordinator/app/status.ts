@@ -1,4 +1,4 @@
-/** What the coordinator says of itself and of its nodes, to its operator and to the public. */
+/** Status reports about the coordinator and its nodes, for the operator and for the public. */
 
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
@@ -15,47 +15,47 @@ import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
 import { standbyStatusOf } from './standby-services.js';
 
-/** The status shows so many problems of nodes. */
+/** Maximum number of node problems listed in the status. */
 const PROBLEMS_MAX = 100;
 
-/** Only the operator is told of backups. */
+/** The coordinator's status report. The backup fields are included only for the operator. */
 export interface CoordinatorStatus extends Partial<BackupStatus> {
   network: string;
   version: string;
-  /** Its PeerId. */
+  /** The coordinator's PeerId. */
   coordinator: string;
   networkUrl: string;
   now: number;
-  /** Without those that left. */
+  /** Number of nodes, excluding those that have left. */
   nodes: number;
   serving: number;
   repository: ReturnType<Repository['usage']>;
   rebuild: RebuildStatus | null;
-  /** Damage in the repository. An older coordinator does not say it. */
+  /** Results of the repository's integrity checks. Older coordinators omit this field. */
   scrub?: ScrubStatus;
   deletion: DeletionStatus;
   notice: string | null;
-  /** Only the operator is told. Null in a network without a standby. */
+  /** The standby's status, or null if there is no standby. Included only for the operator. */
   standby?: StandbyStatus | null;
-  /** The location database. Only the operator is told. */
+  /** Status of the IP location database. Included only for the operator. */
   geo?: GeoStatus;
   problems: { name: string; problem: string | null }[];
 }
 
-/** What only the doors know. */
+/** Status information that the adapters provide. */
 export interface DoorFacts {
   networkUrl(): string;
   problemOf(peer: string, audience: Audience): string | null;
 }
 
-export function statusOf(core: CoordinatorCore, doors: DoorFacts, audience: Audience): CoordinatorStatus {
+export function statusOf(core: CoordinatorCore, adapters: DoorFacts, audience: Audience): CoordinatorStatus {
   const { options, key, clock, registry, repository, rebuild, scrub, deletion } = core;
   const rows = registry.rows();
   return {
     network: options.networkName,
     version: packageVersion(),
     coordinator: key.peerId,
-    networkUrl: doors.networkUrl(),
+    networkUrl: adapters.networkUrl(),
     now: clock.now(),
     nodes: rows.filter((row) => row.state !== 'revoked' && row.presence !== 'left').length,
     serving: rows.filter((row) => row.state === 'serving' && row.presence === 'alive').length,
@@ -66,16 +66,16 @@ export function statusOf(core: CoordinatorCore, doors: DoorFacts, audience: Audi
     ...(audience === 'operator'
       ? { ...backupStatus(core.folder.path), standby: standbyStatusOf(core), geo: core.geoStatus() }
       : {}),
-    notice: noticeOf(core),
+    notice: getRestoreNotice(core),
     problems: rows
-      .map(({ peerId, name }) => ({ name, problem: doors.problemOf(peerId, audience) }))
+      .map(({ peerId, name }) => ({ name, problem: adapters.problemOf(peerId, audience) }))
       .filter(({ problem }) => problem !== null)
       .slice(0, PROBLEMS_MAX),
   };
 }
 
-/** Nodes that left long ago are listed only when `all` is asked for. */
-export function peerListing(core: CoordinatorCore, doors: DoorFacts, audience: Audience, all = false): PeerListing {
+/** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
+export function peerListing(core: CoordinatorCore, adapters: DoorFacts, audience: Audience, all = false): PeerListing {
   const { options, clock, repository, rebuild, deletion } = core;
   return {
     network: options.networkName,
@@ -85,14 +85,14 @@ export function peerListing(core: CoordinatorCore, doors: DoorFacts, audience: A
     deletion: deletion.status(),
     copies: options.copies,
     version: packageVersion(),
-    notice: noticeOf(core),
-    ...rowsOf(core, doors, audience, all),
+    notice: getRestoreNotice(core),
+    ...getPeerRows(core, adapters, audience, all),
   };
 }
 
-function rowsOf(
+function getPeerRows(
   { registry, directory, clock }: CoordinatorCore,
-  doors: DoorFacts,
+  adapters: DoorFacts,
   audience: Audience,
   all: boolean,
 ): Pick<PeerListing, 'peers' | 'leftBefore'> {
@@ -102,13 +102,13 @@ function rowsOf(
     peers: shown.map((row) => ({
       ...row,
       accounts: directory.homes(row.peerId),
-      problem: doors.problemOf(row.peerId, audience),
+      problem: adapters.problemOf(row.peerId, audience),
     })),
     leftBefore: rows.length - shown.length,
   };
 }
 
-function noticeOf({ terms }: CoordinatorCore): string | null {
+function getRestoreNotice({ terms }: CoordinatorCore): string | null {
   const restored = terms.notice();
   return restored && restoredText(restored);
 }

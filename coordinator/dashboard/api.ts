@@ -1,4 +1,4 @@
-/** The calls of the operator's page, below `/operator/api`. All but the sign-in need a session. */
+/** The operator dashboard's HTTP API, under `/operator/api`. Every route except sign-in requires a session. */
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
@@ -39,7 +39,7 @@ export interface ApiDeps {
   isOwnOrigin: boolean;
 }
 
-/** A receipt is the largest thing that the page sends. */
+/** Maximum size of a request body. The largest body that the dashboard sends is a receipt. */
 const BODY_BYTES_MAX = 2 ** 20;
 
 const line = (max: number) =>
@@ -48,17 +48,17 @@ const line = (max: number) =>
     .trim()
     .min(1)
     .max(max)
-    .regex(/^\P{Cc}*$/u, 'must not hold control characters');
-const whole = (max: number) => z.coerce.number().int().min(1).max(max);
-const named = z.object({ id: line(200) });
+    .regex(/^\P{Cc}*$/u, 'must not contain control characters');
+const positiveInteger = (max: number) => z.coerce.number().int().min(1).max(max);
+const idParams = z.object({ id: line(200) });
 const invitation = z.object({
   name: line(200),
   at: line(100).optional(),
   days: z.number().positive().max(365).optional(),
 });
-const eventQuestion = z.object({
-  limit: whole(1000).default(50),
-  before: whole(Number.MAX_SAFE_INTEGER).optional(),
+const eventQuery = z.object({
+  limit: positiveInteger(1000).default(50),
+  before: positiveInteger(Number.MAX_SAFE_INTEGER).optional(),
   node: line(200).optional(),
   kind: z.enum(EVENT_KINDS).optional(),
   text: line(200).optional(),
@@ -66,7 +66,7 @@ const eventQuestion = z.object({
 
 export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   const { sessions, events } = deps;
-  const tell = (text: string) => events.add({ kind: 'operator', tone: 'plain', text, nodes: [] });
+  const recordEvent = (text: string) => events.add({ kind: 'operator', tone: 'plain', text, nodes: [] });
   app.removeAllContentTypeParsers();
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
   const parseJson = app.getDefaultJsonParser('error', 'error');
@@ -79,7 +79,7 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<SignedIn> => {
     const { secret } = given(z.object({ secret: line(200) }), request.body);
     const { cookie, key } = await sessions.signIn(secret, cookiesOf(request));
-    tell('An operator signed in');
+    recordEvent('An operator signed in');
     reply.header('set-cookie', sessionCookie(cookie, SESSION_MS / 1000, deps.isSecure()));
     return { key, isOwnOrigin: deps.isOwnOrigin };
   });
@@ -88,18 +88,18 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
     signedIn.addHook('onRequest', async (request) => void sessionOf(request, sessions));
     signedIn.delete('/session', async (request, reply) => {
       await sessions.end(cookiesOf(request).flatMap((cookie) => sessions.withCookie(cookie)));
-      tell('An operator signed out');
+      recordEvent('An operator signed out');
       reply.header('set-cookie', sessionCookie('', 0, deps.isSecure()));
       return {};
     });
-    addWatching(signedIn, deps);
+    addMonitoringRoutes(signedIn, deps);
     addMembership(signedIn, deps);
     addReports(signedIn, deps);
     addGameDay(signedIn, deps);
   });
 }
 
-function addWatching(app: FastifyInstance, deps: ApiDeps): void {
+function addMonitoringRoutes(app: FastifyInstance, deps: ApiDeps): void {
   const { sessions, feed, events, registry, loads, drains, clock } = deps;
   app.get('/feed', { exposeHeadRoute: false }, (request, reply) => {
     const session = sessionOf(request, sessions);
@@ -108,19 +108,19 @@ function addWatching(app: FastifyInstance, deps: ApiDeps): void {
     reply.raw.writeHead(200, {
       ...PAGE_HEADERS,
       'content-type': 'text/event-stream; charset=utf-8',
-      // Without these a proxy such as nginx would collect or compress the messages before it passes them on.
+      // These headers stop proxies such as nginx from buffering or compressing the event stream.
       'cache-control': 'no-store, no-transform',
       'x-accel-buffering': 'no',
     });
     feed.add(reply.raw, () => sessions.isValid(session));
   });
-  app.get('/events', async (request) => events.find(given(eventQuestion, request.query)));
+  app.get('/events', async (request) => events.find(given(eventQuery, request.query)));
   app.get('/nodes/:id', async (request): Promise<NodeView> => {
-    const { peerId } = registry.find(given(named, request.params).id).record;
+    const { peerId } = registry.find(given(idParams, request.params).id).record;
     const { span } = given(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
     return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId) };
   });
-  // It is a POST so that a visitor's address stands in no log of a proxy.
+  // Uses POST so that the user's IP address does not appear in proxy access logs.
   app.post('/routing', async (request) => deps.explain(given(z.object({ address: line(100) }), request.body).address));
 }
 
@@ -128,16 +128,16 @@ function addMembership(app: FastifyInstance, deps: ApiDeps): void {
   const { invitations, registry, receipts } = deps;
   app.get('/invitations', (): Promise<InvitationView[]> => invitations.list());
   app.post('/invitations', async (request) => deps.invite(given(invitation, request.body)));
-  app.delete('/invitations/:id', async (request) => invitations.withdraw(given(named, request.params).id));
+  app.delete('/invitations/:id', async (request) => invitations.withdraw(given(idParams, request.params).id));
   app.post('/nodes/:id/revoke', async (request) => {
-    const { peerId, name } = registry.find(given(named, request.params).id).record;
-    const said = given(z.object({ name: line(200), reason: line(500) }), request.body);
-    if (said.name !== name.trim()) throw dashboardErrors('not-confirmed', { name });
-    return deps.revoke(peerId, said.reason);
+    const { peerId, name } = registry.find(given(idParams, request.params).id).record;
+    const body = given(z.object({ name: line(200), reason: line(500) }), request.body);
+    if (body.name !== name.trim()) throw dashboardErrors('not-confirmed', { name });
+    return deps.revoke(peerId, body.reason);
   });
   app.get('/receipts', () => receipts.list());
   app.get('/receipts/:number', async (request) => {
-    const { number } = given(z.object({ number: whole(Number.MAX_SAFE_INTEGER) }), request.params);
+    const { number } = given(z.object({ number: positiveInteger(Number.MAX_SAFE_INTEGER) }), request.params);
     return { text: await receipts.text(number) };
   });
   app.post('/receipts/verify', async (request) =>
@@ -148,8 +148,8 @@ function addMembership(app: FastifyInstance, deps: ApiDeps): void {
 function addReports(app: FastifyInstance, { reports }: ApiDeps): void {
   app.get('/reports', async () => reports?.list() ?? []);
   app.get('/reports/:id', async (request) => {
-    const { id: name } = given(named, request.params);
-    const { days } = given(z.object({ days: whole(36_500).optional() }), request.query);
+    const { id: name } = given(idParams, request.params);
+    const { days } = given(z.object({ days: positiveInteger(36_500).optional() }), request.query);
     if (!reports?.list().some((report) => report.name === name)) throw dashboardErrors('no-such-report', { name });
     return reports.run(name, days ?? null);
   });

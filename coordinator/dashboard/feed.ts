@@ -1,7 +1,7 @@
 /**
- * The live part of the operator's page, as server-sent events. A page gets everything when it connects, and then each second the
- * fields that changed. A second without a change still has a message, which keeps proxies from closing the line and lets the page
- * see a dead one. Nothing is replayed: a page that connects again gets everything again.
+ * Streams live updates to the operator dashboard as server-sent events. A client gets a full snapshot when it connects
+ * or reconnects, and then the changed fields every second. An update is sent even if nothing changed, so that proxies
+ * keep the connection open and the client can detect a dead one.
  */
 import type { Writable } from 'node:stream';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -12,9 +12,9 @@ import type { NetworkSummary, NodeRow, Update, Way } from '../watch/views.js';
 
 export const UPDATE_MS = 1000;
 export const PAGES_MAX = 64;
-/** A page that has not taken what it was sent for so many updates is dropped. */
+/** A client that has not read its data for this many updates is disconnected. */
 export const STALLED_UPDATES_MAX = 20;
-const WAYS_MS = 5000;
+const TRAFFIC_INTERVAL_MS = 5000;
 
 export interface FeedDeps {
   look: () => { nodes: readonly NodeRow[]; summary: NetworkSummary };
@@ -22,15 +22,15 @@ export interface FeedDeps {
   clock: Clock;
 }
 
-interface Page {
+interface FeedClient {
   line: Writable;
   isAllowed: () => boolean;
-  /** Updates that it was not sent, because it still had an earlier one to take. */
+  /** Number of updates skipped because the client had not yet read an earlier one. */
   missed: number;
 }
 
 export class Feed implements Part {
-  private readonly pages = new Set<Page>();
+  private readonly pages = new Set<FeedClient>();
   private nodes = new Map<string, NodeRow>();
   private summary: NetworkSummary | undefined;
   private ways: Way[] = [];
@@ -43,33 +43,43 @@ export class Feed implements Part {
     for (const page of this.pages) this.drop(page);
   }
 
-  /** Error: `dashboard/too-many-pages`. */
+  /**
+   * Checks that another client can connect.
+   * @throws `dashboard/too-many-pages`
+   */
   assertRoom(): void {
     if (this.pages.size >= PAGES_MAX) throw dashboardErrors('too-many-pages', { max: PAGES_MAX });
   }
 
-  /** `isAllowed` is asked before each update, so that a session that ends takes its pages with it. */
+  /** Adds a client. `isAllowed` is checked before each update, so the client is dropped when its session ends. */
   add(line: Writable, isAllowed: () => boolean): void {
-    const page: Page = { line, isAllowed, missed: 1 };
+    const page: FeedClient = { line, isAllowed, missed: 1 };
     this.pages.add(page);
     line.once('close', () => this.drop(page));
     this.cancel ??= this.deps.clock.every(UPDATE_MS, () => this.update());
     this.update();
   }
 
-  /** The work is done once for all pages, and not at all while none is open. */
+  /** Computes one update and sends it to all clients. The update timer runs only while a client is connected. */
   update(): void {
     const delta = this.advance();
-    const changes = frameOf(delta);
-    let whole: string | undefined;
+    const changes = toEventFrame(delta);
+    let snapshot: string | undefined;
     for (const page of this.pages) {
       if (!page.isAllowed() || page.line.destroyed || page.missed > STALLED_UPDATES_MAX) this.drop(page);
       else if (page.line.writableNeedDrain) page.missed += 1;
       else if (page.missed === 0) page.line.write(changes);
       else {
         const { summary, ways } = this;
-        whole ??= frameOf({ now: delta.now, isWhole: true, nodes: [...this.nodes.values()], gone: [], summary, ways });
-        page.line.write(whole);
+        snapshot ??= toEventFrame({
+          now: delta.now,
+          isWhole: true,
+          nodes: [...this.nodes.values()],
+          gone: [],
+          summary,
+          ways,
+        });
+        page.line.write(snapshot);
         page.missed = 0;
       }
     }
@@ -78,7 +88,7 @@ export class Feed implements Part {
   private advance(): Update {
     const { clock } = this.deps;
     const { nodes, summary } = this.deps.look();
-    const next = new Map(nodes.map((row) => [row.peerId, calmed(row)]));
+    const next = new Map(nodes.map((row) => [row.peerId, roundVolatileFields(row)]));
     const update: Update = {
       now: clock.now(),
       isWhole: false,
@@ -88,7 +98,7 @@ export class Feed implements Part {
     this.nodes = next;
     if (!isSame(summary, this.summary)) update.summary = summary;
     this.summary = summary;
-    if (clock.monotonic() - this.waysAtMs >= WAYS_MS) {
+    if (clock.monotonic() - this.waysAtMs >= TRAFFIC_INTERVAL_MS) {
       const ways = this.deps.ways();
       if (!isSame(ways, this.ways)) update.ways = ways;
       this.ways = ways;
@@ -97,7 +107,7 @@ export class Feed implements Part {
     return update;
   }
 
-  private drop(page: Page): void {
+  private drop(page: FeedClient): void {
     if (!this.pages.delete(page)) return;
     if (page.line.writableNeedDrain) page.line.destroy();
     else page.line.end();
@@ -108,8 +118,8 @@ export class Feed implements Part {
   }
 }
 
-/** Leaves out what changes each second and tells nobody anything. */
-function calmed(row: NodeRow): NodeRow {
+/** Rounds or removes the values that change every second, so that they do not cause needless updates. */
+function roundVolatileFields(row: NodeRow): NodeRow {
   const isHeard = row.presence === 'alive' || row.lastHeardMs === null;
   return {
     ...row,
@@ -134,6 +144,6 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || (typeof a === 'object' && JSON.stringify(a) === JSON.stringify(b));
 }
 
-function frameOf(update: Update): string {
+function toEventFrame(update: Update): string {
   return `data: ${JSON.stringify(update)}\n\n`;
 }

@@ -1,4 +1,4 @@
-/** What stands between the operator's page and everybody else, pages of the same origin included (docs/TRUST.md). */
+/** Protects the operator dashboard from unauthorised access, including by pages of the same origin (docs/TRUST.md). */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js';
@@ -8,7 +8,7 @@ import { dashboardErrors } from '../watch/errors.js';
 import type { OperatorSessions } from '../watch/operator-sessions.js';
 
 export const PAGE_PATH = '/operator';
-/** The gateway passes no cookie on whose name begins with `galaxy_network`. */
+/** Name of the operator's session cookie. The gateway never forwards cookies that begin with `galaxy_network`. */
 export const OPERATOR_COOKIE = 'galaxy_network_operator';
 export const KEY_HEADER = 'x-operator-key';
 
@@ -44,20 +44,27 @@ export function sessionCookie(value: string, maxAgeSeconds: number, isSecure: bo
   return `${OPERATOR_COOKIE}=${value}; Path=${PAGE_PATH}/api; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}${secure}`;
 }
 
-/** Another site cannot set a header of ours without asking first, and nobody is told yes. Error: `dashboard/other-site`. */
+/**
+ * CSRF check: requires a same-origin request with a custom header, which other sites cannot send because CORS
+ * preflights are never granted.
+ * @throws `dashboard/other-site`, `dashboard/signed-out`
+ */
 export function assertOwnPage({ headers }: FastifyRequest): void {
   const site = headers['sec-fetch-site'] ?? 'same-origin';
   if (site !== 'same-origin') throw dashboardErrors('other-site');
   if (headers[KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
 }
 
-/** Another page may have set a cookie of the same name, so there can be several. */
+/** Returns all values of the operator cookie. There can be several if another page set a cookie of the same name. */
 export function cookiesOf({ headers }: FastifyRequest): string[] {
   const pairs = (headers.cookie ?? '').split(';').map((pair) => pair.trim().split('='));
   return pairs.flatMap(([name, value = '']) => (name === OPERATOR_COOKIE ? [value] : []));
 }
 
-/** Error: `dashboard/signed-out`. */
+/**
+ * Returns the request's operator session.
+ * @throws `dashboard/signed-out`
+ */
 export function sessionOf(request: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
   for (const cookie of cookiesOf(request)) {
     const session = sessions.find(cookie, String(request.headers[KEY_HEADER]));
@@ -66,14 +73,20 @@ export function sessionOf(request: FastifyRequest, sessions: Pick<OperatorSessio
   throw dashboardErrors('signed-out');
 }
 
-/** A worker whose script is at the root would see every request of the page. The proxy keeps the others in their folders. */
+/**
+ * Rejects service workers at the root path, which could intercept the dashboard's requests. The proxy limits other
+ * workers to their own folders.
+ */
 export function refuseRootWorkers(app: FastifyInstance): void {
   app.addHook('onRequest', async ({ headers, url }) => {
     if (headers['service-worker'] !== undefined && /^\/[^/?]*(\?|$)/.test(url)) throw dashboardErrors('service-worker');
   });
 }
 
-/** Error: `dashboard/bad-request`. */
+/**
+ * Validates request input against a schema.
+ * @throws `dashboard/bad-request`
+ */
 export function given<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
   const { data, problem } = check(schema, value);
   if (problem === undefined) return data;
@@ -82,12 +95,17 @@ export function given<S extends z.ZodType>(schema: S, value: unknown): z.output<
 
 export function sendError(reply: FastifyReply, thrown: unknown, log: Logger): void {
   const { statusCode = 500 } = thrown as { statusCode?: number };
-  // The parser's own message would quote the body, which may hold a secret.
-  const error = statusCode < 500 ? dashboardErrors('bad-request', { reason: 'it is not JSON, or too large' }) : thrown;
+  // Replace the parser's message, which would quote the body and could expose a secret.
+  const error =
+    statusCode < 500
+      ? dashboardErrors('bad-request', { reason: 'the body is not valid JSON or is too large' })
+      : thrown;
   if (isDomainError(error)) {
     reply.code(STATUS[error.kind] ?? 400).send({ code: error.code, message: `${error.message} ${error.mend}`.trim() });
     return;
   }
-  log.error({ err: error }, "a request of the operator's page failed");
-  reply.code(500).send({ code: 'internal', message: 'The coordinator failed. Its log says why.' });
+  log.error({ err: error }, 'dashboard request failed');
+  reply
+    .code(500)
+    .send({ code: 'internal', message: 'The coordinator had an internal error. See its log for details.' });
 }

@@ -1,6 +1,6 @@
 /**
- * The public page `/peers`: who is there, in which state, how loaded, when last heard. Plain HTML and one script that
- * asks `/api/network/peers.json` each second: a reload-proof page needs no socket. It shows institutions, never users.
+ * The public `/peers` page, which lists each node with its state, load and last heartbeat, and never shows users. It is
+ * plain HTML with a script that polls `/api/network/peers.json` every second.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,20 +14,20 @@ import type { RebuildStatus } from '../repository/rebuild.js';
 export interface PeerListing {
   network: string;
   now: number;
-  /** `problem`: why it takes nothing new now. */
+  /** The repository's usage. `problem` is the reason why it is not accepting new data. */
   repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null };
-  /** What the repository lost and gets back; null: nothing. */
+  /** Progress of recovering lost repository data, or null if no rebuild is running. */
   rebuild?: RebuildStatus | null;
-  /** What nothing refers to any more: how much is still in the repository, and who holds its deletion up. */
+  /** How much unreferenced data is still in the repository, and which nodes are blocking its deletion. */
   deletion?: DeletionStatus;
   copies: number;
-  /** The coordinator's own; 0.1.0 does not say it here. */
+  /** The coordinator's version. Version 0.1.0 omits this field. */
   version?: string;
-  /** What the operator has to know of the coordinator itself. */
+  /** A notice about the coordinator itself, such as a recent restore or takeover. */
   notice: string | null;
-  /** `problem`: what it was told and could not do. On the page it names no account. */
+  /** The nodes. `problem` describes a command that the node failed to carry out; the public page omits account ids. */
   peers: (PeerRow & { accounts: number; problem: string | null })[];
-  /** Nodes that left so long ago that they are not among `peers`. */
+  /** Number of nodes omitted from `peers` because they left long ago. */
   leftBefore: number;
 }
 
@@ -37,7 +37,7 @@ const FILES = {
   '/network/peers.css': { file: 'peers.css', type: 'text/css; charset=utf-8' },
 } as const;
 
-/** Nothing but this page's own script, style and data; nobody may frame it. */
+/** Content security policy: allows only the page's own script, style and data, and forbids framing. */
 const POLICY = contentPolicy({
   'default-src': "'none'",
   'style-src': "'self'",

@@ -1,4 +1,8 @@
-/** Everything below `/operator`: the built page and its calls, at the network's address or on a listener of their own. */
+/**
+ * This folder serves the operator dashboard and the public list of nodes.
+ * This file serves everything under `/operator` (the built app and its API), at the network's address or on a separate
+ * listener.
+ */
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
@@ -21,7 +25,7 @@ const TYPES: Record<string, string> = {
   '.svg': 'image/svg+xml',
 };
 const ASSET = /^[\w-]{1,100}\.(js|css|svg)$/;
-const ROOM = { connectionsMax: 512, perClientMax: 32 };
+const CONNECTION_LIMITS = { connectionsMax: 512, perClientMax: 32 };
 const REQUEST_MS = 30_000;
 
 export function addSite(app: FastifyInstance, deps: ApiDeps & { log: Logger }): void {
@@ -35,14 +39,14 @@ export function addSite(app: FastifyInstance, deps: ApiDeps & { log: Logger }): 
       return sendFile(reply, join('assets', name), dashboardErrors('no-such-page'));
     });
     site.register(async (api) => addApi(api, deps), { prefix: `${PAGE_PATH}/api` });
-    // No node ever answers below this path.
+    // Catch-all route, so that no request under this path is proxied to a node.
     site.all(`${PAGE_PATH}/*`, async () => {
       throw dashboardErrors('no-such-page');
     });
   });
 }
 
-/** For the network's address when the page is not there. */
+/** Adds routes that report that the dashboard is disabled or is served at another address. */
 export function addRefusal(app: FastifyInstance, why: 'off' | 'elsewhere'): void {
   for (const path of [PAGE_PATH, `${PAGE_PATH}/*`]) {
     app.all(path, async () => {
@@ -55,15 +59,15 @@ async function sendFile(reply: FastifyReply, name: string, missing: DomainError)
   const bytes = await readFile(join(packageRoot(), 'dist', 'dashboard', name)).catch(() => {
     throw missing;
   });
-  // The name of an asset holds the hash of its content.
+  // Asset names contain a content hash, so assets can be cached indefinitely.
   if (name !== 'index.html') reply.header('cache-control', 'public, max-age=31536000, immutable');
   return reply.type(TYPES[extname(name)] ?? 'application/octet-stream').send(bytes);
 }
 
-/** An origin that no node and no user shares. */
+/** A separate HTTP server for the dashboard, which gives it an origin that no node or user content shares. */
 export class OwnListener implements Part {
   private readonly app: FastifyInstance;
-  /** http://HOST:PORT, after `start`. */
+  /** The listening URL (http://HOST:PORT), set by `start`. */
   address: string | undefined;
 
   constructor(
@@ -77,14 +81,18 @@ export class OwnListener implements Part {
       requestTimeout: REQUEST_MS,
       clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, clock),
     });
-    // A proxy in front counts as one client. Three quarters of the room are still more than all operators need.
-    keepRoom(this.app.server, { clock, isProxy: () => false }, ROOM);
+    // A reverse proxy counts as one client. It can use three quarters of the connections, which is enough for all
+    // operators.
+    keepRoom(this.app.server, { clock, isProxy: () => false }, CONNECTION_LIMITS);
     this.app.addHook('onSend', addDefaultPolicy);
     this.app.get('/', (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
     addSite(this.app, deps);
   }
 
-  /** Error: `dashboard/cannot-listen`. */
+  /**
+   * Starts listening.
+   * @throws `dashboard/cannot-listen`
+   */
   async start(): Promise<void> {
     const { listen } = this.options;
     this.address = await this.app.listen(splitHostPort(listen)).catch((cause: unknown) => {

@@ -1,4 +1,4 @@
-/** Decides between two versions of an account that the coordinator's two machines wrote. All functions are pure. */
+/** Pure functions that merge two versions of an account written by the coordinator's two machines. */
 
 import { z } from 'zod';
 import { epochOf, termOf } from '../../protocol/trust/epoch.js';
@@ -6,13 +6,16 @@ import { epochOf, termOf } from '../../protocol/trust/epoch.js';
 const FIELDS = ['email', 'username', 'passwordHash'] as const;
 type Field = (typeof FIELDS)[number];
 
-/** A revision begins with the term, so the change of a later coordinator wins whatever the clocks say. */
+/**
+ * Per-field revision numbers. A revision starts with the term, so a later coordinator's change wins regardless of
+ * clocks.
+ */
 export const accountRevisions = z.partialRecord(z.enum(FIELDS), z.number());
 
-type Revised = Record<Field, string> & { revisions?: z.output<typeof accountRevisions> | undefined };
+type WithRevisions = Record<Field, string> & { revisions?: z.output<typeof accountRevisions> | undefined };
 
-/** Gives each changed field its next revision. */
-export function revised<T extends Revised>(before: T, after: T, term: number): T {
+/** Returns the account with a new revision number for each changed field. */
+export function revised<T extends WithRevisions>(before: T, after: T, term: number): T {
   const changed = FIELDS.filter((field) => before[field] !== after[field]);
   if (changed.length === 0) return after;
   const revisions = { ...before.revisions };
@@ -20,9 +23,12 @@ export function revised<T extends Revised>(before: T, after: T, term: number): T
   return { ...after, revisions };
 }
 
-/** The higher epoch decides on the home, and the higher revision on each field. Ended sessions stay ended. */
-export function mergedAccount<T extends Revised & { epoch: number; sessionsAfter: number }>(own: T, other: T): T {
-  const fields: Partial<Revised> = { revisions: own.revisions };
+/**
+ * Merges two versions of an account: the higher epoch decides the home, and the higher revision each field. Revoked
+ * sessions stay revoked.
+ */
+export function mergedAccount<T extends WithRevisions & { epoch: number; sessionsAfter: number }>(own: T, other: T): T {
+  const fields: Partial<WithRevisions> = { revisions: own.revisions };
   for (const field of FIELDS) {
     const revision = other.revisions?.[field] ?? 0;
     const isNewer = revision > (own.revisions?.[field] ?? 0);
@@ -36,8 +42,11 @@ export function mergedAccount<T extends Revised & { epoch: number; sessionsAfter
 export const NAME_FIELDS = ['email', 'username'] as const;
 type NameField = (typeof NAME_FIELDS)[number];
 
-/** A coordinator knows every name that was acknowledged before its term, so the earlier of two claims was not acknowledged. */
-export function isLaterClaim(claimant: Revised, holder: Revised, field: NameField): boolean {
+/**
+ * Whether `claimant` claimed the name in a later term than `holder`. A coordinator knows every name acknowledged before
+ * its term, so the earlier claim was never acknowledged.
+ */
+export function isLaterClaim(claimant: WithRevisions, holder: WithRevisions, field: NameField): boolean {
   const [later, earlier] = [claimant.revisions?.[field], holder.revisions?.[field]];
   return later !== undefined && earlier !== undefined && termOf(later) > termOf(earlier);
 }

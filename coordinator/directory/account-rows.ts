@@ -1,4 +1,4 @@
-/** The rows in which the directory stores accounts and keys. */
+/** Schemas and store operations for the directory's account and API key rows. */
 
 import { z } from 'zod';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
@@ -12,19 +12,24 @@ export const storedAccount = z.object({
   email: z.string(),
   username: z.string(),
   passwordHash: z.string(),
-  /** PeerId of the home. */
+  /** PeerId of the home node. */
   home: z.string(),
   epoch: z.number().int().nonnegative(),
-  /** PeerId of the node that claimed it: what it wrote before under epoch 0, by its own word alone, counts. */
+  /**
+   * PeerId of the node that registered the account. Entries that this node wrote earlier, under epoch 0, need no lease.
+   */
   origin: z.string().optional(),
-  /** PeerId of the node that its user or an operator chose for it; without one, the node that claimed it. */
+  /** PeerId of the home node chosen by the user or an operator. Defaults to `origin`. */
   preferred: z.string().optional(),
   createdAt: z.number(),
-  /** Sign-ins at the network's address from before this do not count any more (the password was changed). */
+  /** Network sessions created before this time are invalid, for example after a password change. */
   sessionsAfter: z.number(),
-  /** Names and password were read from a log that may go on elsewhere, and no home has told them since. */
+  /**
+   * Whether the names and password were recovered from a possibly outdated log, and no home node has confirmed them
+   * yet.
+   */
   isFromLog: z.boolean().optional(),
-  /** Written only in a network that has or had a standby. */
+  /** Per-field revisions for merging. Written only in a network that has or had a standby. */
   revisions: accountRevisions.optional(),
 });
 export type Account = z.output<typeof storedAccount>;

@@ -1,10 +1,9 @@
 /**
- * The numbers that a coordinator gives out and never gives twice: epochs of leases, node numbers, numbers of
- * revocations. A number comes with the write that remembers it, to be committed together with what it is for; a number
- * whose write failed is skipped, never given again.
- *
- * The term is 1 until the coordinator was restored from a backup; see terms.ts. One that was made anew from its key gives
- * nothing before a member has shown how far it was.
+ * Counters for the numbers that a coordinator must never issue twice: lease epochs, node numbers, revocation numbers
+ * and receipt numbers. Each number comes with a store operation, which the caller commits together with the record that
+ * uses the number. If the write fails, the number is skipped.
+ * The term is 1 until a restore or takeover; see terms.ts. A coordinator recreated from its key issues no number until
+ * a member has reported its earlier progress.
  */
 import { z } from 'zod';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
@@ -14,18 +13,18 @@ import { SOLE_SEAT } from '../../protocol/trust/roster.js';
 import { coordinatorErrors } from '../errors.js';
 import { NAMESPACES } from '../namespaces.js';
 
-const stored = z.object({
+const countersSchema = z.object({
   term: z.number().int().positive(),
   epoch: z.number().int().nonnegative(),
   nodeNumber: z.number().int().nonnegative(),
   revocation: z.number().int().nonnegative(),
   receipt: z.number().int().nonnegative(),
 });
-type Numbers = z.output<typeof stored>;
+type Numbers = z.output<typeof countersSchema>;
 
 const KEY = 'counters';
 
-/** Members may have joined since what was heard. */
+/** How many numbers to skip after a restore, since more may have been issued than members have reported. */
 const SKIPPED = 1000;
 
 export interface Numbered {
@@ -33,28 +32,35 @@ export interface Numbered {
   op: StoreOp;
 }
 
-/** Whether a write gives out a number: a credential, a lease, a revocation, a receipt or a term. */
+/** Whether a store operation issues a number for a credential, lease, revocation, receipt or term. */
 export function givesNumber({ ns, key }: StoreOp): boolean {
   return ns === NAMESPACES.meta && key === KEY;
 }
 
-/** Each seat's terms, node numbers and receipt numbers leave their own remainder when divided by this. */
+/**
+ * Each coordinator machine issues terms, node numbers and receipt numbers from its own residue class modulo this value.
+ */
 const SEAT_MODULUS = 8;
 
-/** The remainder 0 is left to a sole coordinator that replaces both machines. */
+/**
+ * Returns a machine's residue modulo `SEAT_MODULUS`. 0 is reserved for a single coordinator that replaces both
+ * machines.
+ */
 export function remainderOfSeat(seat: number): number {
   return seat === SOLE_SEAT ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
 }
 
-/** The seat's lowest number above `last`. */
+/** Returns the lowest number above `last` that the given coordinator machine may issue. */
 export function nextOfSeat(last: number, seat: number): number {
   return last + SEAT_MODULUS - ((last + SEAT_MODULUS - remainderOfSeat(seat)) % SEAT_MODULUS);
 }
 
-/** A standby's counters, given its own and the active coordinator's. No number goes back. */
+/**
+ * Merges the active coordinator's counters into a standby's. The term, node number and receipt number never decrease.
+ */
 export function mergedCounters(own: Uint8Array | undefined, other: string): string {
-  const theirs = stored.parse(JSON.parse(other));
-  const ours = stored.parse(readJson(own) ?? theirs);
+  const theirs = countersSchema.parse(JSON.parse(other));
+  const ours = countersSchema.parse(readJson(own) ?? theirs);
   const highest = (kind: keyof Numbers) => Math.max(ours[kind], theirs[kind]);
   return JSON.stringify({
     ...theirs,
@@ -67,7 +73,7 @@ export function mergedCounters(own: Uint8Array | undefined, other: string): stri
 export class Counters {
   private numbers: Numbers = { term: 1, epoch: 0, nodeNumber: 0, revocation: 0, receipt: 0 };
 
-  private mustHear = false;
+  private needsRecovery = false;
 
   constructor(
     private readonly deps: { store: Pick<Store, 'get'>; seat?: { number: number; requireActive(): void } | undefined },
@@ -76,18 +82,21 @@ export class Counters {
 
   async start(): Promise<void> {
     const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.meta, KEY));
-    if (found !== undefined) this.numbers = stored.parse(found);
-    else this.mustHear = this.options.isFromKey ?? false;
+    if (found !== undefined) this.numbers = countersSchema.parse(found);
+    else this.needsRecovery = this.options.isFromKey ?? false;
   }
 
-  /** What was given under this key is not known yet. */
+  /** Whether the coordinator was recreated from its key and does not yet know which numbers it issued before. */
   get isUnheard(): boolean {
-    return this.mustHear;
+    return this.needsRecovery;
   }
 
-  /** Error: `coordinator/unheard`. */
+  /**
+   * Checks that the counters are known.
+   * @throws `coordinator/unheard`
+   */
   assertHeard(): void {
-    if (this.mustHear) throw coordinatorErrors('unheard');
+    if (this.needsRecovery) throw coordinatorErrors('unheard');
   }
 
   get term(): number {
@@ -103,24 +112,24 @@ export class Counters {
     return this.deps.seat?.number ?? SOLE_SEAT;
   }
 
-  /** The last one in this term. */
+  /** The last epoch counter issued in this term. */
   get epoch(): number {
     return this.numbers.epoch;
   }
 
-  /** The highest that was given. */
+  /** The highest node number issued so far. */
   get nodeNumber(): number {
     return this.numbers.nodeNumber;
   }
 
-  /** As they are: for a term whose first write failed. */
+  /** Returns an operation that saves the counters unchanged, for example to retry a term's failed first write. */
   sameTerm(): StoreOp {
     return this.op();
   }
 
-  /** `nodeNumber`: the highest that was heard of. */
+  /** Starts a new term after a restore. `nodeNumber` is the highest node number known to have been issued. */
   beginTerm(term: number, nodeNumber: number): StoreOp {
-    this.mustHear = false;
+    this.needsRecovery = false;
     this.numbers = {
       term,
       epoch: 0,
@@ -131,14 +140,14 @@ export class Counters {
     return this.op();
   }
 
-  /** A takeover skips no numbers, because the other machine cannot have given those of this seat. */
+  /** Starts a new term after a takeover. No numbers are skipped, because the two machines issue disjoint numbers. */
   takeOver(term: number): StoreOp {
-    this.mustHear = false;
+    this.needsRecovery = false;
     this.numbers = { ...this.numbers, term, epoch: 0, revocation: 0 };
     return this.op();
   }
 
-  /** Continues above a number that the other machine, or an earlier state of this one, has given. */
+  /** Raises a counter to a number that the other machine, or this one before a restore, has issued. */
   noteGiven(kind: 'nodeNumber' | 'receipt', number: number): void {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
@@ -147,9 +156,12 @@ export class Counters {
     return this.next('epoch', (count, term) => epochOf(term, count));
   }
 
-  /** Error: `coordinator/numbers-exhausted`. */
+  /**
+   * Allocates the next node number.
+   * @throws `coordinator/numbers-exhausted`
+   */
   nextNodeNumber(): Numbered {
-    if (this.following('nodeNumber') > NODE_NUMBER_MAX) {
+    if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
@@ -166,12 +178,15 @@ export class Counters {
   private next(kind: Exclude<keyof Numbers, 'term'>, make: (count: number, term: number) => number): Numbered {
     this.assertHeard();
     this.deps.seat?.requireActive();
-    this.numbers = { ...this.numbers, [kind]: this.following(kind) };
+    this.numbers = { ...this.numbers, [kind]: this.nextValue(kind) };
     return { number: make(this.numbers[kind], this.numbers.term), op: this.op() };
   }
 
-  /** Epochs and revocations begin with the term, which already belongs to one seat. */
-  private following(kind: keyof Numbers): number {
+  /**
+   * Returns a counter's next value. Epochs and revocations need no per-machine partitioning, because they include the
+   * term.
+   */
+  private nextValue(kind: keyof Numbers): number {
     const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');
     return isDivided ? nextOfSeat(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }

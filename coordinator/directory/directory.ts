@@ -1,13 +1,13 @@
 /**
- * Who owns which e-mail address, public name and API key in the network, and where each account is at home.
- *
- * Names are unique by their lower-case form and claimed in one batch with the account, under a lock on the name, so two
- * claims at the same moment cannot both succeed. Only here is an epoch raised, and it is on disk before anyone sees it.
- *
- * A write that failed may have reached the disk all the same, and be seen only once the store was opened anew. So what it
- * was about is unsure until a later write has gone through and the account was read again: nothing is done with it before,
- * and whoever has to know of a new home is told of it then.
- * Accounts are never merged by e-mail: a second claim of an address is refused, whoever makes it.
+ * This folder is the account directory and the coordinator's own identity: names, epochs, sign-in, invitations, terms
+ * and the machine's role.
+ * This file records which account owns each e-mail address, public name and API key, and each account's home node.
+ * Names are case-insensitive, and are claimed under a lock in the same batch as the account. Accounts are never merged
+ * by e-mail address: a second claim is rejected. Only this file raises epochs, and each is on disk before it is
+ * visible.
+ * A failed write may still have reached the disk and appear when the store is reopened. The affected account is
+ * therefore marked uncertain, and is not used until a later write succeeds and the account is read again. Listeners are
+ * notified of any new home at that point.
  */
 
 import type { z } from 'zod';
@@ -39,7 +39,7 @@ export interface Claim {
 export interface HomeChange {
   account: string;
   from: string;
-  /** The same as `from` when the home stays and has a new lease. */
+  /** The new home node. Equal to `from` if only the lease was renewed. */
   to: string;
   epoch: number;
 }
@@ -49,22 +49,22 @@ export interface DirectoryDeps {
   clock: Clock;
   signer: Signer;
   counters: Counters;
-  /** An erased account is not found, and can be neither claimed nor restored. */
+  /** Whether an account is erased. Erased accounts cannot be found, claimed or restored. */
   isErased?: ((account: string) => boolean) | undefined;
-  /** What else goes into the batch that gives an existing account another lease. */
+  /** Returns extra operations for the batch that gives an existing account a new lease. */
   withNewLease?: (account: string) => StoreOp[];
 }
 
-const UNSURE_MAX = 1000;
-const RENEWED_AT_ONCE = 64;
+const UNCERTAIN_MAX = 1000;
+const RENEW_CONCURRENCY = 64;
 
 export class Directory {
-  private readonly turns = new Turns();
-  /** Account → home: small, and asked synchronously by those who decide who may read what. */
+  private readonly locks = new Turns();
+  /** Account → home node. Held in memory because access checks read it synchronously. */
   private readonly home = new Map<string, string>();
   private readonly counts = new Map<string, number>();
-  /** Account → the home that a failed write would have given it; each of them is being asked for. */
-  private readonly unsure = new Map<string, string>();
+  /** Accounts whose last write failed with an unknown outcome → the home node that the write would have set. */
+  private readonly uncertain = new Map<string, string>();
   private readonly listeners = new Listeners<HomeChange>();
 
   constructor(private readonly deps: DirectoryDeps) {}
@@ -72,26 +72,27 @@ export class Directory {
   async start(): Promise<void> {
     for await (const [key] of this.deps.store.iterate(NAMESPACES.homes)) {
       const [home, account] = key.split('/') as [string, string];
-      this.settle(account, home);
+      this.setHome(account, home);
     }
   }
 
   /**
-   * A new account with `home` as its home, or the account that the same claim made before (the answer may have been
-   * lost). Errors: `directory/email-taken`, `directory/username-taken`, `directory/account-exists`.
+   * Registers a new account with the given home node. Repeating a claim returns the existing account, since the
+   * response may have been lost.
+   * @throws `directory/email-taken`, `directory/username-taken`, `directory/account-exists`
    */
   async claim(claim: Claim, home: string): Promise<Account> {
     if (isInstitutionLog(claim.account)) throw directoryErrors('account-exists', { account: claim.account });
     const names = [`email/${fold(claim.email)}`, `username/${fold(claim.username)}`, `account/${claim.account}`];
-    return this.turns.take(names, async () => {
+    return this.locks.take(names, async () => {
       const before = await this.byId(claim.account);
       if (before !== undefined) {
         const same = fold(before.email) === fold(claim.email) && fold(before.username) === fold(claim.username);
         if (same && before.home === home) return before;
         throw directoryErrors('account-exists', { account: claim.account });
       }
-      if (await this.taken(NAMESPACES.emails, claim.email)) throw directoryErrors('email-taken');
-      if (await this.taken(NAMESPACES.usernames, claim.username)) throw directoryErrors('username-taken');
+      if (await this.isTaken(NAMESPACES.emails, claim.email)) throw directoryErrors('email-taken');
+      if (await this.isTaken(NAMESPACES.usernames, claim.username)) throw directoryErrors('username-taken');
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const account: Account = {
         ...claim,
@@ -109,17 +110,17 @@ export class Directory {
         { ns: NAMESPACES.usernames, key: fold(claim.username), value: claim.account },
         homeOp(account),
       ]);
-      this.settle(claim.account, home);
+      this.setHome(claim.account, home);
       return account;
     });
   }
 
   async byId(account: string): Promise<Account | undefined> {
-    if (this.unsure.has(account)) await this.makeSure(account);
+    if (this.uncertain.has(account)) await this.resolveUncertain(account);
     return this.read(account);
   }
 
-  /** By e-mail or public name, both case-insensitive. */
+  /** Finds an account by e-mail address or public name, ignoring case. */
   async find(login: string): Promise<Account | undefined> {
     const key = fold(login);
     const id =
@@ -127,7 +128,7 @@ export class Directory {
     return id === undefined ? undefined : this.byId(text(id));
   }
 
-  /** By SHA-256 of an API key; undefined for a revoked one. */
+  /** Finds an account by the SHA-256 of an API key. Returns undefined if the key is revoked. */
   async byKeyHash(hash: string): Promise<Account | undefined> {
     const key = await this.key(hash);
     return key === undefined || key.revoked ? undefined : this.byId(key.account);
@@ -137,9 +138,9 @@ export class Directory {
     return (await this.key(hash))?.revoked ?? false;
   }
 
-  /** A revoked key stays revoked, in whatever order the two messages arrive. Durable when it resolves. */
+  /** Durably registers or revokes an API key. A revoked key stays revoked, even if its registration arrives later. */
   async putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
-    await this.turns.take(`key/${key.hash}`, async () => {
+    await this.locks.take(`key/${key.hash}`, async () => {
       const before = await this.key(key.hash);
       if (before !== undefined && before.account !== key.account) throw directoryErrors('key-revoked');
       if (before?.revoked && !key.revoked) throw directoryErrors('key-revoked');
@@ -149,7 +150,10 @@ export class Directory {
     });
   }
 
-  /** Errors: `directory/not-found`, `directory/email-taken`, `directory/username-taken`. */
+  /**
+   * Changes an account's e-mail address, public name or password.
+   * @throws `directory/not-found`, `directory/email-taken`, `directory/username-taken`
+   */
   async update(
     id: string,
     change: { email?: string; username?: string; passwordHash?: string },
@@ -158,8 +162,8 @@ export class Directory {
     const names = [`account/${id}`];
     if (change.email !== undefined) names.push(`email/${fold(change.email)}`);
     if (change.username !== undefined) names.push(`username/${fold(change.username)}`);
-    return this.turns.take(names, async () => {
-      const before = await this.required(id);
+    return this.locks.take(names, async () => {
+      const before = await this.requireAccount(id);
       const after = this.revised(before, { ...before, ...defined(change), isFromLog: undefined });
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
@@ -169,7 +173,10 @@ export class Directory {
     });
   }
 
-  /** The names that change hands, locked by the caller. Errors: `directory/email-taken`, `directory/username-taken`. */
+  /**
+   * Returns the operations that update the name indexes. The caller must lock the new names.
+   * @throws `directory/email-taken`, `directory/username-taken`
+   */
   private async renameOps(before: Account | undefined, after: Account): Promise<StoreOp[]> {
     const ops: StoreOp[] = [];
     for (const [ns, was, is, taken] of [
@@ -177,8 +184,8 @@ export class Directory {
       [NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
     ] as const) {
       if (was !== undefined && fold(was) === fold(is)) continue;
-      if (await this.taken(ns, is)) throw directoryErrors(taken);
-      // Freeing the old name needs no lock: whoever claims it sees it taken until this batch is on disk.
+      if (await this.isTaken(ns, is)) throw directoryErrors(taken);
+      // Freeing the old name needs no lock: other claims see it as taken until this batch is on disk.
       if (was !== undefined) ops.push({ ns, key: fold(was), delete: true });
       ops.push({ ns, key: fold(is), value: after.account });
     }
@@ -186,30 +193,33 @@ export class Directory {
   }
 
   /**
-   * Gives the account a new home under a higher epoch, if `from` is still its home (two requests may have decided the
-   * same). Resolves with the account as it then is; on disk before anyone is told.
+   * Moves the account to a new home under a higher epoch, unless a concurrent request has already moved it away from
+   * `from`. The change is durable before listeners are notified.
+   * @returns The current account.
    */
   async rehome(id: string, from: string, to: string): Promise<Account> {
-    return this.turns.take(`account/${id}`, async () => {
-      const before = await this.required(id);
+    return this.locks.take(`account/${id}`, async () => {
+      const before = await this.requireAccount(id);
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const after: Account = { ...before, home: to, epoch };
       await this.write(after, [op, accountOp(after), leftOp(before), homeOp(after)], 'new lease');
-      this.moved(after);
+      this.notifyMoved(after);
       return after;
     });
   }
 
-  /** The node to which the account goes back, whenever that is well. Its next lease names it. */
+  /**
+   * Sets the account's preferred node, to which it fails back when that node is healthy. The next lease includes it.
+   */
   async prefer(id: string, preferred: string): Promise<Account> {
-    return this.turns.take(`account/${id}`, async () => {
-      const before = await this.required(id);
+    return this.locks.take(`account/${id}`, async () => {
+      const before = await this.requireAccount(id);
       if (preferredHome(before) === preferred) return before;
       const after: Account = { ...before, preferred };
       if (before.home === preferred) {
-        // No move follows that would bring a new lease.
-        const renewed = await this.granted(after);
+        // The account is already on its preferred node, so no move will issue a new lease. Renew the lease now.
+        const renewed = await this.grantNewLease(after);
         this.listeners.tell({ account: id, from: preferred, to: preferred, epoch: renewed.epoch });
         return renewed;
       }
@@ -219,23 +229,24 @@ export class Directory {
   }
 
   /**
-   * An account as its home knows it, told to a directory that may have been restored from a backup. Resolves with what is
-   * known then. Errors: `directory/email-taken`, `directory/username-taken`.
+   * Merges a home node's version of an account into a directory that may have been restored from a backup, and returns
+   * the result.
+   * @throws `directory/email-taken`, `directory/username-taken`
    */
-  async restore(told: Omit<Account, 'createdAt' | 'sessionsAfter'>): Promise<Account> {
-    const { account: id, email, username, home, epoch } = told;
-    return this.turns.take([`email/${fold(email)}`, `username/${fold(username)}`, `account/${id}`], async () => {
+  async restore(reported: Omit<Account, 'createdAt' | 'sessionsAfter'>): Promise<Account> {
+    const { account: id, email, username, home, epoch } = reported;
+    return this.locks.take([`email/${fold(email)}`, `username/${fold(username)}`, `account/${id}`], async () => {
       const before = await this.byId(id);
-      if (told.isFromLog && before !== undefined && !before.isFromLog) return before;
-      // Whoever has the higher epoch was told later. Under the same one there is one home, or two coordinators gave it.
+      if (reported.isFromLog && before !== undefined && !before.isFromLog) return before;
+      // The higher epoch is newer. Two homes with the same epoch mean that it was issued twice, so issue a new one.
       if (before !== undefined && before.epoch > epoch) return before;
-      if (before !== undefined && before.epoch === epoch && before.home !== home) return this.granted(before);
-      const isSame = before?.passwordHash === told.passwordHash;
+      if (before !== undefined && before.epoch === epoch && before.home !== home) return this.grantNewLease(before);
+      const isSame = before?.passwordHash === reported.passwordHash;
       const now = this.deps.clock.now();
       const after: Account = {
         ...before,
-        ...told,
-        isFromLog: told.isFromLog,
+        ...reported,
+        isFromLog: reported.isFromLog,
         createdAt: before?.createdAt ?? now,
         sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
       };
@@ -243,17 +254,17 @@ export class Directory {
       const ops: StoreOp[] = [accountOp(this.revised(before, after)), ...(await this.renameOps(before, after))];
       if (before !== undefined && before.home !== home) ops.push(leftOp(before));
       await this.write(after, [...ops, homeOp(after)], 'new lease');
-      if (this.home.has(id)) this.moved(after);
-      else this.settle(id, home);
-      // The home that a log names may have been restored as well, and then knows nothing of the account either.
-      if (before === undefined && told.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
+      if (this.home.has(id)) this.notifyMoved(after);
+      else this.setHome(id, home);
+      // The home named in the log may also have been restored and not know the account, so notify it.
+      if (before === undefined && reported.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
       return after;
     });
   }
 
   /**
-   * Merges a version of an account that the coordinator's other machine wrote. Of two accounts with one name, the later term's
-   * keeps it and the other gets a substitute. `isInUse` says that the account's home has its lease.
+   * Merges a version of an account that the coordinator's other machine wrote. If two accounts claim one name, the
+   * later term wins and the other account gets a placeholder. `isInUse` means that the home node already has the lease.
    */
   async merge(other: Account, isInUse = false): Promise<void> {
     const { account: id } = other;
@@ -264,7 +275,7 @@ export class Directory {
     };
     const locked = new Set([id]);
     for (const field of NAME_FIELDS) locked.add((await holderOf(field, other)) ?? id);
-    await this.turns.take(
+    await this.locks.take(
       [`email/${fold(other.email)}`, `username/${fold(other.username)}`, ...[...locked].map((one) => `account/${one}`)],
       async () => {
         const before = await this.byId(id);
@@ -285,9 +296,9 @@ export class Directory {
           [accountOp(after), ...(await this.renameOps(before, after)), ...left, homeOp(after)],
           'new lease',
         );
-        if (before !== undefined) return this.moved(after);
-        this.settle(id, after.home);
-        // The home may have registered already, without ever having received the lease.
+        if (before !== undefined) return this.notifyMoved(after);
+        this.setHome(id, after.home);
+        // Notify the home node, which may have registered without receiving the lease.
         if (!isInUse) this.listeners.tell({ account: id, from: after.home, to: after.home, epoch: after.epoch });
       },
     );
@@ -298,43 +309,43 @@ export class Directory {
     return isSeated && before !== undefined ? revised(before, after, term) : after;
   }
 
-  /** A former home says where the account went, which a directory restored from a backup does not know. */
+  /** Records a move reported by the account's former home, which a directory restored from a backup has lost. */
   async wentOn(id: string, from: string, to: { epoch: number; home: string }): Promise<void> {
-    await this.turns.take(`account/${id}`, async () => {
+    await this.locks.take(`account/${id}`, async () => {
       const before = await this.byId(id);
       if (before?.home !== from || before.epoch >= to.epoch || to.home === from) return;
       const after: Account = { ...before, ...to };
       await this.write(after, [accountOp(after), leftOp(before), homeOp(after)], 'new lease');
-      this.moved(after);
+      this.notifyMoved(after);
     });
   }
 
   /**
-   * A home was restored from a backup: it is granted its accounts anew, under higher epochs, so that it takes them over from
-   * their holders with everything that it wrote and does not have any more.
+   * Issues new leases for all accounts of a node that was restored from a backup, so that the node fetches the log
+   * entries it has lost from their holders.
    */
   async renewHomes(home: string): Promise<void> {
-    let together: Promise<void>[] = [];
+    let batch: Promise<void>[] = [];
     for await (const id of this.homedAt(home)) {
-      together.push(this.renew(id, home));
-      if (together.length < RENEWED_AT_ONCE) continue;
-      await Promise.all(together);
-      together = [];
+      batch.push(this.renew(id, home));
+      if (batch.length < RENEW_CONCURRENCY) continue;
+      await Promise.all(batch);
+      batch = [];
     }
-    await Promise.all(together);
+    await Promise.all(batch);
   }
 
   private renew(id: string, home: string): Promise<void> {
-    return this.turns.take(`account/${id}`, async () => {
-      const before = await this.required(id);
-      if (before.home === home) await this.granted(before);
+    return this.locks.take(`account/${id}`, async () => {
+      const before = await this.requireAccount(id);
+      if (before.home === home) await this.grantNewLease(before);
     });
   }
 
   /** Deletes the rows of an erased account, which frees its address and name. */
   erase(id: string): Promise<void> {
     const { store } = this.deps;
-    return this.turns.take(`account/${id}`, async () => {
+    return this.locks.take(`account/${id}`, async () => {
       await deleteRows(store, NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
       const account = parseAccount(await store.get(NAMESPACES.accounts, id));
       if (account !== undefined) {
@@ -348,19 +359,19 @@ export class Directory {
       const home = this.home.get(id);
       if (home !== undefined) this.counts.set(home, (this.counts.get(home) ?? 0) - 1);
       this.home.delete(id);
-      this.unsure.delete(id);
+      this.uncertain.delete(id);
     });
   }
 
-  /** The same home under a higher epoch. */
-  private async granted(before: Account): Promise<Account> {
+  /** Issues a new lease with a higher epoch to the account's current home. */
+  private async grantNewLease(before: Account): Promise<Account> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
     const after: Account = { ...before, epoch };
     await this.write(after, [op, accountOp(after), homeOp(after)], 'new lease');
     return after;
   }
 
-  /** The signed lease of the account's current home. The same lease may be signed many times; its epoch decides. */
+  /** Signs a lease for the account's current home. A lease may be signed many times; only its epoch matters. */
   lease(account: Account): string {
     const { account: id, epoch, home, origin, preferred } = account;
     const lease = {
@@ -373,13 +384,13 @@ export class Directory {
     return issueLease(this.deps.signer, lease, this.deps.clock.now());
   }
 
-  /** Accounts at home on a node, in order of id, after one of them. */
+  /** Iterates over the accounts whose home is `peer`, in id order, starting after the id `after`. */
   async *homedAt(peer: string, after = ''): AsyncIterable<string> {
     const range = { gt: `${peer}/${after}`, lt: `${peer}0` };
     for await (const [key] of this.deps.store.iterate(NAMESPACES.homes, range)) yield key.slice(peer.length + 1);
   }
 
-  /** All accounts in order of id, after one of them. */
+  /** Iterates over all accounts in id order, starting after the id `after`. */
   async *accounts(after = ''): AsyncIterable<Account> {
     for await (const [id, bytes] of this.deps.store.iterate(NAMESPACES.accounts, { gt: after })) {
       const account = this.deps.isErased?.(id) ? undefined : parseAccount(bytes);
@@ -391,16 +402,16 @@ export class Directory {
     return this.home.get(account);
   }
 
-  /** Whether the node is the account's home under this very epoch. */
+  /** Whether the node is the account's home under exactly this epoch. */
   holds(node: string, { account, epoch }: { account: string; epoch: number }): boolean {
     const held = this.deps.store.getSync(NAMESPACES.homes, `${node}/${account}`);
     return held !== undefined && Number(text(held)) === epoch;
   }
 
-  /** How many accounts are at home on a node; one that may be is counted. */
+  /** Returns the number of accounts whose home is `peer`, including those whose last write has an unknown outcome. */
   homes(peer: string): number {
     let unsure = 0;
-    for (const [account, home] of this.unsure) if (home === peer && this.home.get(account) !== peer) unsure += 1;
+    for (const [account, home] of this.uncertain) if (home === peer && this.home.get(account) !== peer) unsure += 1;
     return (this.counts.get(peer) ?? 0) + unsure;
   }
 
@@ -410,34 +421,36 @@ export class Directory {
 
   private async write(account: Account, ops: readonly StoreOp[], what?: 'new lease'): Promise<void> {
     if (this.deps.isErased?.(account.account)) throw erasureErrors('erased', { account: account.account });
-    // A disk that stays full must not make this list grow with every claim that is tried.
-    const [oldest] = this.unsure.keys();
-    if (this.unsure.size >= UNSURE_MAX && oldest !== undefined) await this.makeSure(oldest);
+    // Limit the number of uncertain accounts, which would otherwise grow with every claim while the disk is full.
+    const [oldest] = this.uncertain.keys();
+    if (this.uncertain.size >= UNCERTAIN_MAX && oldest !== undefined) await this.resolveUncertain(oldest);
     try {
       const also = what && this.deps.withNewLease?.(account.account);
       await this.deps.store.commit([...ops, ...(also ?? [])]);
     } catch (error) {
-      this.unsure.set(account.account, account.home);
-      // A full disk stays full for a while; then it is tried when somebody next asks for the account.
-      await this.makeSure(account.account).catch(() => {});
+      this.uncertain.set(account.account, account.home);
+      // This fails while the disk is still full, and is retried when the account is next read.
+      await this.resolveUncertain(account.account).catch(() => {});
       throw error;
     }
   }
 
-  /** Memory as the disk has it. Throws while that cannot be known. */
-  private async makeSure(id: string): Promise<void> {
-    // What was written before this is visible after it, if it is ever to be.
+  /**
+   * Reloads an account after a failed write, so that memory matches the disk. Throws while the store is not writable.
+   */
+  private async resolveUncertain(id: string): Promise<void> {
+    // Write barrier: once this commit succeeds, any earlier write that reached the disk is visible.
     await this.deps.store.commit([{ ns: NAMESPACES.meta, key: 'sure', value: '' }]);
     const account = await this.read(id);
-    if (!this.unsure.delete(id) || account === undefined) return;
-    if (this.home.has(id)) this.moved(account);
-    else this.settle(id, account.home);
+    if (!this.uncertain.delete(id) || account === undefined) return;
+    if (this.home.has(id)) this.notifyMoved(account);
+    else this.setHome(id, account.home);
   }
 
-  private moved({ account, home: to, epoch }: Account): void {
+  private notifyMoved({ account, home: to, epoch }: Account): void {
     const from = this.home.get(account);
     if (from === undefined || from === to) return;
-    this.settle(account, to);
+    this.setHome(account, to);
     this.listeners.tell({ account, from, to, epoch });
   }
 
@@ -446,23 +459,26 @@ export class Directory {
     return parseAccount(await this.row(NAMESPACES.accounts, account));
   }
 
-  /** Every request at the gateway reads such rows, and the way through another thread costs many times the reading. */
+  /**
+   * Reads a row, synchronously if possible: every gateway request does this, and the thread pool costs more than the
+   * read.
+   */
   private row(ns: string, key: string): Uint8Array | undefined | Promise<Uint8Array | undefined> {
     try {
       return this.deps.store.getSync(ns, key);
     } catch {
-      // This one waits for a store that is being opened again, and names every other failure.
+      // The asynchronous read waits while the store is reopening, and reports other failures properly.
       return this.deps.store.get(ns, key);
     }
   }
 
-  private async required(id: string): Promise<Account> {
+  private async requireAccount(id: string): Promise<Account> {
     const account = await this.byId(id);
     if (account === undefined) throw directoryErrors('not-found');
     return account;
   }
 
-  private async taken(ns: string, name: string): Promise<boolean> {
+  private async isTaken(ns: string, name: string): Promise<boolean> {
     return (await this.deps.store.get(ns, fold(name))) !== undefined;
   }
 
@@ -471,7 +487,7 @@ export class Directory {
     return found === undefined ? undefined : storedKey.parse(found);
   }
 
-  private settle(account: string, home: string): void {
+  private setHome(account: string, home: string): void {
     const before = this.home.get(account);
     if (before !== undefined) this.counts.set(before, (this.counts.get(before) ?? 0) - 1);
     this.home.set(account, home);
@@ -479,18 +495,18 @@ export class Directory {
   }
 }
 
-/** Undefined for an account of which it is not known where it was made. */
+/** Returns the account's preferred node, or else the node that created it, if that is known. */
 export function preferredHome({ preferred, origin }: Account): string | undefined {
   return preferred ?? origin;
 }
 
-/** For the home, which gives the account back some day. */
+/** Returns the preferred node if it is not the current home, so that the home can fail the account back later. */
 export function preferredElsewhere(account: Account): { preferred?: string } {
   const preferred = preferredHome(account);
   return preferred === undefined || preferred === account.home ? {} : { preferred };
 }
 
-/** Names that differ only in case or in Unicode's spelling of one letter are one name. */
+/** Normalises a name for comparison: Unicode NFC, trimmed and lower-case. */
 export function fold(name: string): string {
   return name.normalize('NFC').trim().toLowerCase();
 }

@@ -1,12 +1,9 @@
 /**
- * Invitations: each for one node, once. What is stored is a hash of the secret, so a stolen store invites nobody.
- *
- * Taking one is atomic: the invitation, the node number, the peer's record and the credential are decided under a lock
- * on the invitation and stored before the credential leaves. The same PeerId presenting the same invitation again gets
- * the same credential, because the first answer may have been lost on its way.
- *
- * One that was used or has expired is kept for 30 days more, so that whoever presents it is told why it is refused; then
- * it is unknown.
+ * Single-use invitations for nodes. Only a hash of the secret is stored, so a stolen store cannot be used to join.
+ * Redeeming is atomic: the invitation, node number, peer record and credential are stored under a lock before the
+ * credential is returned. A PeerId that presents its invitation again gets the same credential, because the first
+ * response may have been lost.
+ * Used and expired invitations are retained for 30 days, so that a rejection can state the reason.
  */
 import { z } from 'zod';
 import { joinErrors } from '../../protocol/calls/join-errors.js';
@@ -26,30 +23,30 @@ import { NAMESPACES } from '../namespaces.js';
 import type { Counters } from './counters.js';
 import { fold } from './directory.js';
 
-const stored = z.object({
+const invitationSchema = z.object({
   name: z.string(),
   location: z.object({ lat: z.number(), lon: z.number() }).nullable(),
   createdAt: z.number(),
   expiresAt: z.number(),
   used: z.object({ peerId: z.string(), at: z.number(), nodeNumber: z.number(), credential: z.string() }).optional(),
 });
-type Stored = z.output<typeof stored>;
+type StoredInvitation = z.output<typeof invitationSchema>;
 
-const KEPT_MS = 30 * 24 * 3600 * 1000;
+const RETENTION_MS = 30 * 24 * 3600 * 1000;
 const PRUNE_EVERY_MS = 24 * 3600 * 1000;
 const INVITATIONS_MAX = 10_000;
-const PRUNED_AT_ONCE = 1000;
+const PRUNE_BATCH_SIZE = 1000;
 
 export interface Redeemed {
   credential: string;
   nodeNumber: number;
   name: string;
-  /** True when this PeerId had it already. */
+  /** Whether this PeerId had already redeemed the invitation. */
   again: boolean;
 }
 
 export interface OpenInvitation {
-  /** The first 8 digits of the secret's hash: enough to tell two apart. */
+  /** A short id: the first 8 hex digits of the secret's hash. */
   id: string;
   name: string;
   createdAt: number;
@@ -71,12 +68,12 @@ export interface InvitationsDeps {
   members: Pick<MemberList, 'merge' | 'get' | 'revocationOf'>;
   /** Rejects if another coordinator may be active. */
   requireAuthority?(): Promise<void>;
-  /** What else must be written in the same batch when a peer becomes a member. */
+  /** Returns extra operations for the batch that makes a peer a member. */
   memberOps: (peer: { peerId: string; name: string; nodeNumber: number }) => StoreOp[];
 }
 
 export class Invitations implements Part {
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
   private readonly listeners = new Listeners<InvitationChange>();
   private cancel: Cancel | undefined;
 
@@ -88,24 +85,27 @@ export class Invitations implements Part {
   async start(): Promise<void> {
     await this.prune();
     this.cancel = this.deps.clock.every(PRUNE_EVERY_MS, () => {
-      // It is done again tomorrow.
+      // A failed prune is retried the next day.
       this.prune().catch(() => {});
     });
   }
 
   async stop(): Promise<void> {
     this.cancel?.();
-    await this.turns.take('prune', async () => {});
+    await this.locks.take('prune', async () => {});
   }
 
-  /** The line to paste. Errors: `coordinator/reserved-name`, `coordinator/too-many-invitations`, `coordinator/unheard`. */
+  /**
+   * Creates an invitation and returns the text that a node needs to join.
+   * @throws `coordinator/reserved-name`, `coordinator/too-many-invitations`, `coordinator/unheard`
+   */
   async create(invitation: {
     name: string;
     location: LatLon | null;
     lifeMs: number;
     lobby: readonly string[];
   }): Promise<{ line: string; expiresAt: number }> {
-    // It would be withdrawn as soon as the first member comes.
+    // An invitation created before the counters are recovered would be withdrawn when the first member registers.
     this.deps.counters.assertHeard();
     await this.deps.requireAuthority?.();
     if (fold(invitation.name) === fold(REPOSITORY_DOMAIN)) {
@@ -132,26 +132,28 @@ export class Invitations implements Part {
   }
 
   /**
-   * Errors: `join/unknown-invitation`, `join/used-invitation`, `join/expired-invitation`, `join/already-member`, `join/revoked`,
-   * `coordinator/numbers-exhausted`.
+   * Redeems an invitation and issues the node's credential.
+   * @throws `join/unknown-invitation`, `join/used-invitation`, `join/expired-invitation`, `join/already-member`,
+   * `join/revoked`, `coordinator/numbers-exhausted`
    */
   async redeem(secret: string, peerId: string): Promise<Redeemed> {
     const key = secretHash(secret);
-    // The second lock: one PeerId presenting two invitations at once must not get two node numbers.
-    return this.turns.take([key, peerId], async () => {
+    // Also lock the PeerId, so that presenting two invitations concurrently cannot yield two node numbers.
+    return this.locks.take([key, peerId], async () => {
       const found = await this.read(key);
       if (found === undefined) throw joinErrors('unknown-invitation');
       if (this.deps.members.revocationOf(peerId) !== undefined) throw joinErrors('revoked');
       if (found.used !== undefined) {
         if (found.used.peerId !== peerId) throw joinErrors('used-invitation');
         await this.deps.members.merge([found.used.credential]);
-        // It may have been renewed since.
+        // Prefer the current credential, which may have been renewed since.
         const credential = this.deps.members.get(peerId)?.token ?? found.used.credential;
         return { credential, nodeNumber: found.used.nodeNumber, name: found.name, again: true };
       }
       const now = this.deps.clock.now();
       if (now >= found.expiresAt) throw joinErrors('expired-invitation');
-      // A member's name is what other institutions' rules and receipts go by. One whose credential is beyond renewal begins anew.
+      // A member must not change its name, which placement rules and receipts refer to. It may rejoin only once its
+      // credential can no longer be renewed.
       const member = this.deps.members.get(peerId)?.credential;
       if (member !== undefined && now < member.expiresAt + CREDENTIAL_GRACE_MS) {
         throw joinErrors('already-member', { name: member.name });
@@ -163,23 +165,26 @@ export class Invitations implements Part {
         { network: this.options.network, peerId, name: found.name, nodeNumber, location: found.location },
         now,
       );
-      const used: Stored = { ...found, used: { peerId, at: now, nodeNumber, credential: token } };
+      const used: StoredInvitation = { ...found, used: { peerId, at: now, nodeNumber, credential: token } };
       await this.deps.store.commit([
         op,
         this.op(key, used),
         ...this.deps.memberOps({ peerId, name: found.name, nodeNumber }),
       ]);
-      // A crash between the two leaves the invitation used by this PeerId, who asks again and is merged then.
+      // After a crash between the commit and this merge, the node retries and its credential is merged then.
       await this.deps.members.merge([token]);
       return { credential: token, nodeNumber, name: found.name, again: false };
     });
   }
 
-  /** Takes one back that nobody has used. Errors: `coordinator/unknown-invitation`, `coordinator/invitation-used`. */
+  /**
+   * Withdraws an unused invitation.
+   * @throws `coordinator/unknown-invitation`, `coordinator/invitation-used`
+   */
   async withdraw(id: string): Promise<OpenInvitation> {
     const known = (await this.all()).find(({ open }) => open.id === id);
     if (known === undefined) throw coordinatorErrors('unknown-invitation', { id });
-    return this.turns.take([known.key], async () => {
+    return this.locks.take([known.key], async () => {
       const found = await this.read(known.key);
       if (found === undefined) throw coordinatorErrors('unknown-invitation', { id });
       if (found.used !== undefined) throw coordinatorErrors('invitation-used', { name: found.name });
@@ -189,12 +194,12 @@ export class Invitations implements Part {
     });
   }
 
-  /** All that nobody has used, as far as is known here, in a write of the caller's; nobody uses one of them meanwhile. */
+  /** Locks all unused invitations and passes the operations that delete them to `write`, which must commit them. */
   async withdrawAll(write: (withdrawals: StoreOp[]) => Promise<void>): Promise<void> {
     const now = this.deps.clock.now();
     const open = (await this.all()).filter((one) => one.open.usedBy === undefined && one.open.expiresAt > now);
     const keys = open.map(({ key }) => key);
-    await this.turns.take(keys, async () => {
+    await this.locks.take(keys, async () => {
       const withdrawals: StoreOp[] = [];
       for (const key of keys) {
         const found = await this.read(key);
@@ -209,7 +214,7 @@ export class Invitations implements Part {
     return this.listeners.add(listener);
   }
 
-  /** Oldest first. */
+  /** Lists all invitations, oldest first. */
   async list(): Promise<OpenInvitation[]> {
     return (await this.all()).map(({ open }) => open).sort((a, b) => a.createdAt - b.createdAt);
   }
@@ -217,38 +222,38 @@ export class Invitations implements Part {
   private async all(): Promise<{ key: string; open: OpenInvitation }[]> {
     const all: { key: string; open: OpenInvitation }[] = [];
     for await (const [key, value] of this.deps.store.iterate(NAMESPACES.invitations)) {
-      const { name, createdAt, expiresAt, used } = stored.parse(readJson(value));
+      const { name, createdAt, expiresAt, used } = invitationSchema.parse(readJson(value));
       const open = { id: key.slice(0, 8), name, createdAt, expiresAt, ...(used ? { usedBy: used.peerId } : {}) };
       all.push({ key, open });
     }
     return all;
   }
 
-  /** Forgets what was used or has expired long ago; how many are left. */
+  /** Deletes invitations that were used or expired long ago, and returns how many remain. */
   private prune(): Promise<number> {
-    return this.turns.take('prune', async () => {
-      const before = this.deps.clock.now() - KEPT_MS;
+    return this.locks.take('prune', async () => {
+      const before = this.deps.clock.now() - RETENTION_MS;
       let left = 0;
-      let gone: StoreOp[] = [];
+      let deletions: StoreOp[] = [];
       for await (const [key, value] of this.deps.store.iterate(NAMESPACES.invitations)) {
-        const { used, expiresAt } = stored.parse(readJson(value));
+        const { used, expiresAt } = invitationSchema.parse(readJson(value));
         if ((used?.at ?? expiresAt) >= before) left += 1;
-        else gone.push({ ns: NAMESPACES.invitations, key, delete: true });
-        if (gone.length < PRUNED_AT_ONCE) continue;
-        await this.deps.store.commit(gone);
-        gone = [];
+        else deletions.push({ ns: NAMESPACES.invitations, key, delete: true });
+        if (deletions.length < PRUNE_BATCH_SIZE) continue;
+        await this.deps.store.commit(deletions);
+        deletions = [];
       }
-      await this.deps.store.commit(gone);
+      await this.deps.store.commit(deletions);
       return left;
     });
   }
 
-  private async read(key: string): Promise<Stored | undefined> {
+  private async read(key: string): Promise<StoredInvitation | undefined> {
     const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.invitations, key));
-    return found === undefined ? undefined : stored.parse(found);
+    return found === undefined ? undefined : invitationSchema.parse(found);
   }
 
-  private op(key: string, value: Stored): StoreOp {
+  private op(key: string, value: StoredInvitation): StoreOp {
     return { ns: NAMESPACES.invitations, key, value: JSON.stringify(value) };
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The key under which all nodes of the network seal API keys, so that each can show them again. Nodes get it when they join; the
- * coordinator keeps it for the next one. With every witness it gives them a copy that its own key alone opens: a coordinator of which
- * nothing else is left has it back from any member.
+ * The shared key with which all nodes encrypt API keys, so that any node can display them. Nodes receive it when they
+ * join. Each progress token (the coordinator's signed progress record) carries a copy that only the coordinator's
+ * private key can decrypt, so a coordinator that has lost its data can recover it from any member.
  */
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
@@ -16,13 +16,16 @@ const PURPOSE = 'seals the key of the network';
 export class NetworkKey {
   private copy: { of: string; sealed: string } | undefined;
 
-  /** `known` undefined: to be had from a member. */
+  /** `known` is the network key in hex, or undefined if it must be recovered from a member. */
   constructor(
     private readonly deps: { signer: Signer; random: Random },
     private known: string | undefined,
   ) {}
 
-  /** 32 bytes. Error: `coordinator/unheard`. */
+  /**
+   * The 32-byte key in hex.
+   * @throws `coordinator/unheard`
+   */
   get hex(): string {
     if (this.known === undefined) throw coordinatorErrors('unheard');
     return this.known;
@@ -36,13 +39,13 @@ export class NetworkKey {
     return this.copy.sealed;
   }
 
-  /** From a witness of this coordinator's; changes nothing when the key is known. */
+  /** Recovers the key from the encrypted copy that a member holds. Does nothing if the key is already known. */
   recall(sealed: string | undefined): void {
     const key = sealed === undefined ? undefined : openSealed(this.deps.signer, PURPOSE, sealed);
     if (key?.length === KEY_BYTES) this.known ??= key.toString('hex');
   }
 
-  /** To be written with a new term. One that no member could give is drawn anew. */
+  /** Returns the operations that save the key with a new term. Generates a new key if none could be recovered. */
   ops(): StoreOp[] {
     this.known ??= randomHex(this.deps.random, KEY_BYTES);
     return [{ ns: NAMESPACES.meta, key: 'networkKey', value: this.known }];

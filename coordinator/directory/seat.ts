@@ -1,10 +1,9 @@
 /**
- * This machine's seat, its role, and the newest roster that it knows (docs/decisions/081-standby.md).
- *
- *   active  → standby   when it sees a higher term, or starts from a backup
- *   standby → active    only by `promote`
- *
- * A coordinator in the sole seat is always active. For it, a higher term means that it was restored (terms.ts).
+ * This machine's seat (its entry in the signed coordinator list), its role, and the newest list that it knows
+ * (docs/decisions/081-standby.md).
+ * active → standby: when it sees a higher term, or starts from a backup
+ * standby → active: only through `promote`
+ * A coordinator that never had a standby is always active; a higher term means that it was restored (terms.ts).
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -37,7 +36,7 @@ const storedSeat = z.object({
   seat: z.number(),
   machine: z.string().optional(),
   isActive: z.boolean(),
-  /** Whether the store has ever held a whole directory. */
+  /** Whether the store has ever held a complete copy of the directory. */
   hasCopy: z.boolean(),
   /** The data folder's storeId, which changes with a restore. */
   storeId: z.string(),
@@ -57,7 +56,7 @@ export interface SeatDeps {
 
 export class Seat {
   roster: Roster | undefined;
-  private readonly turn = new Limit(1);
+  private readonly mutex = new Limit(1);
   private readonly listeners = new Listeners();
 
   private constructor(
@@ -75,7 +74,7 @@ export class Seat {
       const machine = randomHex(deps.random, 16);
       await seat.save({ seat: roster.lastSeat, machine, isActive: false, hasCopy: false }, roster);
     } else if (seat.state.storeId !== storeId) {
-      // The other machine has newer data than a backup.
+      // After a restore, start as the standby: the other machine has newer data than the backup.
       await seat.save({ storeId, isActive: seat.isActive && seat.partner === undefined });
     }
     return seat;
@@ -109,30 +108,33 @@ export class Seat {
     return this.state.acceptedTerm === this.term;
   }
 
-  /** Undefined if this machine was removed, or another one has taken its seat. */
+  /** This machine's entry in the coordinator list. Undefined if the machine was removed or replaced. */
   get own(): RosterSeat | undefined {
     return this.roster?.seats.find(
       ({ seat, machine = this.machine }) => seat === this.number && machine === this.machine,
     );
   }
 
-  /** The coordinator's other machine. */
+  /** The entry of the other coordinator machine, if there is one. */
   get partner(): RosterSeat | undefined {
     return this.roster?.seats.find(({ seat }) => seat !== this.number);
   }
 
-  /** The signed roster. A coordinator has one from its first start on. */
+  /** The signed coordinator list, which exists from the coordinator's first start. */
   get token(): string {
     return this.current.token;
   }
 
-  /** The roster as proof of this machine's term. It must never show its successor's. Error: `standby/superseded`. */
+  /**
+   * Returns the signed coordinator list as proof of this machine's term, but never a successor's list.
+   * @throws `standby/superseded`
+   */
   activeToken(): string {
     this.requireActive();
     return this.token;
   }
 
-  /** A seat's key derives from the coordinator's, so there is no second secret to back up. */
+  /** Derives a machine's key from the coordinator's key, so that there is no second secret to back up. */
   key(seat = this.number): Promise<NodeKey> {
     const signature = this.deps.signer.sign(Buffer.from(`derives the key of seat ${seat}`));
     return NodeKey.fromSeed(createHash('sha256').update(signature).digest());
@@ -142,26 +144,33 @@ export class Seat {
     return this.listeners.add(listener);
   }
 
-  /** Errors: those of `checkRoster`. */
+  /**
+   * Verifies and parses a signed coordinator list.
+   * @throws The errors of `checkRoster`.
+   */
   check(token: string): Roster {
     if (token === this.roster?.token) return this.roster;
     return checkRoster(token, { network: this.roster?.network, coordinator: this.deps.signer.peerId });
   }
 
-  /** Takes note of a roster that somebody else has. Errors: those of `checkRoster`. */
+  /**
+   * Adopts a peer's coordinator list if it is newer, and steps down if its term is higher.
+   * @throws The errors of `checkRoster`.
+   */
   hear(token: string): Promise<void> {
-    return this.turn.run(async () => {
-      const heard = this.check(token);
-      if (!isNewerRoster(heard, this.roster)) return;
-      // A sole coordinator was put back to an earlier state, and its present addresses must win.
-      if (this.isSole) return heard.term === this.term ? this.issue({ serial: heard.serial }) : undefined;
-      await this.save({ isActive: this.isActive && heard.term === this.term }, heard);
+    return this.mutex.run(async () => {
+      const received = this.check(token);
+      if (!isNewerRoster(received, this.roster)) return;
+      // Without a standby, a newer list means that this coordinator was restored. Reissue it with the current
+      // addresses.
+      if (this.isSole) return received.term === this.term ? this.issue({ serial: received.serial }) : undefined;
+      await this.save({ isActive: this.isActive && received.term === this.term }, received);
     });
   }
 
-  /** Signs a new roster if the active coordinator's term or addresses have changed. */
+  /** Signs a new coordinator list if the active coordinator's term or addresses have changed. */
   publish(network: string, term: number, where?: SeatAddresses): Promise<void> {
-    return this.turn.run(async () => {
+    return this.mutex.run(async () => {
       if (!this.isActive) return;
       if (this.roster !== undefined) return this.update(this.number, where ?? {}, Math.max(term, this.term));
       const seats = [{ seat: SOLE_SEAT, addresses: [], lobby: [], ...where }];
@@ -173,27 +182,33 @@ export class Seat {
     });
   }
 
-  /** Error: `standby/exists`. */
+  /**
+   * Adds a standby to the coordinator list.
+   * @throws `standby/exists`
+   */
   addStandby(institution: string): Promise<void> {
-    return this.turn.run(async () => {
+    return this.mutex.run(async () => {
       this.requireActive();
       if (this.partner !== undefined) throw standbyErrors('exists');
       const active = this.isSole ? 1 : this.number;
       let seat = Math.max(active, this.current.lastSeat) + 1;
       if (remainderOfSeat(seat) === remainderOfSeat(active)) seat += 1;
       const machine = this.state.machine ?? randomHex(this.deps.random, 16);
-      const nowhere = { addresses: [], lobby: [] };
+      const noAddresses = { addresses: [], lobby: [] };
       const seats = [
-        { ...nowhere, ...this.own, seat: active, machine, peerId: (await this.key(active)).peerId },
-        { ...nowhere, seat, institution, peerId: (await this.key(seat)).peerId },
+        { ...noAddresses, ...this.own, seat: active, machine, peerId: (await this.key(active)).peerId },
+        { ...noAddresses, seat, institution, peerId: (await this.key(seat)).peerId },
       ];
       await this.issue({ active, lastSeat: seat, seats }, { seat: active, machine, acceptedTerm: this.term });
     });
   }
 
-  /** Error: `standby/none`. */
+  /**
+   * Removes the standby from the coordinator list.
+   * @throws `standby/none`
+   */
   removeStandby(): Promise<void> {
-    return this.turn.run(async () => {
+    return this.mutex.run(async () => {
       this.requireActive();
       const peerId = this.partner?.peerId;
       if (peerId === undefined) throw standbyErrors('none');
@@ -202,9 +217,12 @@ export class Seat {
     });
   }
 
-  /** Records where the standby is. The first machine that comes gets the seat. Error: `standby/not-enrolled`. */
+  /**
+   * Records the standby's addresses. The first machine to connect becomes the standby.
+   * @throws `standby/not-enrolled`
+   */
   attach(standby: SeatAddresses & { machine: string }): Promise<void> {
-    return this.turn.run(async () => {
+    return this.mutex.run(async () => {
       this.requireActive();
       const { partner } = this;
       if (!partner || (partner.machine ?? standby.machine) !== standby.machine) throw standbyErrors('not-enrolled');
@@ -212,19 +230,22 @@ export class Seat {
     });
   }
 
-  /** Makes this machine active, in a term of its own above `highestTerm` and above every roster that it knows. */
+  /** Makes this machine active, in a new term above both `highestTerm` and the term of its coordinator list. */
   promote(highestTerm: number): Promise<void> {
-    return this.turn.run(() => {
+    return this.mutex.run(() => {
       const term = nextOfSeat(Math.max(highestTerm, this.term), this.number);
       return this.issue({ term, active: this.number }, { isActive: true });
     });
   }
 
   note(change: Partial<Pick<StoredSeat, 'hasCopy' | 'acceptedTerm'>>): Promise<void> {
-    return this.turn.run(() => this.save(change));
+    return this.mutex.run(() => this.save(change));
   }
 
-  /** Error: `standby/superseded`. */
+  /**
+   * Checks that this machine is the active coordinator.
+   * @throws `standby/superseded`
+   */
   requireActive(): void {
     if (!this.isActive) throw standbyErrors('superseded', { term: this.term });
   }
@@ -255,7 +276,10 @@ export class Seat {
   }
 }
 
-/** Version 0.2.0 would start as the active coordinator, whatever the other machine does. */
+/**
+ * Returns the standby-related reasons that prevent a downgrade. Version 0.2.0 would always start as the active
+ * coordinator.
+ */
 export async function seatObstacles(store: Store): Promise<string[]> {
   const found = storedSeat.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
   if (found?.roster === undefined) return [];

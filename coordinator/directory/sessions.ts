@@ -1,14 +1,11 @@
 /**
- * Who a browser is at the network's address, and how it is sent to a node.
- *
- * - The *hand-off* comes from a node at which somebody has just signed in or up: signed here, one use, one minute. It
- *   becomes the network cookie, in the browser that began the sign-in only (http/server.ts).
- * - The *network cookie* names the account for `sessionDays`; it is good here only and never passed on to a node.
- * - The *ticket* takes the browser to one node: one use (kept by that node), one minute, bound to a nonce cookie that
- *   the node set in this browser. So a ticket that somebody saw, or was sent, opens nothing in another browser.
- *
- * Rejected: one token for all three. Each would then have to be as short-lived as the ticket and as far-reaching as the
- * cookie.
+ * Browser sessions at the network's address, and the tokens that send a browser to a node.
+ * - A hand-off token is issued when a user signs in or registers at a node. It is single-use, valid for a minute, and
+ *   is exchanged for the network cookie, only in the browser that started the sign-in (http/server.ts).
+ * - The network cookie identifies the account for `sessionDays`. It is never forwarded to a node.
+ * - A ticket signs the browser in at one node. It is single-use, valid for a minute, and bound to a nonce cookie set by
+ *   that node, so it is useless in another browser.
+ * One token for all three purposes would need both the ticket's short lifetime and the cookie's wide scope.
  */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -33,15 +30,18 @@ const session = z.object({
   account: entityIdSchema,
   issuedAt: z.number(),
   expiresAt: z.number(),
-  /** The account's `sessionsAfter` at sign-in. It orders the session against a revocation, whatever the clock said. */
+  /**
+   * The account's `sessionsAfter` at sign-in, which orders the session against a revocation without relying on the
+   * clock.
+   */
   cutoff: z.number().optional(),
-  /** The user signed in with a password. It is passed on to tickets, because her home may not accept passwords. */
+  /** Whether the user signed in with a password. Copied to tickets, because the home node may not accept passwords. */
   byPassword: z.boolean().optional(),
 });
 export type Session = z.output<typeof session>;
 
 export class Sessions {
-  /** Used hand-offs. */
+  /** Hand-off tokens that have already been used. */
   private readonly spent: SpentTokens;
   private readonly handOffs = new OpenedTokens(HAND_OFF, session);
   private readonly cookies = new OpenedTokens(NETWORK_SESSION, session);
@@ -63,12 +63,18 @@ export class Sessions {
     await this.spent.start();
   }
 
-  /** `cutoff` is the account's `sessionsAfter`. */
+  /**
+   * Issues a single-use token that a browser exchanges for the network cookie. `cutoff` is the account's
+   * `sessionsAfter`.
+   */
   issueHandOff(account: string, byPassword?: boolean, cutoff?: number): string {
     return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword, cutoff);
   }
 
-  /** The network cookie for a hand-off, once. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
+  /**
+   * Exchanges a single-use hand-off token for the network cookie.
+   * @throws `gateway/bad-token`, `gateway/too-many-sign-ins`
+   */
   async acceptHandOff(token: string): Promise<{ cookie: string; maxAgeSeconds: number; account: string }> {
     const handOff = this.open(token, this.handOffs);
     const account = handOff && (await this.accountOf(handOff));
@@ -82,14 +88,20 @@ export class Sessions {
     };
   }
 
-  /** The account that a network cookie names; undefined when it is none, over, or from before a change of password. */
+  /**
+   * Returns the account of a network cookie, or undefined if the cookie is invalid, expired or predates a password
+   * change.
+   */
   async account(cookie: string | undefined): Promise<Account | undefined> {
     if (cookie === undefined) return undefined;
     const found = this.open(cookie, this.cookies);
     return found === undefined ? undefined : this.accountOf(found);
   }
 
-  /** `nonceHash`: SHA-256 of the nonce cookie that the node set. `cookie`: the browser's network cookie. */
+  /**
+   * Issues a ticket that signs a browser in at one node. `nonceHash` is the SHA-256 of the node's nonce cookie;
+   * `cookie` is the network cookie.
+   */
   issueTicket(account: string, node: string, nonceHash: string, cookie?: string): string {
     const byPassword = cookie === undefined ? undefined : this.open(cookie, this.cookies)?.byPassword;
     const id = randomHex(this.deps.random, 16);

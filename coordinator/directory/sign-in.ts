@@ -1,6 +1,6 @@
 /**
- * Checks a user's password for the whole network. Argon2id is costly on purpose, so few run at a time and the line has
- * an end; an unknown name costs as much time as a wrong password, so that names cannot be found out by the clock.
+ * Verifies user passwords for the whole network. Argon2id is deliberately expensive, so concurrency and queue length
+ * are limited. An unknown name takes as long as a wrong password, so timing does not reveal which names exist.
  */
 import { hash, parseOptions, verify } from '@node-rs/argon2';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
@@ -11,12 +11,17 @@ import { LIMITS } from '../../protocol/wire/limits.js';
 import { type Account, type Directory, fold } from './directory.js';
 
 export interface SignInOptions {
-  /** Hashes computed at the same time. */
+  /** Maximum number of password hashes computed concurrently. */
   concurrent: number;
   waitingMax: number;
-  /** Wrong passwords for one name in a minute by way of one node before it has to wait there. */
+  /**
+   * Maximum failed attempts per minute for one name through one node, after which that node's attempts are rejected.
+   */
   failuresPerMinuteMax: number;
-  /** By way of all nodes together, before each try is slowed: nobody can lock a name for its owner elsewhere. */
+  /**
+   * Failed attempts across all nodes after which attempts are delayed. They are not blocked, so an attacker cannot lock
+   * the owner out.
+   */
   failuresSlowAfter: number;
   slowMs: number;
 }
@@ -29,9 +34,9 @@ const DEFAULTS: SignInOptions = {
   slowMs: 2000,
 };
 const MINUTE_MS = 60_000;
-/** Names, and names at a node, whose failures are remembered; the oldest is forgotten. */
+/** Maximum number of failure counters (per name, and per name and node). The oldest is evicted. */
 const FAILURES_MAX = 10_000;
-/** What a hash that a node registered may cost us. */
+/** Upper limits on the Argon2 cost parameters of a hash supplied by a node. */
 const MEMORY_KIB_MAX = 256 * 1024;
 const ITERATIONS_MAX = 16;
 const PARALLELISM_MAX = 16;
@@ -53,7 +58,7 @@ export class SignIn {
     const busy = () => directoryErrors('busy');
     this.checks = new Limit(concurrent, { max: waitingMax, full: busy });
     this.guesses = new Guesses(deps, {
-      // `checks` and `slowDown` bound those that have their turn.
+      // Concurrency is already limited by `checks` and `slowDown`.
       atOnceMax: Number.POSITIVE_INFINITY,
       waitingMax,
       waitingPerKeyMax: waitingMax / 2,
@@ -63,28 +68,33 @@ export class SignIn {
     });
   }
 
-  /** `node`: who asks. Errors: `directory/wrong-password` (also for an unknown name), `directory/busy`. */
+  /**
+   * Verifies a password on behalf of `node` and returns the account.
+   * @throws `directory/wrong-password` (also for an unknown name), `directory/busy`
+   */
   check(login: string, password: string, node: string): Promise<Account> {
     const name = fold(login);
-    const there = `${node} ${name}`;
-    const left = () => this.options.failuresPerMinuteMax - this.failed(there);
-    return this.guesses.run([{ key: there, left }], () => this.verified(login, password, { name, there }));
+    const nameAtNode = `${node} ${name}`;
+    const left = () => this.options.failuresPerMinuteMax - this.countFailures(nameAtNode);
+    return this.guesses.run([{ key: nameAtNode, left }], () =>
+      this.verifyPassword(login, password, { name, there: nameAtNode }),
+    );
   }
 
-  private async verified(
+  private async verifyPassword(
     login: string,
     password: string,
     { name, there }: { name: string; there: string },
   ): Promise<Account> {
-    if (this.failed(name) >= this.options.failuresSlowAfter) await this.slowDown();
+    if (this.countFailures(name) >= this.options.failuresSlowAfter) await this.slowDown();
     const account = await this.deps.directory.find(login);
-    // The costs that nodes use by default.
+    // The decoy hash for unknown names uses the nodes' default cost parameters.
     this.decoy ??= hash('an unknown name', { memoryCost: 19_456, timeCost: 2, parallelism: 1 });
     const hashed = account?.passwordHash ?? (await this.decoy);
-    const right = isAcceptableHash(hashed) && (await this.checks.run(() => verify(hashed, password)));
-    if (account === undefined || !right) {
-      this.remember(name);
-      this.remember(there);
+    const isCorrect = isAcceptableHash(hashed) && (await this.checks.run(() => verify(hashed, password)));
+    if (account === undefined || !isCorrect) {
+      this.recordFailure(name);
+      this.recordFailure(there);
       throw directoryErrors('wrong-password');
     }
     this.failures.delete(there);
@@ -101,14 +111,14 @@ export class SignIn {
     }
   }
 
-  private failed(name: string): number {
+  private countFailures(name: string): number {
     const at = this.failures.get(name);
     if (at === undefined || this.deps.clock.monotonic() - at.sinceMs > MINUTE_MS) return 0;
     return at.count;
   }
 
-  private remember(name: string): void {
-    const count = this.failed(name) + 1;
+  private recordFailure(name: string): void {
+    const count = this.countFailures(name) + 1;
     const sinceMs = count === 1 ? this.deps.clock.monotonic() : (this.failures.get(name)?.sinceMs ?? 0);
     this.failures.delete(name);
     this.failures.set(name, { sinceMs, count });
@@ -116,7 +126,9 @@ export class SignIn {
   }
 }
 
-/** Argon2id within the costs that we are ready to pay: a hash comes from a node, and its parameters with it. */
+/**
+ * Whether a hash is Argon2id with acceptable cost parameters. Nodes supply the hashes, so the parameters are untrusted.
+ */
 export function isAcceptableHash(hashed: string): boolean {
   if (!hashed.startsWith('$argon2id$')) return false;
   try {

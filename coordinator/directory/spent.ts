@@ -1,16 +1,16 @@
 /**
- * Tokens that were used and may not be used again, on disk for as long as they could be: what is over is refused by its
- * own time. Kept in order of that time, so that a sign-in looks at none but those that are over.
+ * Persists used single-use tokens until they expire, to prevent replay. They are sorted by expiry, so that cleanup
+ * touches only expired ones.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
 import { gatewayErrors } from '../errors.js';
 import { NAMESPACES } from '../namespaces.js';
 
-/** Only sign-ins make them, and each is kept for a minute: more than this at once is not a crowd but a fault. */
+/** Maximum number of unexpired used tokens. Each sign-in adds one for a minute, so reaching this indicates a fault. */
 const SPENT_MAX = 100_000;
-/** With each that is added so many that are over go: one write stays small after a crowd. */
-const FORGOTTEN_MAX = 100;
+/** Maximum number of expired tokens deleted per sign-in, which keeps each write small after a burst. */
+const DELETE_BATCH_MAX = 100;
 
 interface Token {
   id: string;
@@ -27,31 +27,34 @@ export class SpentTokens {
     for await (const [id, value] of this.deps.store.iterate(NAMESPACES.spent)) {
       this.add({ id, expiresAt: Number(Buffer.from(value).toString('utf8')) || 0 });
     }
-    await this.deps.store.commit(this.takeOver(this.byExpiry.length).map(forgetting));
+    await this.deps.store.commit(this.removeExpired(this.byExpiry.length).map(deleteOp));
   }
 
-  /** On disk before it counts, or a crash would make it good again. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
+  /**
+   * Durably marks a token as used, so that a crash cannot make it valid again.
+   * @throws `gateway/bad-token`, `gateway/too-many-sign-ins`
+   */
   async spend(token: Token): Promise<void> {
     if (this.ids.has(token.id)) throw gatewayErrors('bad-token');
     const live = this.byExpiry.length - this.firstAfter(this.deps.clock.now());
     if (live >= SPENT_MAX) throw gatewayErrors('too-many-sign-ins');
-    // Before the first await: of two at once only one gets past the checks above.
-    const over = this.takeOver(FORGOTTEN_MAX);
+    // Add the token before the first await, so that only one of two concurrent uses passes the checks above.
+    const expired = this.removeExpired(DELETE_BATCH_MAX);
     this.add(token);
     const spent: StoreOp = { ns: NAMESPACES.spent, key: token.id, value: String(token.expiresAt) };
     try {
-      await this.deps.store.commit([...over.map(forgetting), spent]);
+      await this.deps.store.commit([...expired.map(deleteOp), spent]);
     } catch (error) {
-      // They are still on disk; the next sign-in tries again.
-      for (const one of over) this.add(one);
+      // The expired tokens are still on disk; the next sign-in retries their deletion.
+      for (const one of expired) this.add(one);
       throw error;
     }
   }
 
-  private takeOver(most: number): Token[] {
-    const over = this.byExpiry.splice(0, Math.min(most, this.firstAfter(this.deps.clock.now())));
-    for (const { id } of over) this.ids.delete(id);
-    return over;
+  private removeExpired(most: number): Token[] {
+    const expired = this.byExpiry.splice(0, Math.min(most, this.firstAfter(this.deps.clock.now())));
+    for (const { id } of expired) this.ids.delete(id);
+    return expired;
   }
 
   private add(token: Token): void {
@@ -59,7 +62,7 @@ export class SpentTokens {
     this.byExpiry.splice(this.firstAfter(token.expiresAt), 0, token);
   }
 
-  /** The place of the first that ends after a time. */
+  /** Returns the index of the first token that expires after `time`. */
   private firstAfter(time: number): number {
     let [from, to] = [0, this.byExpiry.length];
     while (from < to) {
@@ -71,6 +74,6 @@ export class SpentTokens {
   }
 }
 
-function forgetting({ id }: Token): StoreOp {
+function deleteOp({ id }: Token): StoreOp {
   return { ns: NAMESPACES.spent, key: id, delete: true };
 }

@@ -1,20 +1,16 @@
 /**
- * A coordinator that was put back from a backup has forgotten whom it admitted and revoked, and which accounts moved; what it
- * would say next contradicts what it said before. Members tell it: each shows the coordinator's own signed word on how far it
- * was. One that the store here does not reach begins a new *term*, which stands before all epochs and revocation numbers, so
- * none of them is given twice; node numbers go on well above the highest that was heard of. Nobody waits for members that
- * are away: what they know is taken when they come.
- *
- * What was forgotten comes from the members as well: the member list by its own signatures (registration.ts), accounts by their
- * leases (`restore` of the directory). Invitations do not: one that was used since would be good again, so all are withdrawn.
- *
- * A folder that `restore` has made says so itself, and the term begins with its first start. Nobody has been heard then, so the term is
- * taken from the clock, as below.
- *
- * A coordinator that was made anew from its key alone has forgotten everything. It takes a term that is above all that there can have
- * been, so that it need not wait for every member, and the network's key from the first witness.
- *
- * A promoted standby begins the term that its roster names. A coordinator with a seat never outbids a higher term (seat.ts).
+ * Detects that the coordinator was restored from a backup, and starts a new term.
+ * A restored coordinator has lost recent admissions, revocations and account moves. Each member therefore presents a
+ * progress token: the coordinator's own signed record of its progress. If a token is ahead of the store, a new term
+ * begins. Epochs and revocation numbers start with the term, so none is issued twice, and node numbers continue well
+ * above the highest one reported. The coordinator does not wait for absent members.
+ * Members also supply the lost data: the signed member list (registration.ts) and the accounts with their leases
+ * (`Directory.restore`). All open invitations are withdrawn, because some may have been used since the backup.
+ * A data folder created by `restore` begins a term at its first start, and a coordinator recreated from its key does so
+ * at the first progress token, from which it also recovers the network key. Both derive the term from the clock, so that
+ * it exceeds all earlier ones.
+ * A promoted standby begins the term in its coordinator list. A coordinator with a standby never overrides a higher
+ * term (seat.ts).
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -39,12 +35,17 @@ import type { Seat } from './seat.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
-/** The storeId of the restored folder for which a term was begun. Each restore draws another. */
+/**
+ * Store key for the storeId of the restored folder for which a term was started. Each restore generates a new storeId.
+ */
 const BEGUN_FOR = 'termBegunFor';
-/** Terms of a coordinator that knows none: nobody restores one from a backup each hour. */
+/** Origin of clock-derived terms, which count hours. This assumes less than one restore per hour on average. */
 const TERMS_BEGAN_MS = Date.UTC(2024, 0, 1);
 const HOUR_MS = 3600 * 1000;
-/** Every member writes a witness to its disk: one in a while, and soon only after a number was given, which must not be given twice. */
+/**
+ * Interval between progress tokens, which every member writes to disk. The shorter interval applies after a number was
+ * issued.
+ */
 const WITNESS_EVERY_MS = 60_000;
 const WITNESS_SOON_MS = 5000;
 
@@ -55,10 +56,10 @@ const stored = z.object({
   invitations: z.number(),
   isTakeover: z.boolean().optional(),
 });
-/** That this coordinator was restored: when it was found out, by whose word, and how many invitations were withdrawn. */
+/** Record of a restore or takeover: when it was detected, what revealed it, and how many invitations were withdrawn. */
 export type Restored = z.output<typeof stored>;
 
-/** Told to operators for so long. */
+/** How long the restore notice is shown to operators. */
 const SHOWN_MS = 30 * 24 * 3600 * 1000;
 const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
@@ -77,13 +78,15 @@ export interface TermsDeps {
 export class Terms {
   private restored: Restored | undefined;
   private renewed = 0;
-  /** A member has shown a roster with seats, whose terms this coordinator must avoid even if it has no seat. */
+  /**
+   * Whether a member has presented a coordinator list with a standby. New terms must then avoid those machines' terms.
+   */
   private knowsOfSeats = false;
-  /** What all who are connected were told last; undefined: nobody knows of this start. */
-  private told: { mark: number; atMs: number } | undefined;
+  /** The progress mark last sent to the connected members. Undefined until this start has been announced. */
+  private lastSent: { mark: number; atMs: number } | undefined;
   private last: { of: string; token: string } | undefined;
-  /** Two members that say the same at once begin one term. */
-  private readonly turns = new Limit(1);
+  /** Serialises term changes, so that concurrent reports from two members start only one term. */
+  private readonly mutex = new Limit(1);
 
   constructor(
     private readonly deps: TermsDeps,
@@ -102,7 +105,7 @@ export class Terms {
   private async beginAfterRestore(): Promise<void> {
     const { store, counters } = this.deps;
     const { storeId } = this.options;
-    // One that was made from its key and has heard nobody begins its term with the first witness.
+    // A coordinator recreated from its key begins its term only when it receives the first progress token.
     if (counters.isUnheard || readJson(await store.get(NAMESPACES.meta, BEGUN_FOR)) === storeId) return;
     await this.begin(Math.max(this.term + 1, this.termByClock), counters.nodeNumber, 'its data folder');
     // A crash before this write begins one more term, which is harmless.
@@ -117,12 +120,14 @@ export class Terms {
     return this.deps.counters.term;
   }
 
-  /** After a takeover the directory has every acknowledged change, unlike after a restore. */
+  /** Whether this term began with a takeover. Unlike a restore, a takeover loses no acknowledged directory change. */
   get isTakeover(): boolean {
     return this.restored?.isTakeover === true;
   }
 
-  /** Another one in each term, and after a loss of files: what the repository confirmed before is not all there. */
+  /**
+   * The repository's store id. It changes with each term and after file loss, which invalidates earlier confirmations.
+   */
   get storeId(): string {
     const { storeId } = this.options;
     if (this.term === 1 && this.renewed === 0) return storeId;
@@ -130,33 +135,33 @@ export class Terms {
     return createHash('sha256').update(named).digest('hex').slice(0, storeId.length);
   }
 
-  /** The repository has lost something that it had confirmed. */
+  /** Changes the store id after the repository has lost data that it had confirmed. */
   async renewStore(): Promise<void> {
     const renewed = this.renewed + 1;
     await this.deps.store.commit([{ ns: NAMESPACES.meta, key: RENEWED, value: String(renewed) }]);
     this.renewed = renewed;
   }
 
-  /** Before the first member is welcomed: from then on somebody knows of this start. */
+  /** Records that members are about to learn of this process start. Call it before welcoming the first member. */
   async announce(): Promise<void> {
     const { lineage, clock } = this.deps;
     await lineage.announce();
-    this.told ??= { mark: lineage.now.mark, atMs: clock.monotonic() - WITNESS_SOON_MS };
+    this.lastSent ??= { mark: lineage.now.mark, atMs: clock.monotonic() - WITNESS_SOON_MS };
   }
 
-  /** The witness, when it is time to hand it to all who are connected. */
+  /** Returns a new progress token if one is due to be sent to the connected members. */
   news(): string | undefined {
     const { lineage, clock } = this.deps;
     const { mark } = lineage.now;
-    if (this.told === undefined || mark <= this.told.mark) return undefined;
+    if (this.lastSent === undefined || mark <= this.lastSent.mark) return undefined;
     const now = clock.monotonic();
-    const pauseMs = lineage.weightyMark > this.told.mark ? WITNESS_SOON_MS : WITNESS_EVERY_MS;
-    if (now - this.told.atMs < pauseMs) return undefined;
-    this.told = { mark, atMs: now };
+    const pauseMs = lineage.weightyMark > this.lastSent.mark ? WITNESS_SOON_MS : WITNESS_EVERY_MS;
+    if (now - this.lastSent.atMs < pauseMs) return undefined;
+    this.lastSent = { mark, atMs: now };
     return this.witness();
   }
 
-  /** For members to keep, once this start is announced. */
+  /** Returns the signed record of the coordinator's progress that members store. Call `announce` first. */
   witness(): string {
     const { lineage, counters, signer, networkKey } = this.deps;
     const witness: Witness = {
@@ -171,61 +176,71 @@ export class Terms {
     return this.last.token;
   }
 
-  /** What a member shows. On the disk before anything else is decided for it. */
+  /**
+   * Checks a member's progress token, and durably starts a new term if it reveals lost state. Call it before acting on
+   * the member's registration.
+   */
   async hear(token: string, from: string, roster?: Roster): Promise<void> {
     const { signer, lineage, counters, log } = this.deps;
-    let heard: Witness;
+    let reported: Witness;
     try {
-      heard = checkWitness(token, { network: this.options.network, coordinator: signer.peerId });
+      reported = checkWitness(token, { network: this.options.network, coordinator: signer.peerId });
     } catch (error) {
-      log.warn({ from, reason: describeError(error) }, 'a member shows a word of this coordinator that is none');
+      log.warn({ from, reason: describeError(error) }, 'member presented an invalid coordinator progress token');
       return;
     }
-    await this.turns.run(async () => {
+    await this.mutex.run(async () => {
       if (roster !== undefined && roster.active !== SOLE_SEAT) {
         this.knowsOfSeats = true;
-        // A member may have heard of a takeover from its peers only.
-        if (roster.term > this.term) heard.term = Math.max(heard.term, roster.term);
+        // The list's term can exceed the token's if the member learnt of a takeover only from its peers.
+        if (roster.term > this.term) reported.term = Math.max(reported.term, roster.term);
       }
-      this.refuseToOutbid(heard.term);
-      if (this.isTakeover) counters.noteGiven('nodeNumber', heard.nodeNumber);
-      if (this.isHalfBegun) await this.write(from, () => counters.sameTerm());
-      // A term that began before anybody was heard knows only the backup's node numbers.
-      const isBehind = this.options.isRestored === true && heard.nodeNumber > counters.nodeNumber;
-      if (!isBehind && !isForgotten(heard, { term: this.term, starts: lineage.starts })) return;
-      this.deps.networkKey?.recall(heard.networkKey);
-      await this.begin(Math.max(this.term, heard.term) + 1, Math.max(counters.nodeNumber, heard.nodeNumber), from);
+      this.rejectHigherTerm(reported.term);
+      if (this.isTakeover) counters.noteGiven('nodeNumber', reported.nodeNumber);
+      if (this.isTermUnsaved) await this.write(from, () => counters.sameTerm());
+      // A term that began before any member registered knows only the backup's node numbers.
+      const isBehind = this.options.isRestored === true && reported.nodeNumber > counters.nodeNumber;
+      if (!isBehind && !isForgotten(reported, { term: this.term, starts: lineage.starts })) return;
+      this.deps.networkKey?.recall(reported.networkKey);
+      await this.begin(
+        Math.max(this.term, reported.term) + 1,
+        Math.max(counters.nodeNumber, reported.nodeNumber),
+        from,
+      );
     });
   }
 
-  /** A lease of this coordinator's that a member holds: from a time before members were shown how far it is. */
+  /**
+   * Starts a new term if a member holds a lease with an epoch above the last one issued. This covers leases that
+   * predate progress tokens.
+   */
   async hearEpoch(epoch: number, from: string): Promise<void> {
-    await this.turns.run(async () => {
+    await this.mutex.run(async () => {
       const { counters } = this.deps;
       if (epoch <= epochOf(this.term, counters.epoch)) return;
-      this.refuseToOutbid(termOf(epoch));
+      this.rejectHigherTerm(termOf(epoch));
       await this.begin(termOf(epoch) + 1, counters.nodeNumber, from);
     });
   }
 
-  /** Whether this happened before the coordinator last found out that it had forgotten something. */
+  /** Whether the given time is before the coordinator last detected a restore. */
   isBeforeRestore(at: number): boolean {
-    return this.isHalfBegun || (this.restored !== undefined && at <= this.restored.at);
+    return this.isTermUnsaved || (this.restored !== undefined && at <= this.restored.at);
   }
 
-  /** For the operator, while it is news. */
+  /** Returns the latest restore or takeover while it is recent enough to show to the operator. */
   notice(): Restored | null {
     const { restored } = this;
     const shownMs = this.isTakeover ? TAKEOVER_SHOWN_MS : SHOWN_MS;
     return restored !== undefined && this.deps.clock.now() - restored.at < shownMs ? restored : null;
   }
 
-  /** The write that begins this term failed: the next member that is heard has it done. */
-  private get isHalfBegun(): boolean {
+  /** Whether the write that began this term failed. It is retried when the next member registers. */
+  private get isTermUnsaved(): boolean {
     return this.term > (this.restored?.term ?? 1);
   }
 
-  private refuseToOutbid(term: number): void {
+  private rejectHigherTerm(term: number): void {
     if (this.deps.counters.isSeated && term > this.term) throw standbyErrors('superseded', { term });
   }
 
@@ -237,11 +252,11 @@ export class Terms {
     return this.write(said, () => counters.beginTerm(next, nodeNumber));
   }
 
-  /** All or nothing: in a new term with the old invitations, one that was used since the backup would be good again. */
+  /** Atomically saves the new term and withdraws all open invitations, which may have been used since the backup. */
   private async write(said: string, counted: () => StoreOp, isTakeover?: true): Promise<void> {
     const { store, invitations, clock, log } = this.deps;
     await invitations.withdrawAll(async (withdrawals) => {
-      // Taken in the same turn as it is written: a number given in between would be given again after a restart.
+      // Read and commit the counters in the same tick, or a number issued in between would be reissued after a restart.
       const numbers = counted();
       const restored: Restored = {
         at: clock.now(),
@@ -253,27 +268,27 @@ export class Terms {
       const notice: StoreOp = { ns: NAMESPACES.meta, key: KEY, value: JSON.stringify(restored) };
       await store.commit([numbers, ...withdrawals, notice, ...(this.deps.networkKey?.ops() ?? [])]);
       this.restored = restored;
-      if (isTakeover) log.warn(restored, 'this coordinator takes over in a new term');
-      else log.warn(restored, 'this coordinator was restored from a backup, and begins a new term');
+      if (isTakeover) log.warn(restored, 'taking over as the active coordinator in a new term');
+      else log.warn(restored, 'coordinator was restored from a backup; starting a new term');
     });
     await this.deps.seat?.publish(this.options.network, this.term);
   }
 }
 
-/** Whether the coordinator said this and does not know it any more. What is of a former term was settled when that ended. */
+/** Whether a progress token records progress that this coordinator has lost. Tokens from earlier terms are ignored. */
 export function isForgotten(
-  heard: Witness,
+  reported: Witness,
   own: { term: number; starts: readonly { nonce: string; mark: number }[] },
 ): boolean {
-  if (heard.term !== own.term) return heard.term > own.term;
-  return !goesOnFrom(heard, own.starts);
+  if (reported.term !== own.term) return reported.term > own.term;
+  return !goesOnFrom(reported, own.starts);
 }
 
 export function restoredText({ said, invitations, isTakeover }: Omit<Restored, 'at' | 'term'>): string {
   const withdrawn =
     invitations === 0
       ? ''
-      : ` ${invitations} open invitation${invitations === 1 ? ' was' : 's were'} withdrawn: make new ones.`;
+      : ` ${invitations} open invitation${invitations === 1 ? ' was' : 's were'} withdrawn: create new ones.`;
   if (isTakeover) return `This coordinator was the standby, and has taken over.${withdrawn}`;
-  return `This coordinator was restored from a backup, as ${said} could show. What it had forgotten comes back from the nodes as they register; revoke again whom you do not see as revoked.${withdrawn}`;
+  return `This coordinator was restored from a backup (detected from ${said}). Newer data is recovered from the nodes as they register. Repeat any revocation that is no longer listed.${withdrawn}`;
 }

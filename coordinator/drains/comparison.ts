@@ -1,11 +1,9 @@
 /**
- * The comparison of one leaver's inventory with holders that serve now: a job that goes on by itself, page by page.
- *
- *   at rest → comparing → at rest: every page has a result (or it broke; the next word begins it again)
- *
- * Each page's result is on disk before the next page: a restart of the coordinator, a call that was lost, or another round
- * does nothing twice. A result holds as long as everybody whose word counted in it still serves, with the same store. What
- * lacked copies is looked at again in the next round, and only that.
+ * A background task that verifies a draining node's inventory against the serving holders, page by page. If it fails, a
+ * later request restarts it.
+ * Each page's result is saved before the next page, so no work is repeated after a restart, a lost call or a new round.
+ * A result stays valid while all its holders still serve with the same store. A new round rechecks only the pages that
+ * lacked copies.
  */
 
 import { type CompareAnswer, UNSAFE_TOLD_MAX, UNSAFE_TOLD_MEANWHILE_MAX } from '../../protocol/calls/handover.js';
@@ -20,25 +18,27 @@ import { judgeInventory } from './receipts.js';
 export interface ComparisonDeps {
   inventories: Pick<Inventories, 'page' | 'save' | 'saveResult' | 'results' | 'unsafe'>;
   questions: Pick<HolderQuestions, 'ask' | 'isRight'>;
-  /** Who may be asked now, the repository first. */
+  /** Returns the holders that can be queried now, the repository first. */
   holders: () => Holder[];
-  /** The serving nodes of one institution, which alone count for its local-only items. */
+  /** Returns an institution's serving nodes, which are the only valid holders of its local-only items. */
   localHolders?: (institution: string) => Holder[];
-  /** Whether a holder's word still counts: it serves, maybe out of reach for a moment, and has the same store. */
+  /**
+   * Whether a holder's confirmation is still valid: it is serving (even if briefly unreachable) with the same store.
+   */
   counts: (holder: { peerId: string; storeId: string }) => boolean;
-  /** Whether the drain is still the one that this is about. */
+  /** Whether this comparison still belongs to the node's current drain. */
   isCurrent: () => boolean;
-  /** Resolves when holders have had time to come back after a start of the coordinator. */
+  /** Resolves when holders have had time to reconnect after the coordinator started. */
   settled: (signal: AbortSignal) => Promise<void>;
-  /** Pages of all leavers that are compared at the same time. */
+  /** Limits how many pages are compared concurrently across all drains. */
   pages: Limit;
-  /** An erased account needs no copies, although an older or slower node may still list it. */
+  /** Whether an account is erased. Erased accounts need no copies, although a node may still list them. */
   isErased?: ((account: string) => boolean) | undefined;
   background: Background;
   log: Logger;
 }
 
-/** What a receipt says of it. */
+/** Summary of a successful comparison, as recorded in the receipt. */
 export interface Compared {
   copiesLeast: number;
   holders: string[];
@@ -57,17 +57,20 @@ export class Comparison {
     private readonly record: DrainRecord,
   ) {}
 
-  /** What an earlier process has done. */
+  /** Loads the page results saved before a restart. */
   async load(): Promise<void> {
     for await (const [page, result] of this.deps.inventories.results(this.peer)) this.results.set(page, result);
   }
 
-  /** The drain is off, or has another inventory. */
+  /** Aborts the comparison, because the drain was cancelled or its inventory was replaced. */
   stop(): void {
-    this.controller.abort(new Error('the comparison is not wanted any more'));
+    this.controller.abort(new Error('the inventory comparison was cancelled'));
   }
 
-  /** Begins, or goes on; `round` above the known one looks at what lacked copies again. Throws what broke it, once. */
+  /**
+   * Starts or resumes the comparison. A higher `round` rechecks the pages that lacked copies. If the previous run
+   * failed, its error is thrown once.
+   */
   async begin(round: number): Promise<void> {
     const { failure, record } = this;
     this.failure = undefined;
@@ -79,7 +82,7 @@ export class Comparison {
     if (!this.isRunning && this.nextPage() !== undefined) this.launch();
   }
 
-  /** How far it is. */
+  /** Returns the progress of the comparison. */
   async answer(): Promise<CompareAnswer> {
     const checked = { objects: 0, bytes: 0 };
     const missing = { objects: 0, bytes: 0 };
@@ -94,9 +97,9 @@ export class Comparison {
       if (result.missing.objects > 0) lacking.push(page);
     }
     const { accounts, blobs, bytes } = this.record;
-    const isOver = !this.isRunning && this.failure === undefined && this.nextPage() === undefined;
+    const isFinished = !this.isRunning && this.failure === undefined && this.nextPage() === undefined;
     const first: CompareAnswer['missing']['first'] = [];
-    const most = isOver ? UNSAFE_TOLD_MAX : UNSAFE_TOLD_MEANWHILE_MAX;
+    const most = isFinished ? UNSAFE_TOLD_MAX : UNSAFE_TOLD_MEANWHILE_MAX;
     for (const page of lacking) {
       if (first.length >= most) break;
       for (const { kind, id, reason } of await this.deps.inventories.unsafe(this.peer, page)) {
@@ -104,14 +107,17 @@ export class Comparison {
       }
     }
     return {
-      state: !isOver ? 'comparing' : missing.objects > 0 ? 'unsafe' : 'safe',
+      state: !isFinished ? 'comparing' : missing.objects > 0 ? 'unsafe' : 'safe',
       checked,
       total: { objects: accounts + blobs, bytes },
       missing: { ...missing, first },
     };
   }
 
-  /** When everything was found, at holders that all `serve` at this moment; no wait in it. */
+  /**
+   * Returns the summary if every item has enough copies and all their holders are still serving. Synchronous, so the
+   * result cannot go stale.
+   */
   safeNow(serves: (peerId: string) => boolean): Compared | undefined {
     if (this.isRunning || this.failure !== undefined || this.nextPage() !== undefined) return undefined;
     const holders = new Set<string>();
@@ -141,7 +147,7 @@ export class Comparison {
         }
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.log.warn({ peer: this.peer, reason: describeError(error) }, 'the comparison for a drain broke');
+        this.deps.log.warn({ peer: this.peer, reason: describeError(error) }, 'drain inventory comparison failed');
         this.failure = { error };
       } finally {
         this.isRunning = false;
@@ -156,34 +162,34 @@ export class Comparison {
     const items = await inventories.page(peer, page);
     const needed = items.filter(({ kind, id }) => kind !== 'account' || !this.deps.isErased?.(id));
     const inside = (institution: string | undefined) => needed.filter(({ localTo }) => localTo === institution);
-    const asked = await questions.ask(inside(undefined), copies, await this.trusted(signal), signal);
+    const replies = await questions.ask(inside(undefined), copies, await this.getTrustedHolders(signal), signal);
     for (const institution of new Set(needed.flatMap(({ localTo }) => localTo ?? []))) {
       const holders = (this.deps.localHolders?.(institution) ?? []).filter(({ peerId }) => !record.wrong[peerId]);
       const local = await questions.ask(inside(institution), 1, holders, signal);
-      asked.found = new Map([...asked.found, ...local.found]);
-      asked.holders.push(...local.holders);
+      replies.found = new Map([...replies.found, ...local.found]);
+      replies.holders.push(...local.holders);
     }
-    if (asked.wrong.size > 0) {
-      for (const [holder, chunk] of asked.wrong) record.wrong[holder] = { ...chunk, round };
+    if (replies.wrong.size > 0) {
+      for (const [holder, chunk] of replies.wrong) record.wrong[holder] = { ...chunk, round };
       await inventories.save(peer, record);
     }
-    const { unsafe, copiesLeast } = judgeInventory(needed, (item) => asked.found.get(item) ?? new Set(), copies);
+    const { unsafe, copiesLeast } = judgeInventory(needed, (item) => replies.found.get(item) ?? new Set(), copies);
     const result: PageResult = {
       round,
       copies,
       size: sizeOf(items),
       missing: sizeOf(unsafe),
       copiesLeast,
-      holders: asked.holders.map(({ peerId, storeId }) => ({ peerId, storeId })),
-      sampled: asked.sampled,
+      holders: replies.holders.map(({ peerId, storeId }) => ({ peerId, storeId })),
+      sampled: replies.sampled,
     };
     signal.throwIfAborted();
     await inventories.saveResult(peer, page, result, unsafe);
     this.results.set(page, result);
   }
 
-  /** Without those who did not have their bytes; in a later round they may show that very chunk once more. */
-  private async trusted(signal: AbortSignal): Promise<Holder[]> {
+  /** Returns the holders to query. Excludes those that failed a spot check, until they pass it in a later round. */
+  private async getTrustedHolders(signal: AbortSignal): Promise<Holder[]> {
     const { record } = this;
     const holders: Holder[] = [];
     for (const holder of this.deps.holders()) {

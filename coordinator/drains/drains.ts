@@ -1,13 +1,11 @@
 /**
- * Drains as the coordinator sees them: it is the coordinator, not the leaver, that declares one complete.
- *
- *   announced → (accounts re-homed, one by one) → inventory sent, page by page → compared (comparison.ts) → receipt
- *
- * Receipts are issued strictly one at a time, because two leavers could otherwise be each other's second copy, and each
- * looks once more whether everybody who counted still serves. The receipt and the state `drained` are one write.
- *
- * A drain is on disk: a coordinator that restarts goes on comparing where it was. An inventory that had not come whole is
- * sent again, and a node that started anew announces and sends again.
+ * This folder verifies drains and issues their receipts: the coordinator, not the leaving node, declares a drain
+ * complete. This file manages each drain's steps:
+ * announced → accounts moved → inventory sent in pages → compared (comparison.ts) → receipt
+ * Receipts are issued one at a time, after rechecking that all counted holders still serve; otherwise two draining
+ * nodes could count as each other's copy. The receipt and the `drained` state are written atomically.
+ * Drains are persisted, so a restarted coordinator resumes the comparison. An incomplete inventory must be resent, and
+ * a restarted node must announce and send again.
  */
 import { MerkleTree } from '../../protocol/blobs/inventory.js';
 import {
@@ -41,7 +39,7 @@ import { orderProblem, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from '.
 interface Drain {
   readonly record: DrainRecord;
   comparison: Comparison;
-  /** Over the pages that came; undefined once they are all there. */
+  /** Merkle tree over the pages received so far. Undefined once the inventory is complete. */
   tree: MerkleTree | undefined;
 }
 
@@ -64,22 +62,22 @@ export interface DrainsDeps {
 export interface DrainsOptions {
   network: string;
   copies: number;
-  /** After a start, holders come back within this: nobody is missed before. */
+  /** Time allowed for holders to reconnect after the coordinator starts, before any comparison runs. */
   startGraceMs: number;
 }
 
-/** Pages of all leavers that are compared at once: so many are in memory. */
-const PAGES_AT_ONCE = 4;
-/** The repository's blobs are what this very process's store says. */
+/** Maximum number of pages compared concurrently across all drains, which limits memory use. */
+const PAGE_CONCURRENCY = 4;
+/** Placeholder store id for the repository, which is queried directly in this process. */
 const OWN_STORE = 'own';
 
 export class Drains implements Part {
   private readonly drains = new Map<string, Drain>();
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
   private readonly inventories: Inventories;
   private readonly questions: HolderQuestions;
   private readonly background: Background;
-  private readonly pages = new Limit(PAGES_AT_ONCE);
+  private readonly pages = new Limit(PAGE_CONCURRENCY);
 
   constructor(
     private readonly deps: DrainsDeps,
@@ -90,17 +88,17 @@ export class Drains implements Part {
     this.background = new Background(deps);
   }
 
-  /** After the registry: what was announced before a restart is announced still. */
+  /** Restores the drains announced before a restart. Must run after the registry has started. */
   async start(): Promise<void> {
     for await (const [peer, record] of this.inventories.all()) {
       const known = this.deps.registry.get(peer)?.record;
-      if (known?.state !== 'draining' || startOf(known) !== record.start) {
+      if (known?.state !== 'draining' || getBootId(known) !== record.start) {
         await this.inventories.forget(peer);
         continue;
       }
       if (!record.complete) {
         await this.inventories.clear(peer);
-        Object.assign(record, empty());
+        Object.assign(record, emptyInventory());
       }
       this.deps.registry.draining(peer);
       await this.add(peer, record).comparison.load();
@@ -111,23 +109,26 @@ export class Drains implements Part {
     await this.background.stop();
   }
 
-  /** What an announcement would meet now. */
+  /** Returns the required number of copies and the number of failure domains available if the node drained now. */
   terms(peer: string): { copies: number; domains: number } {
     return { copies: this.options.copies, domains: this.domains(peer).size };
   }
 
-  /** Errors: `handover/too-few-domains`, `handover/others-away`, `handover/not-registered`. */
+  /**
+   * Starts or resumes a node's drain.
+   * @throws `handover/too-few-domains`, `handover/others-away`, `handover/not-registered`
+   */
   announce(
     peer: string,
     acceptCopies: number | undefined,
   ): Promise<{ copies: number; domains: number; accounts: number }> {
-    return this.inTurn(peer, async () => {
+    return this.withLock(peer, async () => {
       const copies = Math.min(acceptCopies ?? this.options.copies, this.options.copies);
       const domains = this.assertMayLeave(peer, copies);
       const { record } = this.deps.registry.find(peer);
       if (record.state === 'joined') throw handoverErrors('not-registered');
       if (record.state !== 'drained') this.deps.registry.draining(peer);
-      const start = startOf(record);
+      const start = getBootId(record);
       const before = this.drains.get(peer);
       if (before?.record.start === start) {
         before.record.copies = copies;
@@ -135,7 +136,7 @@ export class Drains implements Part {
       } else {
         before?.comparison.stop();
         await this.inventories.clear(peer);
-        const fresh: DrainRecord = { start, copies, ...empty() };
+        const fresh: DrainRecord = { start, copies, ...emptyInventory() };
         await this.inventories.save(peer, fresh);
         this.add(peer, fresh);
       }
@@ -147,7 +148,10 @@ export class Drains implements Part {
     return new Set(this.holders(leaver).map(({ domain }) => domain));
   }
 
-  /** How many serve besides the leaver. Errors: `handover/too-few-domains`, `handover/others-away`. */
+  /**
+   * Checks that enough other failure domains are serving, and returns their number.
+   * @throws `handover/too-few-domains`, `handover/others-away`
+   */
   private assertMayLeave(leaver: string, copies: number): number {
     const { clock } = this.deps;
     const present = this.domains(leaver);
@@ -164,75 +168,84 @@ export class Drains implements Part {
     this.deps.registry.drainCancelled(peer);
   }
 
-  /** Error: `handover/not-draining`. */
+  /**
+   * Checks that the node has announced a drain.
+   * @throws `handover/not-draining`
+   */
   assertDraining(peer: string): void {
-    this.required(peer);
+    this.requireDrain(peer);
   }
 
-  /** Errors: `handover/not-draining`, `handover/inventory-order`, `handover/inventory-too-large`. */
+  /**
+   * Stores an inventory page and returns the number of items so far.
+   * @throws `handover/not-draining`, `handover/inventory-order`, `handover/inventory-too-large`
+   */
   addPage(peer: string, page: number, items: readonly InventoryItem[], last: boolean): Promise<number> {
-    return this.inTurn(peer, async () => {
-      const drain = this.required(peer);
+    return this.withLock(peer, async () => {
+      const drain = this.requireDrain(peer);
       const { record } = drain;
-      // Its answer was lost: it is here.
+      // The node is resending the last page because the response was lost.
       if (page === record.pages - 1 && last === record.complete && (await this.isSame(peer, page, items))) {
         return record.accounts + record.blobs;
       }
-      if (page === 0) return this.addTo(peer, await this.begun(peer, drain), items, last);
+      if (page === 0) return this.addTo(peer, await this.resetInventory(peer, drain), items, last);
       if (page !== record.pages || record.complete || drain.tree === undefined) {
-        throw handoverErrors('inventory-order', { reason: `page ${page} came where page ${record.pages} was due` });
+        throw handoverErrors('inventory-order', { reason: `expected page ${record.pages} but received page ${page}` });
       }
       return this.addTo(peer, drain, items, last);
     });
   }
 
   /**
-   * Begins the comparison, or says how far it is. Errors: `handover/not-draining`, `handover/accounts-left`,
-   * `handover/inventory-order`.
+   * Starts the inventory comparison if needed, and returns its progress.
+   * @throws `handover/not-draining`, `handover/accounts-left`, `handover/inventory-order`
    */
   async compare(peer: string, root: string, round: number): Promise<CompareAnswer> {
-    const issued = await this.issued(peer, root);
+    const issued = await this.existingReceipt(peer, root);
     if (issued !== undefined) {
       const { accounts, blobs, bytes } = verifyReceipt(issued).receipt;
       const all = { objects: accounts + blobs, bytes };
       return { state: 'safe', checked: all, total: all, missing: { objects: 0, bytes: 0, first: [] } };
     }
-    const { comparison } = this.whole(peer, root);
+    const { comparison } = this.requireComplete(peer, root);
     await comparison.begin(round);
     return comparison.answer();
   }
 
-  /** How far the comparison is; undefined until the whole inventory has come. */
+  /** Returns the comparison's progress, or undefined until the whole inventory has arrived. */
   async progress(peer: string): Promise<CompareAnswer | undefined> {
     const drain = this.drains.get(peer);
     return drain?.record.complete ? drain.comparison.answer() : undefined;
   }
 
-  /** Errors: those of `compare`, and `handover/not-compared`. */
+  /**
+   * Issues the signed receipt for a verified inventory.
+   * @throws `handover/not-compared`, and the errors of `compare`
+   */
   receipt(peer: string, root: string): Promise<string> {
-    return this.turns.take('receipt', () => this.issue(peer, root));
+    return this.locks.take('receipt', () => this.issue(peer, root));
   }
 
   private async issue(peer: string, root: string): Promise<string> {
     const { registry, store } = this.deps;
-    const issued = await this.issued(peer, root);
+    const issued = await this.existingReceipt(peer, root);
     if (issued !== undefined) return issued;
-    const drain = this.whole(peer, root);
+    const drain = this.requireComplete(peer, root);
     const serving = new Set([...this.holders(peer), ...this.nodes(peer)].map(({ peerId }) => peerId));
-    // What was compared must still be what is declared safe. No wait from here to the commit.
+    // Do not await between this check and the commit, or the receipt could certify a stale result.
     const compared = drain.comparison.safeNow((holder) => serving.has(holder));
     if (compared === undefined || registry.get(peer)?.record.state !== 'draining') throw handoverErrors('not-compared');
-    const { number, op, text } = this.signed(peer, drain.record, compared);
+    const { number, op, text } = this.buildReceipt(peer, drain.record, compared);
     const drained = registry.drainedOp(peer, String(number));
     await store.commit([op, { ns: NAMESPACES.receipts, key: String(number), value: text }, drained.op]);
     const isDrained = drained.done();
     if (this.drains.get(peer) === drain) this.drop(peer);
-    // Started anew while this was written: the receipt speaks of the start before, and is given to nobody.
+    // The node restarted during the write, so the receipt covers its previous run and is withheld.
     if (!isDrained) throw handoverErrors('not-draining');
     return text;
   }
 
-  private signed(peer: string, record: DrainRecord, compared: Compared) {
+  private buildReceipt(peer: string, record: DrainRecord, compared: Compared) {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
@@ -261,12 +274,12 @@ export class Drains implements Part {
     return { number, op, text };
   }
 
-  /** Page 0 begins a new inventory. */
-  private async begun(peer: string, before: Drain): Promise<Drain> {
+  /** Discards the node's previous inventory and starts an empty one. */
+  private async resetInventory(peer: string, before: Drain): Promise<Drain> {
     before.comparison.stop();
     const { start, copies } = before.record;
-    // Not in use while the old pages go.
-    const record = { start, copies, ...empty() };
+    // Replace the record first, so that the old pages are not used while they are being deleted.
+    const record = { start, copies, ...emptyInventory() };
     const drain = this.add(peer, record);
     await this.inventories.save(peer, record);
     await this.inventories.clear(peer);
@@ -281,7 +294,8 @@ export class Drains implements Part {
     if (total > INVENTORY_ITEMS_MAX || record.pages >= INVENTORY_PAGES_MAX) {
       throw handoverErrors('inventory-too-large', { max: INVENTORY_ITEMS_MAX });
     }
-    if (tree === undefined) throw handoverErrors('inventory-order', { reason: 'it is complete' });
+    if (tree === undefined)
+      throw handoverErrors('inventory-order', { reason: 'the last page has already been received' });
     const accounts = items.filter(({ kind }) => kind === 'account').length;
     const end = items.at(-1) ?? record.last;
     const next: DrainRecord = {
@@ -291,7 +305,7 @@ export class Drains implements Part {
       blobs: record.blobs + items.length - accounts,
       bytes: items.reduce((sum, { bytes }) => sum + bytes, record.bytes),
       complete: last,
-      // Its vector is not needed for the order.
+      // The order check needs only the last item's kind and id, not its version vector.
       ...(end === undefined ? {} : { last: { kind: end.kind, id: end.id, bytes: 0 } }),
     };
     for (const item of items) tree.add(inventoryLine(item));
@@ -299,11 +313,11 @@ export class Drains implements Part {
     try {
       await this.inventories.addPage(peer, record.pages, items, next);
     } catch (error) {
-      // The tree has run ahead of the disk: it is sent again from the start.
+      // The Merkle tree now includes a page that was not saved, so the inventory must be resent from the start.
       drain.tree = undefined;
       throw error;
     }
-    // Called off, or announced by another start, while it was written.
+    // The drain was cancelled, or announced again after a node restart, during the write.
     if (this.drains.get(peer) !== drain) throw handoverErrors('not-draining');
     Object.assign(record, next);
     if (last) drain.tree = undefined;
@@ -315,14 +329,14 @@ export class Drains implements Part {
   }
 
   private add(peer: string, record: DrainRecord): Drain {
-    const isCurrent = () => this.drains.get(peer) === drain && this.isOfThisStart(peer, drain);
+    const isCurrent = () => this.drains.get(peer) === drain && this.isFromCurrentBoot(peer, drain);
     const comparison = new Comparison(
       {
         inventories: this.inventories,
         questions: this.questions,
         holders: () => this.holders(peer),
         localHolders: (institution) => this.nodes(peer).filter(({ name }) => name === institution),
-        counts: (holder) => this.counts(holder),
+        counts: (holder) => this.isHolderValid(holder),
         isCurrent,
         settled: (signal) => this.settled(signal),
         pages: this.pages,
@@ -343,8 +357,8 @@ export class Drains implements Part {
     if (drain === undefined) return;
     drain.comparison.stop();
     this.drains.delete(peer);
-    this.background.run('forget an inventory', () =>
-      this.inTurn(peer, async () => {
+    this.background.run('delete an inventory', () =>
+      this.withLock(peer, async () => {
         if (!this.drains.has(peer)) await this.inventories.forget(peer);
       }),
     );
@@ -356,14 +370,17 @@ export class Drains implements Part {
     if (waitMs > 0) await sleep(clock, Math.min(waitMs, this.options.startGraceMs), signal);
   }
 
-  /** Members of other institutions: another machine of the leaver's own goes down with it. */
+  /** Returns the members of other institutions. Nodes of the leaving node's institution share its failure domain. */
   private others(leaver: string): Peer[] {
     const { registry } = this.deps;
     const own = registry.get(leaver)?.record.name;
     return registry.list().filter(({ record }) => record.name !== own);
   }
 
-  /** The nodes that serve and answer. By default the leaver's siblings are among them, which count for local-only data. */
+  /**
+   * Returns the serving, reachable nodes. By default this includes the leaving node's institution, which counts for
+   * local-only data.
+   */
   private nodes(leaver: string, among: readonly Peer[] = this.deps.registry.list()): Holder[] {
     return among
       .filter((peer) => peer.record.peerId !== leaver)
@@ -371,7 +388,7 @@ export class Drains implements Part {
       .map(({ record: { peerId, name, last } }) => ({ peerId, name, domain: name, storeId: last?.storeId ?? '' }));
   }
 
-  /** Who may be asked now: nodes that serve and answer, and the repository. */
+  /** Returns the holders that can be queried now: the repository and the serving nodes of other institutions. */
   private holders(leaver: string): Holder[] {
     const { signer } = this.deps;
     const nodes = this.nodes(leaver, this.others(leaver));
@@ -384,43 +401,52 @@ export class Drains implements Part {
     return [repository, ...nodes];
   }
 
-  /** Out of reach for a moment is not gone; a receipt waits for it all the same. Who went away for a while counts in none. */
-  private counts({ peerId, storeId }: { peerId: string; storeId: string }): boolean {
+  /**
+   * Whether a holder's confirmation is still valid. A briefly unreachable holder counts (the receipt waits for it); one
+   * that announced an absence does not.
+   */
+  private isHolderValid({ peerId, storeId }: { peerId: string; storeId: string }): boolean {
     if (peerId === this.deps.signer.peerId) return true;
     const peer = this.deps.registry.get(peerId);
     if (peer?.record.state !== 'serving' || peer.awayUntil !== undefined) return false;
     return peer.presence !== 'dead' && peer.record.last?.storeId === storeId;
   }
 
-  /** The drain, with all of its inventory, as the node computed it, and without accounts. */
-  private whole(peer: string, root: string): Drain {
-    const drain = this.required(peer);
-    if (!drain.record.complete) throw handoverErrors('inventory-order', { reason: 'the last page has not come' });
+  /**
+   * Returns the drain after checking that its inventory is complete and matches `root`, and that no accounts remain.
+   */
+  private requireComplete(peer: string, root: string): Drain {
+    const drain = this.requireDrain(peer);
+    if (!drain.record.complete)
+      throw handoverErrors('inventory-order', { reason: 'the last page has not been received' });
     if (drain.record.root !== root) {
-      throw handoverErrors('inventory-order', { reason: 'it is not what the node computed' });
+      throw handoverErrors('inventory-order', {
+        reason: 'its Merkle root differs from the one that the node computed',
+      });
     }
     const left = this.deps.directory.homes(peer);
     if (left > 0) throw handoverErrors('accounts-left', { count: left });
     return drain;
   }
 
-  private required(peer: string): Drain {
+  private requireDrain(peer: string): Drain {
     const drain = this.drains.get(peer);
-    if (drain !== undefined && this.isOfThisStart(peer, drain)) return drain;
+    if (drain !== undefined && this.isFromCurrentBoot(peer, drain)) return drain;
     this.drop(peer);
     throw handoverErrors('not-draining');
   }
 
-  private isOfThisStart(peer: string, { record }: Drain): boolean {
+  private isFromCurrentBoot(peer: string, { record }: Drain): boolean {
     const known = this.deps.registry.get(peer)?.record;
-    return known !== undefined && record.start === startOf(known);
+    return known !== undefined && record.start === getBootId(known);
   }
 
   /**
-   * The receipt of a drained node when it speaks of this very inventory, in this very start; of another one, the node is
-   * draining again, and announces and sends anew. Error: `handover/not-draining`.
+   * Returns a drained node's receipt if it matches this inventory and boot. Otherwise reopens the drain, so that the
+   * node must announce it again.
+   * @throws `handover/not-draining`
    */
-  private async issued(peer: string, root: string): Promise<string | undefined> {
+  private async existingReceipt(peer: string, root: string): Promise<string | undefined> {
     const { registry, store, signer } = this.deps;
     const { state, receipt: number, last } = registry.find(peer).record;
     if (state !== 'drained') return undefined;
@@ -435,16 +461,16 @@ export class Drains implements Part {
     throw handoverErrors('not-draining');
   }
 
-  /** What changes the stored list of one leaver happens one after the other. */
-  private inTurn<T>(peer: string, work: () => Promise<T>): Promise<T> {
-    return this.turns.take(`drain/${peer}`, work);
+  /** Serialises changes to one node's stored inventory. */
+  private withLock<T>(peer: string, work: () => Promise<T>): Promise<T> {
+    return this.locks.take(`drain/${peer}`, work);
   }
 }
 
-function empty() {
+function emptyInventory() {
   return { pages: 0, complete: false, root: '', accounts: 0, blobs: 0, bytes: 0, last: undefined, round: 0, wrong: {} };
 }
 
-function startOf({ last }: PeerRecord): string {
+function getBootId({ last }: PeerRecord): string {
   return last === undefined ? '' : `${last.boot} ${last.bootNonce}`;
 }

@@ -1,7 +1,7 @@
 /**
- * What one page of an inventory has of holders that serve now: the repository first, then nodes, each asked only for what
- * still lacks copies. A holder that does not answer is left in peace for a minute; one that has not the bytes that it says
- * it has is named to the caller, and nothing of it counts.
+ * Finds out which holders have the items of one inventory page. The repository is queried first, then nodes, each only
+ * for items that still lack copies. An unresponsive holder is skipped for a minute. A holder that fails a spot check is
+ * reported to the caller, and none of its copies count.
  */
 import { setMaxListeners } from 'node:events';
 import { chunkCount } from '../../protocol/blobs/manifest.js';
@@ -13,22 +13,22 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { covers } from './receipts.js';
 
-/** How holders are asked: the door's, and the repository's own. */
+/** Queries to a holder, which is either a remote node or the local repository. */
 export interface HolderQueries {
-  /** Which of these it holds, complete. */
+  /** Returns the given blobs of which the peer has a complete copy. */
   held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>>;
   /** Reads one whole chunk and checks it against the blob's id; throws when it is wrong. */
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void>;
-  /** Segment key → last seq. */
+  /** Returns the peer's version vector for an account: segment key → last sequence number. */
   vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>>;
 }
 
 export interface Holder {
   peerId: string;
   name: string;
-  /** The institution; the repository is one of its own. */
+  /** The failure domain: the institution's name. The repository is a separate failure domain. */
   domain: string;
-  /** What it says is about this store; another one has to be asked anew. */
+  /** The store that the holder's confirmations apply to. If it changes, the holder must be queried again. */
   storeId: string;
 }
 
@@ -39,25 +39,25 @@ export interface Chunk {
 
 export interface Asked {
   found: ReadonlyMap<InventoryItem, ReadonlySet<string>>;
-  /** Whose word counted. */
+  /** The holders whose confirmations were counted. */
   holders: Holder[];
   sampled: number;
-  /** Holders that do not have what they say, each with the chunk that was wrong. */
+  /** Holders that failed a spot check, each with the chunk that failed. */
   wrong: Map<string, Chunk>;
 }
 
-/** One whole chunk by chance for so many blobs that a holder has of a page, at least one. */
+/** One random chunk is spot-checked per this many blobs that a holder confirms in a page, rounded up. */
 const BLOBS_PER_SAMPLE = 500;
 const SAMPLES_PER_PAGE_MAX = 2;
-const VECTORS_AT_ONCE = 16;
-/** A holder has so long for a question; one that is slower does not count. */
-const QUESTION_MS = 15_000;
-/** A holder that gave no answer is not asked again before this. */
-const REST_MS = 60_000;
+const VECTOR_CONCURRENCY = 16;
+/** Timeout of one query. A slower holder does not count. */
+const QUERY_TIMEOUT_MS = 15_000;
+/** How long an unresponsive holder is skipped. */
+const BACKOFF_MS = 60_000;
 
 export class HolderQuestions {
-  /** No more than there are members. */
-  private readonly resting = new Map<string, number>();
+  /** Unresponsive holder → time until which it is skipped. Has at most one entry per member. */
+  private readonly backoffUntil = new Map<string, number>();
 
   constructor(private readonly deps: { queries: HolderQueries; clock: Clock; random: Random; log: Logger }) {}
 
@@ -72,46 +72,46 @@ export class HolderQuestions {
     for (const holder of holders) {
       const lacking = items.filter((item) => (found.get(item)?.size ?? 0) < copies);
       if (lacking.length === 0) break;
-      if (this.rests(holder.peerId)) continue;
+      if (this.isBackedOff(holder.peerId)) continue;
       try {
-        const { has, sampled } = await this.askOne(holder, lacking, signal);
+        const { has, sampled } = await this.queryHolder(holder, lacking, signal);
         for (const item of has) found.get(item)?.add(holder.domain);
         asked.sampled += sampled;
         if (has.length > 0) asked.holders.push(holder);
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof WrongChunk) asked.wrong.set(holder.peerId, error.where);
-        else this.resting.set(holder.peerId, this.deps.clock.monotonic() + REST_MS);
+        else this.backoffUntil.set(holder.peerId, this.deps.clock.monotonic() + BACKOFF_MS);
         this.deps.log.warn(
           { peer: holder.peerId, reason: describeError(error) },
-          'a holder does not count for a drain',
+          'holder check failed; its copies do not count towards the drain',
         );
       }
     }
     return asked;
   }
 
-  /** Whether the holder has that chunk right by now. */
+  /** Repeats a failed spot check, and returns whether the holder now has the correct chunk. */
   async isRight(peer: string, { id, chunk }: Chunk, signal: AbortSignal): Promise<boolean> {
     try {
       await this.check(peer, id, chunk, signal);
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      this.deps.log.warn({ peer, blob: id, chunk, reason: describeError(error) }, 'a chunk is still not right');
+      this.deps.log.warn({ peer, blob: id, chunk, reason: describeError(error) }, 'chunk failed the spot check again');
       return false;
     }
   }
 
-  private rests(peer: string): boolean {
-    const until = this.resting.get(peer);
+  private isBackedOff(peer: string): boolean {
+    const until = this.backoffUntil.get(peer);
     if (until === undefined) return false;
     if (this.deps.clock.monotonic() < until) return true;
-    this.resting.delete(peer);
+    this.backoffUntil.delete(peer);
     return false;
   }
 
-  private async askOne(
+  private async queryHolder(
     { peerId }: Holder,
     items: readonly InventoryItem[],
     signal: AbortSignal,
@@ -119,9 +119,9 @@ export class HolderQuestions {
     const { queries, random } = this.deps;
     const blobs = items.filter(({ kind }) => kind === 'blob');
     const ids = blobs.map(({ id }) => id);
-    const held = await this.inTime(signal, (limit) => queries.held(peerId, ids, limit));
+    const held = await this.withTimeout(signal, (limit) => queries.held(peerId, ids, limit));
     const has = blobs.filter(({ id }) => held.has(id));
-    // A sample of a local-only file would leave its institution.
+    // Do not spot-check local-only files, because the sampled chunk would leave their institution.
     const readable = has.filter(({ localTo }) => localTo === undefined);
     const sampled = Math.min(SAMPLES_PER_PAGE_MAX, Math.ceil(readable.length / BLOBS_PER_SAMPLE));
     for (let sample = 0; sample < sampled; sample++) {
@@ -139,18 +139,18 @@ export class HolderQuestions {
   ): Promise<InventoryItem[]> {
     const has: InventoryItem[] = [];
     const accounts = items.filter(({ kind }) => kind === 'account').values();
-    // One question without an answer ends the others: such a holder would cost its deadline for each account.
+    // One timeout aborts the other queries; otherwise an unresponsive holder would cost a timeout per account.
     const silent = new AbortController();
     const asked = AbortSignal.any([signal, silent.signal]);
-    setMaxListeners(VECTORS_AT_ONCE, asked);
-    const asking = Array.from({ length: VECTORS_AT_ONCE }, async () => {
+    setMaxListeners(VECTOR_CONCURRENCY, asked);
+    const asking = Array.from({ length: VECTOR_CONCURRENCY }, async () => {
       for (const item of accounts) {
-        // A holder that follows other accounts does not serve this one: that is no fault of it.
-        const question = this.inTime(asked, (limit) => this.deps.queries.vector(peer, item.id, limit));
-        const vector = await question.catch((error: unknown) => {
+        // A holder may reject the query because it does not replicate this account, which is not a failure.
+        const query = this.withTimeout(asked, (limit) => this.deps.queries.vector(peer, item.id, limit));
+        const vector = await query.catch((error: unknown) => {
           signal.throwIfAborted();
           if (asked.aborted || isTimeout(error)) throw error;
-          this.deps.log.debug({ peer, account: item.id, err: error }, 'no vector of an account');
+          this.deps.log.debug({ peer, account: item.id, err: error }, 'failed to get the version vector of an account');
           return undefined;
         });
         if (vector !== undefined && covers(vector, item.vector ?? {})) has.push(item);
@@ -168,20 +168,20 @@ export class HolderQuestions {
 
   private async check(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void> {
     try {
-      await this.inTime(signal, (limit) => this.deps.queries.checkChunk(peer, id, chunk, limit));
+      await this.withTimeout(signal, (limit) => this.deps.queries.checkChunk(peer, id, chunk, limit));
     } catch (error) {
-      // A connection that broke says nothing about the bytes.
+      // Only holder and blob errors fail the spot check. A broken connection says nothing about the content.
       if (isDomainError(error) && /^(holder|blobs)\//.test(error.code)) throw new WrongChunk({ id, chunk }, error);
       throw error;
     }
   }
 
-  private async inTime<T>(signal: AbortSignal, question: (limit: AbortSignal) => Promise<T>): Promise<T> {
-    const limit = startDeadline(this.deps.clock, QUESTION_MS, signal);
+  private async withTimeout<T>(signal: AbortSignal, query: (limit: AbortSignal) => Promise<T>): Promise<T> {
+    const limit = startDeadline(this.deps.clock, QUERY_TIMEOUT_MS, signal);
     try {
-      return await question(limit.signal);
+      return await query(limit.signal);
     } catch (error) {
-      // Whatever broke because of the deadline: what counts is that there was no answer in time.
+      // Report any error caused by the deadline as a timeout.
       throw limit.signal.aborted ? limit.signal.reason : error;
     } finally {
       limit.cancel();

@@ -1,13 +1,9 @@
 /**
- * What leaving nodes have said that they hold, and what came of comparing it, on disk, page by page: a million objects are
- * never in memory at once, and a coordinator that restarts goes on where it was. Rejected: the whole list in memory, which
- * a few leavers at once would fill, and whose comparison began anew after each restart.
- *
- * | namespace   | key       | value                                        |
- * |-------------|-----------|----------------------------------------------|
- * | drains      | peer      | JSON: `DrainRecord`                          |
- * | inventories | peer/page | JSON: the items of a page                    |
- * | comparisons | peer/page | JSON: `PageResult` with what lacks copies    |
+ * Stores the inventories of draining nodes and their comparison results, page by page, so that a large inventory is
+ * never fully in memory and a restarted coordinator can resume. The namespaces hold JSON:
+ * - drains: peer → `DrainRecord`
+ * - inventories: peer/page → the page's items
+ * - comparisons: peer/page → `PageResult` and the items that lack copies
  */
 import { z } from 'zod';
 import { INVENTORY_KINDS, type InventoryItem, inventoryItem, UNSAFE_TOLD_MAX } from '../../protocol/calls/handover.js';
@@ -18,21 +14,21 @@ import type { Unsafe } from './receipts.js';
 const count = z.number().int().nonnegative();
 
 export const drainRecord = z.object({
-  /** The node's start that announced it; another start has another inventory. */
+  /** Identifies the boot of the node that announced the drain. A restart invalidates the inventory. */
   start: z.string(),
   copies: z.number().int().positive(),
-  /** Pages that came, in order. */
+  /** Number of inventory pages received. */
   pages: count,
   complete: z.boolean(),
-  /** The root of the whole, as it came; '' before that. */
+  /** Merkle root of the complete inventory, or '' until it is complete. */
   root: z.string(),
   accounts: count,
   blobs: count,
   bytes: count,
   last: inventoryItem.optional(),
-  /** The comparison's number: what lacked copies in an earlier one is looked at again. */
+  /** The comparison round. Pages that lacked copies in an earlier round are checked again. */
   round: count,
-  /** Holder → the chunk that it did not have right, and in which round: until it has, nothing of it counts. */
+  /** Holder → the chunk and round of its failed spot check. None of its copies count until it passes. */
   wrong: z.record(z.string(), z.object({ id: z.string(), chunk: count, round: count })),
 });
 export type DrainRecord = z.output<typeof drainRecord>;
@@ -44,9 +40,9 @@ const pageResult = z.object({
   copies: z.number().int().positive(),
   size: amount,
   missing: amount,
-  /** How many copies the least copied object of the page has. */
+  /** The lowest number of copies of any item in the page. */
   copiesLeast: count,
-  /** Whose word counted, each with the store that it was about. */
+  /** The holders whose confirmations were counted, with their store ids. */
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
   sampled: count,
 });
@@ -70,7 +66,7 @@ export class Inventories {
     await this.deps.store.commit([recordOp(peer, record)]);
   }
 
-  /** With what it makes of the whole, in one write. */
+  /** Saves an inventory page and the updated drain record atomically. */
   async addPage(peer: string, page: number, items: readonly InventoryItem[], record: DrainRecord): Promise<void> {
     const value = JSON.stringify(items);
     await this.deps.store.commit([
@@ -89,7 +85,7 @@ export class Inventories {
     await this.deps.store.commit([{ ns: NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
   }
 
-  /** In order of page. */
+  /** Iterates over the saved comparison results in page order. */
   async *results(peer: string): AsyncIterable<[number, PageResult]> {
     for await (const [key, bytes] of this.deps.store.iterate(NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
@@ -101,7 +97,7 @@ export class Inventories {
     return found === undefined ? [] : storedResult.parse(found).unsafe;
   }
 
-  /** The list and what came of it; the drain itself stays. */
+  /** Deletes the inventory and its comparison results, but not the drain record. */
   async clear(peer: string): Promise<void> {
     for (const ns of [NAMESPACES.inventories, NAMESPACES.comparisons]) {
       for (;;) {
@@ -116,7 +112,8 @@ export class Inventories {
   }
 
   async forget(peer: string): Promise<void> {
-    // Cut in two by a crash, it is no list that lacks pages, but one that is done with at the next start.
+    // Invalidate the record first, so that after a crash the next start finishes the deletion instead of using a
+    // partial inventory.
     const over = { pages: 0, complete: false, root: '', accounts: 0, blobs: 0, bytes: 0, round: 0, wrong: {} };
     await this.save(peer, { start: '', copies: 1, ...over });
     await this.clear(peer);
@@ -132,7 +129,7 @@ function pageKey(peer: string, page: number): string {
   return `${peer}/${String(page).padStart(6, '0')}`;
 }
 
-/** '0' is the character after '/'. */
+/** Returns the key range of a peer's pages. '0' is the character after '/'. */
 function rangeOf(peer: string): { gt: string; lt: string } {
   return { gt: `${peer}/`, lt: `${peer}0` };
 }

@@ -1,21 +1,20 @@
 /**
- * Whether enough other institutions serve for a node to leave: pure. One that fell silent a moment ago is more likely
- * starting again than gone, one that is away for a while has said that it comes back, one that has just registered serves in
- * a moment, and to a coordinator that has just started everybody is silent: then the answer is "not yet", and the leaver asks
- * again. "No" ends its drain.
+ * Pure decision on whether enough other institutions are serving for a node to drain. Nodes that were lost moments ago,
+ * announced an absence or have just registered will probably serve soon, as will all nodes just after a coordinator
+ * start. If they would suffice, the result is `wait` and the node retries. `not` aborts the drain.
  */
 import type { Peer } from '../members/peer.js';
 
-/** So long after it was lost, or after the coordinator's own start, somebody who served or was about to is waited for. */
+/** How long a drain waits for a lost node to return, counted from its loss or from the coordinator's start. */
 export const MAY_RETURN_MS = 60_000;
 
 export interface LeaveQuestion {
-  /** Institutions and repositories that serve now, without the leaver's own. */
+  /** The failure domains that are serving now, excluding that of the leaving node. */
   present: ReadonlySet<string>;
   /** Members of other institutions. */
   others: readonly Pick<Peer, 'record' | 'lostAtMs' | 'awayUntil'>[];
   copies: number;
-  /** Monotonic, as `lostAtMs` is. */
+  /** The current monotonic time, comparable with `lostAtMs`. */
   nowMs: number;
 }
 

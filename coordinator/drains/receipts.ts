@@ -1,7 +1,7 @@
 /**
- * A drain's receipt: the coordinator's signed word that everything a node held is held elsewhere. What is safe is decided
- * here, purely; how holders are asked is in drains.ts. A receipt says what was true when it was issued; it is not valid
- * after the node's next start.
+ * Drain receipts: the coordinator's signed statement that all data of a node is also stored elsewhere. The functions
+ * here are pure; drains.ts queries the holders. A receipt describes the time of issue, and is invalid once the node
+ * starts again.
  */
 import { z } from 'zod';
 import { type InventoryItem, RECEIPT_KIND } from '../../protocol/calls/handover.js';
@@ -12,13 +12,13 @@ import { peerIdSchema, type Signer } from '../../protocol/trust/identity.js';
 import { openToken, signToken } from '../../protocol/trust/signed.js';
 
 const count = z.number().int().nonnegative();
-/** Named in a receipt, which has to fit a message. */
+/** Maximum number of holders listed in a receipt, so that it fits in one message. */
 export const RECEIPT_HOLDERS_MAX = 256;
 
 export const receiptSchema = z.object({
   number: z.number().int().positive(),
   network: networkSchema,
-  /** Whose: PeerId, name, and the start it was drained in. */
+  /** PeerId of the drained node. */
   node: peerIdSchema,
   name: nameSchema,
   location: locationSchema.nullable(),
@@ -26,7 +26,7 @@ export const receiptSchema = z.object({
   accounts: count,
   blobs: count,
   bytes: count,
-  /** What was asked for, and what the least copied object has. */
+  /** The required number of copies. `copiesLeast` is the lowest number found for any item. */
   copiesAsked: count,
   copiesLeast: count,
   /** Merkle root over the inventory, hex. */
@@ -34,7 +34,7 @@ export const receiptSchema = z.object({
   holders: z
     .array(z.object({ peerId: peerIdSchema, name: z.string().max(200), domain: z.string().max(200) }))
     .max(5000),
-  /** Whole chunks read from holders and compared with their manifests. */
+  /** Number of chunks read from holders and verified against their manifests. */
   sampled: count,
   issuedAt: count,
 });
@@ -45,8 +45,8 @@ export function signReceipt(signer: Signer, receipt: Receipt): string {
 }
 
 /**
- * Reads a receipt as it was written to a file. Pure. `coordinator`: whose word counts; without it the signer is told.
- * Error: `handover/receipt-invalid`, which names the reason.
+ * Parses a receipt and verifies its signature. If `coordinator` is given, it must be the signer.
+ * @throws `handover/receipt-invalid`
  */
 export function verifyReceipt(text: string, coordinator?: string): { receipt: Receipt; signer: string } {
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
@@ -70,13 +70,13 @@ export interface Unsafe {
 
 export interface Judged {
   unsafe: Unsafe[];
-  /** How many copies the least copied object has; the number asked for when there is nothing to copy. */
+  /** The lowest number of copies of any item, or the required number if there are no items. */
   copiesLeast: number;
 }
 
 /**
- * What of an inventory lacks copies. `domainsOf`: the failure domains in which an item was found now, at holders that
- * serve; two holders in one domain are one.
+ * Finds the inventory items that lack copies. `domainsOf` returns the failure domains in which serving holders have an
+ * item; each counts as one copy.
  */
 export function judgeInventory(
   items: readonly InventoryItem[],
@@ -99,7 +99,7 @@ export function judgeInventory(
   return { unsafe, copiesLeast: items.length === 0 ? copies : copiesLeast };
 }
 
-/** Strictly ascending: accounts before blobs, each by id. The reason when it is not. */
+/** Returns an error description unless the items are strictly ascending: accounts before blobs, each by id. */
 export function orderProblem(before: InventoryItem | undefined, items: readonly InventoryItem[]): string | undefined {
   let last = before;
   for (const item of items) {
@@ -111,7 +111,7 @@ export function orderProblem(before: InventoryItem | undefined, items: readonly 
   return undefined;
 }
 
-/** Everything that `wanted` names, `held` has as far. */
+/** Whether the version vector `held` is at or beyond `wanted` in every segment. */
 export function covers(held: Readonly<Record<string, number>>, wanted: Readonly<Record<string, number>>): boolean {
   return Object.entries(wanted).every(([segment, seq]) => (held[segment] ?? 0) >= seq);
 }

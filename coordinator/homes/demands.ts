@@ -1,6 +1,7 @@
 /**
- * The needs of each account's open and recent work, as its homes reported them. An account has one row of bounded size, so
- * choosing its home reads no log, and works when the former home has crashed.
+ * Stores the tools and reference data that each account's unfinished and recent work needs, as reported by its home
+ * nodes. Each account has one row of limited size, so choosing a new home reads no log and works after the old home has
+ * crashed.
  */
 import { z } from 'zod';
 import { type Fingerprint, withoutCode } from '../../protocol/account/catalog.js';
@@ -14,9 +15,9 @@ import { NAMESPACES } from '../namespaces.js';
 
 export interface Demand {
   open: Fingerprint[];
-  /** See `DemandReport`. */
+  /** Requirements of the work that would run next; see `DemandReport`. */
   next: Fingerprint[];
-  /** The needs of the user's recent work and requests, apart from `open`. */
+  /** Requirements of the user's recent work and requests, excluding those in `open`. */
   recent: Fingerprint[];
   isPinned: boolean;
   readsReferences: boolean;
@@ -28,7 +29,7 @@ const RECENT_DAYS = 30;
 const storedDemand = z.object({
   open: z.array(z.string()),
   next: z.array(z.string()),
-  /** Each need with the day of its last use, the oldest first. */
+  /** Each requirement with the day of its last use, oldest first. */
   used: z.array(z.tuple([z.string(), z.number()])),
   isPinned: z.boolean(),
   readsReferences: z.boolean().default(false),
@@ -36,7 +37,7 @@ const storedDemand = z.object({
 type Row = z.output<typeof storedDemand>;
 
 export class Demands {
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
 
   constructor(
     private readonly deps: {
@@ -48,18 +49,18 @@ export class Demands {
 
   async of(account: string): Promise<Demand> {
     const { used, ...row } = await this.row(account);
-    // Each list is cut off at its bound, so `next` may have needs that `open` lacks.
+    // Each list is truncated separately, so `next` may contain requirements that `open` lacks.
     const open = [...new Set([...row.open, ...row.next])];
     return { ...row, open, recent: used.map(([need]) => need).filter((need) => !open.includes(need)) };
   }
 
-  /** Adds `used` to the recent needs, and replaces the other fields that are given. */
+  /** Adds `used` to the account's recent requirements, and replaces any other fields that are given. */
   record({
     account,
     used,
     ...replaced
   }: Pick<DemandReport, 'account' | 'used'> & Partial<DemandReport>): Promise<void> {
-    return this.turns.take(account, async () => {
+    return this.locks.take(account, async () => {
       const before = await this.row(account);
       const days = new Map(before.used);
       for (const need of [...used, ...(replaced.open ?? [])]) days.set(withoutCode(need), this.today());
@@ -71,7 +72,7 @@ export class Demands {
   }
 
   erase(account: string): Promise<void> {
-    return this.turns.take(account, () =>
+    return this.locks.take(account, () =>
       this.deps.store.commit([{ ns: NAMESPACES.demands, key: account, delete: true }]),
     );
   }
@@ -88,7 +89,9 @@ export class Demands {
   }
 }
 
-/** Version 0.2.0 would leave these rows behind when it erases an account. */
+/**
+ * Downgrade step that deletes the stored requirements, which version 0.2.0 would leave behind when erasing an account.
+ */
 export const dropDemands: Step = {
   doing: 'removing the lists of tools that accounts need',
   run: ({ store }) => deleteRows(store, NAMESPACES.demands, {}),

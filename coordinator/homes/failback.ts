@@ -1,7 +1,6 @@
 /**
- * Whether an account goes back to the node that its user prefers: pure, with its reason. Who has been taken in elsewhere
- * because her node was away is at home there; her own node must have been well for a while, so that she does not follow one
- * that comes and goes.
+ * Pure decision on whether a failed-over account returns to its preferred node. That node must have been healthy for a
+ * while, so that accounts do not follow a flapping node.
  */
 import type { Peer } from '../members/peer.js';
 import { isOverloaded, routingNodeOf } from '../members/routing.js';
@@ -12,15 +11,15 @@ export function decideHomecoming(
   { home, preferred, nowMs }: { home: string; preferred: Peer | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
 ): Homecoming {
-  if (preferred === undefined) return { go: false, reason: 'the node that its user prefers is no member any more' };
+  if (preferred === undefined) return { go: false, reason: "the user's preferred node is no longer a member" };
   const { peerId, name, state } = preferred.record;
-  if (peerId === home) return { go: false, reason: `${name} is its home` };
+  if (peerId === home) return { go: false, reason: `${name} is already the home node` };
   if (state !== 'serving' || preferred.wellSinceMs === undefined)
-    return { go: false, reason: `${name} does not serve now` };
+    return { go: false, reason: `${name} is not serving` };
   const forMs = nowMs - preferred.wellSinceMs;
-  if (forMs < wellMs) return { go: false, reason: `${name} has served for ${Math.floor(forMs / 1000)} s only` };
+  if (forMs < wellMs) return { go: false, reason: `${name} has been serving for only ${Math.floor(forMs / 1000)} s` };
   const node = routingNodeOf(preferred);
   if (isOverloaded(node)) return { go: false, reason: `${name} is overloaded` };
-  if (node.isFull) return { go: false, reason: `${name} has no room` };
-  return { go: true, to: peerId, reason: `${name} is the node that its user prefers, and serves again` };
+  if (node.isFull) return { go: false, reason: `${name} has no free space` };
+  return { go: true, to: peerId, reason: `${name} is the user's preferred node and is serving again` };
 }

@@ -1,4 +1,4 @@
-/** How well nodes fit what an account needs. All functions are pure. */
+/** Pure functions that compare the tools and reference data of nodes with an account's requirements. */
 import { Catalog } from '../../protocol/account/catalog.js';
 import type { Catalogs } from '../members/catalogs.js';
 import type { Gap } from '../members/routing.js';
@@ -6,7 +6,7 @@ import type { Demand } from './demands.js';
 
 export type KnownCatalogs = Pick<Catalogs, 'of' | 'isOld'>;
 
-/** Returns a function that counts what a node lacks. A node without a catalog lacks everything. */
+/** Returns a function that counts the requirements that a node lacks. A node without a catalog lacks all of them. */
 export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: KnownCatalogs): (peer: string) => Gap {
   const open = Catalog.lacking(demand.open);
   const recent = Catalog.lacking(demand.recent);
@@ -17,8 +17,8 @@ export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: Known
 }
 
 /**
- * Whether a node before 0.3.0 could give the account's open work another genome without anybody noticing. Work that an earlier
- * release accepted may return to the preferred node, which is where it most likely comes from.
+ * Whether the account's unfinished work must avoid nodes older than 0.3.0, which could silently use different reference
+ * data. Work accepted by an earlier release may return to the preferred node, where it most likely started.
  */
 export function needsChecks({ readsReferences, isPinned }: Demand, isPreferred: boolean): boolean {
   return readsReferences && (isPinned || !isPreferred);
@@ -32,14 +32,16 @@ export function whenToReturn(
   { home, preferred }: { home: string; preferred: string },
   catalogs: KnownCatalogs,
 ): ReturnTime {
-  const here = catalogs.of(home);
-  const there = catalogs.of(preferred);
-  if (here === undefined) return 'when idle';
-  if (there === undefined && isPinned) return 'after open work';
-  // An older node advertises nothing, but it is where her work most likely comes from.
-  const isGained = (need: string) => !here.has(need) && (there?.has(need) ?? catalogs.isOld(preferred));
-  const wouldStrandWork = open.some((need) => here.has(need) && !there?.has(need));
-  // If each node lacks a part, she stays until the work that is next needs the preferred node.
+  const homeCatalog = catalogs.of(home);
+  const preferredCatalog = catalogs.of(preferred);
+  if (homeCatalog === undefined) return 'when idle';
+  if (preferredCatalog === undefined && isPinned) return 'after open work';
+  // An older node publishes no catalog. Assume that the preferred node meets the requirements, since the work probably
+  // started there.
+  const isGained = (need: string) =>
+    !homeCatalog.has(need) && (preferredCatalog?.has(need) ?? catalogs.isOld(preferred));
+  const wouldStrandWork = open.some((need) => homeCatalog.has(need) && !preferredCatalog?.has(need));
+  // If each node lacks some requirement, the account stays until its next work needs the preferred node.
   if (wouldStrandWork) return next.some(isGained) ? 'at once' : 'after open work';
   return [...open, ...recent].some(isGained) ? 'at once' : 'when idle';
 }

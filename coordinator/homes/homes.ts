@@ -1,6 +1,7 @@
 /**
- * Where an account is at home right now, for whoever asks on a user's behalf: a request at the gateway, a node that
- * cannot serve her. Re-homes when `decideRehome` says so, which it does only because somebody asks.
+ * This folder decides which node serves each account: failover, failback and other moves.
+ * This file resolves an account's current home for the gateway and for nodes. Failover is lazy: it happens during such
+ * a lookup, when `decideRehome` calls for it.
  */
 
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
@@ -31,30 +32,30 @@ import { decideRehome, type RehomeQuestion } from './rehome.js';
 
 export interface Resolved {
   account: Account;
-  /** Present when the home answers. */
+  /** The home node, if it is responding. */
   home: Peer | undefined;
   reasons: string[];
   retryAfterMs: number;
-  /** For the user, while her home is waited for: why, and how long at most. */
+  /** Message for the user while failover is delayed: the reason and the maximum wait. */
   hold?: string;
-  /** Nodes serve, but placement rules allow none of them. `hold` names the rule. */
+  /** Set if nodes are available but the placement rules allow none of them. `hold` then names the rule. */
   isForbidden?: true;
 }
 
-/** Somebody who may not have it moved now asks again after this. */
-const MOVE_AGAIN_MS = 2000;
+/** Retry delay for a caller whose request to move the account was rate-limited. */
+const MOVE_RETRY_MS = 2000;
 
-const UNCHECKED =
-  'the account has unfinished work that reads reference data, and a node before version 0.3.0 could use other data for it (upgrade a node, or let that work end or cancel it)';
+const UNCHECKED_REFERENCES_REASON =
+  'the account has unfinished work that reads reference data, and a node older than version 0.3.0 could use different data (upgrade a node, wait for that work to finish, or cancel it)';
 
-/** How the nodes fit one account. */
+/** An account's requirements, and how many of them each node lacks. */
 interface Fit {
   gapOf(peer: string): Gap;
   demand: Demand;
 }
 
 export interface HomesOptions {
-  /** So long a node must have served before accounts go back to it. */
+  /** How long a node must have been serving before accounts fail back to it. */
   wellMs: number;
   thresholds: RehomeQuestion['thresholds'];
 }
@@ -68,11 +69,11 @@ export class Homes {
       registry: Registry;
       witnesses: Pick<Witnesses, 'about'>;
       placement?: Pick<PlacementPolicy, 'whyNotHome'>;
-      /** Changes of an account that are only at nodes out of reach; undefined while that cannot be known. */
+      /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: Account) => Promise<number | undefined>;
-      /** The length of its log, as far as the repository has it. */
+      /** Returns the number of entries in the repository's copy of the account log. */
       logEntries: (account: string) => Promise<number>;
-      /** Counts what nodes lack of the account's needs. Without it, all nodes fit alike. */
+      /** Compares the account's requirements with each node. If omitted, all nodes are equally suitable. */
       fit?: (account: string) => Promise<Fit>;
       clock: Clock;
       log: Logger;
@@ -82,7 +83,9 @@ export class Homes {
     this.visitors = new RecentVisitors(deps.clock);
   }
 
-  /** `mayMove` is asked when everything else says that the account has to move: whoever asks may ask too often. */
+  /**
+   * Returns the account's home, failing over first if necessary. `mayMove` is a rate limit, checked just before a move.
+   */
   async resolve(
     account: Account,
     client?: LatLon,
@@ -91,13 +94,13 @@ export class Homes {
   ): Promise<Resolved> {
     const { registry } = this.deps;
     const home = registry.get(account.home);
-    // The common case, for every request: nothing has to be weighed.
+    // Fast path for most requests: the home node is alive and is not leaving.
     const isLeaving =
       home?.record.state === 'drained' || home?.record.state === 'revoked' || home?.awayUntil !== undefined;
     if (home?.presence === 'alive' && !isLeaving) {
       const rule = this.whyMisplaced(account);
       if (rule !== undefined) return this.leaveForbiddenHome(account, rule);
-      return { account, home, reasons: [`${home.record.name} is the home and answers`], retryAfterMs: 0 };
+      return { account, home, reasons: [`${home.record.name} is the home node and is responding`], retryAfterMs: 0 };
     }
     const missing = await this.deps.missing(account);
     const logEntries = await this.deps.logEntries(account.account);
@@ -120,7 +123,7 @@ export class Homes {
         .filter((peer) => peer.record.state === 'serving' || peer.record.state === 'draining')
         .map((peer) => ({
           peerId: peer.record.peerId,
-          // Who said that it goes has not fallen silent.
+          // A node that announced its absence does not count as lost.
           ...(peer.lostAtMs !== undefined && peer.awayUntil === undefined ? { lostAtMs: peer.lostAtMs } : {}),
         })),
       witnesses: this.deps.witnesses.about(account.home),
@@ -132,37 +135,40 @@ export class Homes {
     if (!decision.rehome) {
       const serves = decision.homeServes ? home : undefined;
       const rule = serves ? undefined : ruleInTheWay(nodes, account.home);
-      if (rule !== undefined) return waitingFor(account, rule);
+      if (rule !== undefined) return blockedByRule(account, rule);
       const { reasons, retryAfterMs, isHold } = decision;
-      const hold = `${reasons[0]}. It is waited for ${Math.ceil(retryAfterMs / 1000)} s more at most, then another node may take over`;
+      const hold = `${reasons[0]}. If it is not back within ${Math.ceil(retryAfterMs / 1000)} s, another node may take over`;
       return { account, home: serves, reasons, retryAfterMs, ...(isHold ? { hold } : {}) };
     }
-    if (!mayMove()) return { account, home: undefined, reasons: decision.reasons, retryAfterMs: MOVE_AGAIN_MS };
-    const moved = await this.send(account, decision.to, nodes);
+    if (!mayMove()) return { account, home: undefined, reasons: decision.reasons, retryAfterMs: MOVE_RETRY_MS };
+    const moved = await this.assignHome(account, decision.to, nodes);
     this.deps.log.info(
       { account: moved.account, from: account.home, to: moved.home, epoch: moved.epoch, reasons: decision.reasons },
-      'an account has a new home',
+      'account moved to a new home node',
     );
     return { account: moved, home: registry.get(moved.home), reasons: decision.reasons, retryAfterMs: 0 };
   }
 
-  /** Why the account's present home is not allowed, as after a change of the rules. */
+  /** Returns the reason why the placement rules forbid the account's current home, for example after a rule change. */
   whyMisplaced(account: Account): string | undefined {
     return this.deps.placement?.whyNotHome(account, account.home);
   }
 
-  /** Error: `placement/forbidden`. */
+  /**
+   * Checks that the placement rules allow `peer` as the account's home.
+   * @throws `placement/forbidden`
+   */
   requireAllowed(account: Account, peer: string): void {
     const reason = this.deps.placement?.whyNotHome(account, peer);
     if (reason !== undefined) throw placementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
   }
 
-  /** As `requireAllowed`, and also refuses a node that would not check the reference data of open work. */
+  /** Like `requireAllowed`, but also rejects a node that would not verify the reference data of unfinished work. */
   async requireSafe(account: Account, peer: string): Promise<void> {
     this.requireAllowed(account, peer);
     const fit = peer === account.home ? undefined : await this.deps.fit?.(account.account);
     if (fit?.gapOf(peer).isOld && needsChecks(fit.demand, peer === preferredHome(account))) {
-      throw placementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED}` });
+      throw placementErrors('forbidden', { reason: `for ${account.username}, ${UNCHECKED_REFERENCES_REASON}` });
     }
   }
 
@@ -170,40 +176,46 @@ export class Homes {
     const nodes = await this.candidates(account);
     const home = nodes.find(({ peerId, gap }) => peerId === preferredHome(account) && !gap?.open)?.peerId;
     const { node } = nearest({ home, exclude: [account.home] }, nodes);
-    if (node === undefined) return waitingFor(account, rule);
+    if (node === undefined) return blockedByRule(account, rule);
     const moved = await this.move(account, node, rule);
     return { account: moved, home: this.deps.registry.get(moved.home), reasons: [rule], retryAfterMs: 0 };
   }
 
-  /** For an account whose home is about to let it go back, because its user is not at work. */
+  /** Decides whether an idle user's account can fail back to its preferred node. */
   homecoming(account: Account, wellMs = this.options.wellMs): Homecoming {
     const preferred = this.deps.registry.get(preferredHome(account) ?? '');
     const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
     if (rule !== undefined) return { go: false, reason: rule };
-    const question = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
-    return decideHomecoming(question, { wellMs });
+    const input = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
+    return decideHomecoming(input, { wellMs });
   }
 
-  /** Error: `handover/stays`. */
+  /**
+   * Fails an account back to its preferred node.
+   * @throws `handover/stays`
+   */
   async goHome(account: Account): Promise<{ account: Account; reasons: string[] }> {
     const decision = this.homecoming(account);
     if (!decision.go) throw handoverErrors('stays', { account: account.account, reason: decision.reason });
     return { account: await this.move(account, decision.to, decision.reason), reasons: [decision.reason] };
   }
 
-  /** From its present home to that node. */
+  /** Moves an account from its current home to the node `to`. */
   async move(account: Account, to: string, reason: string): Promise<Account> {
     this.requireAllowed(account, to);
     const moved = await this.deps.directory.rehome(account.account, account.home, to);
     const { account: id, home, epoch } = moved;
     this.deps.log.info(
       { account: id, from: account.home, to: home, epoch, reasons: [reason] },
-      'an account has a new home',
+      'account moved to a new home node',
     );
     return moved;
   }
 
-  /** A drain: the home itself gives the account up. Error: `handover/no-new-home`. */
+  /**
+   * Chooses and assigns a new home for an account whose home node is leaving.
+   * @throws `handover/no-new-home`, `handover/no-allowed-home`
+   */
   async handOver(account: Account): Promise<{ account: Account; route: Route }> {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
@@ -221,33 +233,33 @@ export class Homes {
     const rule = ruleInTheWay(nodes, account.home);
     if (rule !== undefined) throw handoverErrors('no-allowed-home', { account: account.account, reason: rule });
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
-    return { account: await this.send(account, route.node, nodes), route };
+    return { account: await this.assignHome(account, route.node, nodes), route };
   }
 
-  /** All nodes, as the choice of a home for this account sees them. */
+  /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
   async candidates(account: Account): Promise<RoutingNode[]> {
     return this.nodesFor(account, await this.deps.fit?.(account.account));
   }
 
-  /** For somebody without an account. */
+  /** Chooses the best node for an anonymous user. */
   nearest(client: LatLon | undefined, exclude: readonly string[] = [], timings?: Timings): Route {
     return nearest({ ...(client ? { client } : {}), exclude }, withTimings(this.nodes(), timings, client));
   }
 
-  /** Somebody without an account was sent to that node. */
+  /** Records that an anonymous user was routed to a node. */
   visitorSent(peer: string): void {
     this.visitors.add(peer);
   }
 
   /**
-   * She counts at her new home from the moment of the choice, with no wait in between: the users of a dead node all ask at once,
-   * and would else all find the same node the best.
+   * Moves an account, counting it as load on the new home before any await. Otherwise the users of a dead node, who all
+   * reconnect together, would be sent to the same node.
    */
-  private async send({ account, home }: Account, to: string, nodes: readonly RoutingNode[]): Promise<Account> {
+  private async assignHome({ account, home }: Account, to: string, nodes: readonly RoutingNode[]): Promise<Account> {
     const { registry, directory } = this.deps;
     registry.assigned(to, account, weightOfUser(nodes));
     const moved = await directory.rehome(account, home, to);
-    // Another request of hers was first.
+    // A concurrent request has already moved the account to another node.
     if (moved.home !== to) registry.arrived(to, account);
     return moved;
   }
@@ -259,7 +271,7 @@ export class Homes {
       if (fit === undefined) continue;
       node.gap = fit.gapOf(node.peerId);
       if (node.gap.isOld && needsChecks(fit.demand, node.peerId === preferredHome(account)))
-        node.forbidden ??= UNCHECKED;
+        node.forbidden ??= UNCHECKED_REFERENCES_REASON;
     }
     return nodes;
   }
@@ -272,6 +284,6 @@ export class Homes {
   }
 }
 
-function waitingFor(account: Account, rule: string): Resolved {
-  return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_AGAIN_MS, hold: rule, isForbidden: true };
+function blockedByRule(account: Account, rule: string): Resolved {
+  return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_RETRY_MS, hold: rule, isForbidden: true };
 }

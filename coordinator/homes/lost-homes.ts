@@ -1,7 +1,7 @@
 /**
- * Only a home repairs the copies of an account, so one whose home is gone for good needs another even when its user does not ask.
- * This asks in her place, one account after the other; whether and where it moves is decided as for her (rehome.ts). It keeps its
- * preferred node, and goes back when that is well again.
+ * Fails over the accounts of permanently lost nodes in the background. Only a home node repairs an account's copies, so
+ * even an inactive user's account needs a new one. Accounts move one at a time under the usual rules (rehome.ts), and
+ * keep their preferred node for failback.
  */
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -24,21 +24,27 @@ export interface LostHomesDeps {
 
 export interface LostQuestion {
   home: Pick<Peer, 'lostAtMs'> & { record: Pick<PeerRecord, 'state' | 'awayUntil'> };
-  /** Since when the coordinator has heard some node without a break; undefined: it hears none. Monotonic, like `nowMs`. */
+  /**
+   * Monotonic time since which the coordinator has continuously reached at least one node. Undefined if it reaches
+   * none.
+   */
   hearsSinceMs: number | undefined;
-  /** Another node reaches it: it goes on serving and repairing, and only its line to the coordinator is cut. */
+  /** Whether another node can reach the home node, which means that only its link to the coordinator is down. */
   isReached?: boolean;
   nowMs: number;
-  /** By the wall clock, as an absence is announced. */
+  /** The current wall-clock time, for comparison with an announced absence. */
   now: number;
   graceMs: number;
 }
 
-const LOOK_MS = 10_000;
-/** Each move makes a node read a whole log, and nobody waits for it. */
+const POLL_INTERVAL_MS = 10_000;
+/** Pause between moves. Each makes a node read a whole account log, and no user is waiting. */
 const PAUSE_MS = 500;
 
-/** Whether a home is waited for no longer. Time in which the coordinator heard nobody says nothing about any node. */
+/**
+ * Whether a lost home node's grace period has expired. Time during which the coordinator reached no node does not
+ * count.
+ */
 export function isGivenUp({ home, hearsSinceMs, isReached, nowMs, now, graceMs }: LostQuestion): boolean {
   const { state, awayUntil } = home.record;
   if (hearsSinceMs === undefined || nowMs - hearsSinceMs < graceMs) return false;
@@ -64,10 +70,11 @@ export class LostHomes implements Part {
     this.background.run('find homes for the accounts of lost nodes', async (signal) => {
       while (!signal.aborted) {
         try {
-          await sleep(clock, LOOK_MS, signal);
-          await this.look(signal);
+          await sleep(clock, POLL_INTERVAL_MS, signal);
+          await this.poll(signal);
         } catch (error) {
-          if (!signal.aborted) log.warn({ reason: describeError(error) }, 'lost homes were not replaced; tried again');
+          if (!signal.aborted)
+            log.warn({ reason: describeError(error) }, 'failed to move accounts off lost nodes; will retry');
         }
       }
     });
@@ -77,7 +84,7 @@ export class LostHomes implements Part {
     return this.background.stop();
   }
 
-  private async look(signal: AbortSignal): Promise<void> {
+  private async poll(signal: AbortSignal): Promise<void> {
     const { registry, directory, clock } = this.deps;
     const peers = registry.list();
     this.hearsSinceMs = peers.some(({ routable }) => routable) ? (this.hearsSinceMs ?? clock.monotonic()) : undefined;
@@ -93,7 +100,7 @@ export class LostHomes implements Part {
       if (account?.home !== peer) continue;
       const resolved = await homes.resolve(account, registry.get(peer)?.location, () => this.isGivenUp(peer));
       if (resolved.isForbidden) continue;
-      // What keeps this one keeps the others: the home is back, or nobody can take them.
+      // If this account did not move, neither will the others: the home is back, or no node can accept them.
       if (resolved.account.home === peer) return;
       await sleep(clock, PAUSE_MS, signal);
     }
@@ -101,7 +108,7 @@ export class LostHomes implements Part {
 
   private isGivenUp(peer: string): boolean {
     const { registry, witnesses, clock } = this.deps;
-    // Asking at each look keeps their words fresh.
+    // Querying on every poll keeps the other nodes' reachability reports up to date.
     const isReached = witnesses.about(peer).reach.length > 0;
     const home = registry.get(peer);
     const times = { hearsSinceMs: this.hearsSinceMs, nowMs: clock.monotonic(), now: clock.now() };

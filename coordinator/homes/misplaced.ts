@@ -1,4 +1,7 @@
-/** Moves accounts away from homes that placement rules forbid. Users who work at a node's own address never ask the gateway. */
+/**
+ * Moves accounts off home nodes that the placement rules forbid. This runs in the background, because users who work at
+ * a node's own address bypass the gateway's check.
+ */
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -10,7 +13,7 @@ import type { Registry } from '../members/registry.js';
 import type { Homes } from './homes.js';
 
 const RETRY_MS = 30_000;
-/** Each move makes a node read a whole log. */
+/** Pause between moves, since each makes a node read a whole account log. */
 const PAUSE_MS = 200;
 
 export interface MisplacedDeps {
@@ -38,7 +41,7 @@ export class Misplaced implements Part {
       while (!signal.aborted) {
         const isDone = await this.moveAll(signal).catch((error: unknown) => {
           if (!signal.aborted)
-            log.warn({ reason: describeError(error) }, 'misplaced accounts were not moved; it is retried');
+            log.warn({ reason: describeError(error) }, 'failed to move accounts off forbidden home nodes; will retry');
           return false;
         });
         await wakeup.wait(signal, isDone ? undefined : RETRY_MS);

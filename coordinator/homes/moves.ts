@@ -1,8 +1,8 @@
 /**
- * Decides whether an account leaves a healthy home.
- *
- * An account cannot go back and forth without progress. It goes to a node other than the preferred one only if that node can
- * run its next job and the home cannot, or if the preferred node is gone, they are equal in that, and the node lacks strictly less.
+ * Decides whether to move an account off a healthy home node.
+ * To prevent oscillation, an account moves to a node other than its preferred one in only two cases: that node can run
+ * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
+ * lacks strictly fewer requirements.
  */
 import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
 import { NEEDS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
@@ -19,7 +19,10 @@ import type { Homecoming } from './failback.js';
 import { gapsFor, whenToReturn } from './fit.js';
 import type { Homes } from './homes.js';
 
-/** `isUrgent`: the home lacks something, so the move does not wait until the user is idle. */
+/**
+ * A decision to move an account. `isUrgent` means that the home lacks a requirement, so the move does not wait for the
+ * user to be idle.
+ */
 export type Move = Homecoming & { isUrgent: boolean };
 
 export interface MovesDeps {
@@ -31,13 +34,19 @@ export interface MovesDeps {
 }
 
 /** How long a node must have served before an urgent move to it. */
-const URGENT_WELL_MS = 3000;
-/** A second move within this time waits the full `wellMs`, so that nobody follows a node that keeps crashing. */
+const URGENT_HEALTHY_MS = 3000;
+/**
+ * A second move within this time waits the full `wellMs`, so that accounts do not follow a node that keeps crashing.
+ */
 const REPEAT_MS = 10 * 60_000;
 /** Blocked work waits this long for a preferred node that is down, so that a restart causes no extra move. */
 const RESTART_MS = 30_000;
 const REMEMBERED_MAX = 100_000;
-const NO_BETTER_NODE: Move = { go: false, reason: 'no node has more of what its open work needs', isUrgent: true };
+const NO_BETTER_NODE: Move = {
+  go: false,
+  reason: 'no other node has more of the tools and reference data that the unfinished work needs',
+  isUrgent: true,
+};
 
 export class Moves {
   private readonly movedAt = new Recent<string, number>(REMEMBERED_MAX);
@@ -50,17 +59,17 @@ export class Moves {
   async decide(account: Account): Promise<Move> {
     const { registry, demands, catalogs, clock } = this.deps;
     const demand = await demands.of(account.account);
-    const back = this.toPreferredNode(account, demand);
-    const here = catalogs.of(account.home);
-    if (here === undefined || (back.go && back.isUrgent)) return back;
+    const failback = this.toPreferredNode(account, demand);
+    const homeCatalog = catalogs.of(account.home);
+    if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
     const own = registry.get(preferredHome(account) ?? account.home);
-    const lacks = (needs: Fingerprint[]) => Catalog.lacking(needs)(here).length > 0;
+    const lacks = (needs: Fingerprint[]) => Catalog.lacking(needs)(homeCatalog).length > 0;
     if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
     const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
-    const mayReturnSoon = back.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
-    if (!lacks(demand.next) || mayReturnSoon) return back;
+    const mayReturnSoon = failback.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
+    if (!lacks(demand.next) || mayReturnSoon) return failback;
     const onward = await this.toThirdNode(account, demand, false);
-    return onward.go ? onward : back;
+    return onward.go ? onward : failback;
   }
 
   private toPreferredNode(account: Account, demand: Demand): Move {
@@ -70,7 +79,7 @@ export class Moves {
     const time = preferred === home ? 'when idle' : whenToReturn(demand, { home, preferred }, catalogs);
     if (time === 'at once') return { ...homes.homecoming(account, this.urgentWellMs(account)), isUrgent: true };
     if (time === 'when idle') return { ...homes.homecoming(account), isUrgent: false };
-    return { go: false, reason: 'the node that its user prefers cannot run her open work', isUrgent: false };
+    return { go: false, reason: "the user's preferred node cannot run the unfinished work", isUrgent: false };
   }
 
   /** Whether a change at another node could make a move urgent, so that the home should ask again. */
@@ -80,7 +89,10 @@ export class Moves {
     return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(preferredHome(account) ?? '')));
   }
 
-  /** The home has sealed the account. Error: `handover/stays`. */
+  /**
+   * Moves an account after its home node has stopped writing to it.
+   * @throws `handover/stays`
+   */
   async carryOut(account: Account): Promise<{ account: Account; reasons: string[] }> {
     const move = await this.decide(account);
     if (!move.go) throw handoverErrors('stays', { account: account.account, reason: move.reason });
@@ -88,7 +100,10 @@ export class Moves {
     return { account: await this.deps.homes.move(account, move.to, move.reason), reasons: [move.reason] };
   }
 
-  /** Notes tools that the user asked for in vain, unless her preferred node lacks them too. True: she can return now. */
+  /**
+   * Records tools that the user requested but the home lacks, unless the preferred node lacks them too.
+   * @returns Whether the account should move now.
+   */
   async requested(account: Account, needs: readonly Fingerprint[]): Promise<boolean> {
     const catalog = this.deps.catalogs.of(preferredHome(account) ?? account.home);
     const used = needs.filter((need) => catalog?.has(need) ?? true);
@@ -98,7 +113,10 @@ export class Moves {
     return move.go && move.isUrgent;
   }
 
-  /** The tools and reference data that the account would lose if its home left now. Undefined: nothing. An empty list: no node can take it. */
+  /**
+   * Returns the tools and reference data that the account would lose if its home left now: undefined if none, or an
+   * empty list if no node can accept the account.
+   */
   async lossOnLeaving(account: Account): Promise<Fingerprint[] | undefined> {
     const { homes, demands, catalogs } = this.deps;
     const { node } = nearest({ exclude: [account.home] }, await homes.candidates(account));
@@ -111,11 +129,14 @@ export class Moves {
     return lost.length > 0 ? lost : undefined;
   }
 
-  /** With `takesPartial`, a node that lacks less is better even if it cannot run the next job either. */
+  /**
+   * Looks for a better node other than the preferred one. With `takesPartial`, a node that lacks fewer requirements
+   * qualifies even if it cannot run the next job.
+   */
   private async toThirdNode(account: Account, { open, next }: Demand, takesPartial: boolean): Promise<Move> {
     const { homes, registry, catalogs, clock } = this.deps;
     const lacked = Catalog.lacking(open)(catalogs.of(account.home));
-    // Work can wait for weeks while its home keeps asking, so this case ranks no nodes.
+    // Return early if no node has any missing requirement: the home may poll for weeks, so avoid ranking the nodes.
     if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
     const lacking = Catalog.lacking(next);
     const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;
@@ -130,15 +151,23 @@ export class Moves {
     const home = registry.get(account.home);
     const [best] = nearest({ client: home?.location, institution: home?.record.name }, better).ranked;
     if (best === undefined) return NO_BETTER_NODE;
-    return { go: true, to: best.peerId, reason: `${best.name} has what its open work waits for`, isUrgent: true };
+    return {
+      go: true,
+      to: best.peerId,
+      reason: `${best.name} has the tools or reference data that the unfinished work needs`,
+      isUrgent: true,
+    };
   }
 
   private urgentWellMs({ account }: Account): number {
     const sinceMs = this.deps.clock.monotonic() - (this.movedAt.get(account) ?? Number.NEGATIVE_INFINITY);
-    return sinceMs < REPEAT_MS ? this.options.wellMs : Math.min(URGENT_WELL_MS, this.options.wellMs);
+    return sinceMs < REPEAT_MS ? this.options.wellMs : Math.min(URGENT_HEALTHY_MS, this.options.wellMs);
   }
 
-  /** Whether a node is not expected back: it leaves, has left, or is silent beyond its absence and the grace period. */
+  /**
+   * Whether a node is not expected back: it is draining, has left, or has been unreachable beyond any announced absence
+   * and the grace period.
+   */
   private isGone(peer: Peer | undefined): boolean {
     if (peer === undefined || hasLeft(peer) || peer.record.state === 'draining') return true;
     if (peer.awayUntil !== undefined || peer.lostAtMs === undefined) return false;

@@ -1,4 +1,4 @@
-/** The reasons why the coordinator cannot go back to 0.2.0, which would give any account any home. */
+/** Returns the placement rules that prevent a downgrade to 0.2.0, which would ignore them when choosing homes. */
 import { latestRule, PlacementRules } from '../../protocol/placement/rules.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
@@ -21,7 +21,7 @@ export async function placementObstacles(store: Store): Promise<string[]> {
   for (const [peer, { maySendTo, mayHoldFrom, hosts }] of rules.nodes) {
     const { data: node } = storedPeer.safeParse(readJson(await store.get(NAMESPACES.peers, peer)));
     if (node === undefined || !isUpgradedVersion(node.version)) continue;
-    // After a node has left, only its users' restriction still matters.
+    // For a node that has left, only `maySendTo` still matters, because it protects that node's users.
     if (maySendTo ?? (['drained', 'revoked'].includes(node.state) ? null : (mayHoldFrom ?? hosts))) {
       obstacles.push(
         `the older version would ignore the placement rules of ${node.name} (undo that node's upgrade first, and start it)`,

@@ -1,12 +1,10 @@
 /**
- * Whether an account whose home does not answer gets another home now: pure, with its reasons.
- *
- * Taking a home away is expensive, so it happens only for a user who asks now, at once when the home said that it goes and has
- * had its time to hand the account over itself, and else only after it was out of reach for a while, and never while the coordinator has reason to doubt itself: it has just started, its own timers are late, others
- * reach the home, or so many nodes fell silent at once that its own network is the likelier cause.
- *
- * That last doubt ends early when another node does not reach the home either, and nobody would miss anything: everything
- * that was heard of the account is in the repository. Otherwise the silent ones get a minute to come back with it.
+ * Pure decision on whether to fail over an account whose home node is not responding.
+ * Failover is expensive, so it happens only on demand: either the home announced its departure and has had time to hand
+ * the account over, or it has been unreachable for a while. It is suspended while the fault may be the coordinator's:
+ * it has just started, its event loop lags, other nodes reach the home, or many nodes went silent together.
+ * The mass-outage hold ends early if another node cannot reach the home either and the repository has all known changes
+ * to the account. Otherwise the silent nodes get `massHoldMs` to return.
  */
 
 import { AWAY_HAND_OVER_MS } from '../../protocol/calls/handover.js';
@@ -16,7 +14,7 @@ import { nearest, type RoutingNode, type RoutingQuestion } from '../members/rout
 import type { Testimony } from '../members/witnesses.js';
 
 export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude' | 'institution'> {
-  /** Monotonic, like the other times here. */
+  /** The current monotonic time. All times in this input are monotonic. */
   nowMs: number;
   home: {
     peerId: string;
@@ -28,11 +26,11 @@ export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude'
     awaySinceMs?: number | undefined;
   };
   nodes: readonly RoutingNode[];
-  /** Every member that served, and when it was lost (undefined: it is there). */
+  /** All serving members, each with the time at which it became unreachable, if it has. */
   servers: readonly { peerId: string; lostAtMs?: number }[];
-  /** What other nodes say of the home; see witnesses.ts. */
+  /** Other nodes' reports on whether they can reach the home node; see witnesses.ts. */
   witnesses: Testimony;
-  /** Changes of the account that are only at nodes out of reach; undefined: not known. */
+  /** Number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
   missing: number | undefined;
   self: { startedAtMs: number; loopLateMs: number };
   thresholds: {
@@ -50,19 +48,19 @@ export type RehomeDecision =
       rehome: false;
       homeServes: boolean;
       reasons: string[];
-      retryAfterMs: number /** A wait for the home, which ends after `retryAfterMs` at the latest. */;
+      retryAfterMs: number /* Set if failover is on hold, for at most `retryAfterMs`, in case the home node returns. */;
       isHold?: true;
     };
 
-/** Share of the servers above which a silence is doubted, when at least two fell silent. */
+/** Fraction of serving nodes above which simultaneous losses (at least two) count as a mass outage. */
 const MASS_SHARE = 0.3;
-/** The words of others come soon. */
+/** Retry delay while other nodes are checking whether they can reach the home. */
 const WITNESSES_MS = 250;
-/** A node counts its time for handing over from the answer, which may be this late. */
+/** Allowance for response latency: a leaving node starts its handover timer only when it receives the response. */
 const AWAY_ANSWER_MS = 5000;
 
-export function decideRehome(question: RehomeQuestion): RehomeDecision {
-  const { home, nowMs, self, thresholds } = question;
+export function decideRehome(input: RehomeQuestion): RehomeDecision {
+  const { home, nowMs, self, thresholds } = input;
   const planned = home.state === 'drained' || home.state === 'revoked' || home.isAway === true;
   const awayMs = nowMs - (home.awaySinceMs ?? Number.NEGATIVE_INFINITY);
   if (
@@ -71,58 +69,61 @@ export function decideRehome(question: RehomeQuestion): RehomeDecision {
     home.presence === 'alive' &&
     awayMs < AWAY_HAND_OVER_MS + AWAY_ANSWER_MS
   ) {
-    // Only the home can send along what is not in the log yet, such as an upload under way.
-    return stay(`${home.name} goes away for a while and hands its accounts over itself`, 0, true);
+    // Let the home hand the account over: only it can transfer state outside the log, such as an upload in progress.
+    return stay(`${home.name} is leaving temporarily and is handing over its accounts`, 0, true);
   }
   if (!planned) {
-    if (home.presence === 'alive') return stay(`${home.name} is ${home.state} and answers`, 0, true);
+    if (home.presence === 'alive') return stay(`${home.name} is ${home.state} and responding`, 0, true);
     if (self.loopLateMs > thresholds.loopLateMs) {
-      return stay(`the coordinator's own timers are ${Math.round(self.loopLateMs)} ms late`, 2000);
+      return stay(`the coordinator's event loop is lagging by ${Math.round(self.loopLateMs)} ms`, 2000);
     }
     const upMs = nowMs - self.startedAtMs;
     if (upMs < thresholds.startGraceMs) {
-      return stay('the coordinator has just started and nodes are coming back', thresholds.startGraceMs - upMs);
+      return stay('the coordinator has just started and nodes are reconnecting', thresholds.startGraceMs - upMs);
     }
     const lostMs = nowMs - (home.lostAtMs ?? nowMs);
     if (lostMs < thresholds.deadMs) {
-      return stay(`${home.name} has been out of reach for ${Math.round(lostMs)} ms only`, thresholds.deadMs - lostMs);
+      return stay(`${home.name} has been unreachable for only ${Math.round(lostMs)} ms`, thresholds.deadMs - lostMs);
     }
-    const doubt = doubted(question, lostMs) ?? massSilence(question);
-    if (doubt !== undefined) return doubt;
+    const delay = holdIfReachable(input, lostMs) ?? holdIfMassOutage(input);
+    if (delay !== undefined) return delay;
   }
   const { peerId } = home;
   const route = nearest(
-    { client: question.client, institution: home.name, exclude: [peerId], logEntries: question.logEntries },
-    question.nodes,
+    { client: input.client, institution: home.name, exclude: [peerId], logEntries: input.logEntries },
+    input.nodes,
   );
   if (route.node === undefined) {
-    // Somebody who goes away still serves until it has gone.
+    // A node that announced an absence keeps serving until it actually stops.
     const serves = home.isAway === true && home.presence === 'alive';
-    return stay('no other node can take the account', 2000, serves, route.reasons);
+    return stay('no other node can accept the account', 2000, serves, route.reasons);
   }
   const why = planned
-    ? `${home.name} is ${home.isAway ? 'away for a while' : home.state}`
-    : `${home.name} has been out of reach for ${Math.round(nowMs - (home.lostAtMs ?? nowMs))} ms`;
+    ? `${home.name} is ${home.isAway ? 'temporarily away' : home.state}`
+    : `${home.name} has been unreachable for ${Math.round(nowMs - (home.lostAtMs ?? nowMs))} ms`;
   return { rehome: true, to: route.node, reasons: [why, ...route.reasons] };
 }
 
-/** Others may reach what this process does not. Its users cannot be served through them, so that is believed for a minute. */
-function doubted(
+/**
+ * Delays failover while other nodes may still reach the home. Users cannot be served through them, so the delay is at
+ * most `massHoldMs`.
+ */
+function holdIfReachable(
   { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: RehomeQuestion,
   lostMs: number,
 ): RehomeDecision | undefined {
-  if (isAsking) return stay(`other nodes are asked whether they reach ${home.name}`, WITNESSES_MS);
+  if (isAsking) return stay(`other nodes are checking whether they can reach ${home.name}`, WITNESSES_MS);
   const leftMs = thresholds.massHoldMs - lostMs;
   if (leftMs <= 0) return undefined;
   if (reach.length > 0) {
     const who = `${reach.join(' and ')} ${reach.length === 1 ? 'reaches' : 'reach'}`;
-    return hold(`${who} ${home.name}, and only the coordinator does not`, leftMs);
+    return hold(`${who} ${home.name}, but the coordinator cannot`, leftMs);
   }
   if (awaited.length === 0) return undefined;
-  return hold(`${awaited.join(' and ')} could not say yet whether ${home.name} is gone`, leftMs);
+  return hold(`${awaited.join(' and ')} did not confirm yet that ${home.name} is down`, leftMs);
 }
 
-function massSilence({
+function holdIfMassOutage({
   home,
   nowMs,
   servers,
@@ -139,9 +140,12 @@ function massSilence({
   const isConfirmed = witnesses.lack.length > 0;
   if (isConfirmed && missing === 0) return undefined;
   const why = isConfirmed
-    ? `the latest changes of this account are there alone, and ${home.name} may bring them back`
-    : 'the coordinator doubts itself';
-  return hold(`${together.length} of ${servers.length} nodes fell silent together: ${why}`, heldUntilMs - nowMs);
+    ? `only ${home.name} has the latest changes to this account, and it may come back`
+    : "the coordinator's own connection may be at fault";
+  return hold(
+    `${together.length} of ${servers.length} nodes stopped responding at the same time: ${why}`,
+    heldUntilMs - nowMs,
+  );
 }
 
 function hold(reason: string, leftMs: number): RehomeDecision {

@@ -1,6 +1,6 @@
 /**
- * How the gateway says no: Galaxy's error shape to programs, a small page that tries again by itself to people. Statuses
- * and codes are Galaxy's (lib/galaxy/exceptions/error_codes.json).
+ * The gateway's error responses: Galaxy's JSON error format for API clients, and a small self-refreshing page for
+ * browsers. Statuses and codes are Galaxy's (lib/galaxy/exceptions/error_codes.json).
  */
 
 import type { ServerResponse } from 'node:http';
@@ -17,22 +17,24 @@ const STATUS: Partial<Record<ErrorKind, { status: number; code: number }>> = {
   unavailable: { status: 503, code: 503001 },
   timeout: { status: 503, code: 503001 },
 };
-/** A home that is waited for a minute may be back long before. */
+/** Maximum refresh interval of the error page, since the home node may return well before Retry-After. */
 const REFRESH_SECONDS_MAX = 5;
 const INTERNAL = { status: 500, code: 500001 };
 
 export interface Refusal {
   status: number;
   body: { err_msg: string; err_code: number };
-  /** Seconds. */
+  /** Value of the Retry-After header, in seconds. */
   retryAfter: number | undefined;
 }
 
-/** Only errors of the domain speak to the outside; everything else is our bug and says nothing of itself. */
+/** Converts an error to an HTTP response. Only domain errors are shown; others get a generic message. */
 export function refusalOf(error: unknown, retryAfterMs = 2000): Refusal {
   const known: DomainError | undefined = isDomainError(error) ? error : undefined;
   const { status, code } = (known && STATUS[known.kind]) ?? INTERNAL;
-  const text = known ? `${known.message} ${known.mend}`.trim() : 'The coordinator failed; its log says why.';
+  const text = known
+    ? `${known.message} ${known.mend}`.trim()
+    : 'The coordinator had an internal error. Its administrator can find the details in the log.';
   const again = status === 503 || status === 429;
   return {
     status,
@@ -41,22 +43,22 @@ export function refusalOf(error: unknown, retryAfterMs = 2000): Refusal {
   };
 }
 
-export function sendRefusal(reply: FastifyReply, refusal: Refusal, asPage: boolean): void {
-  reply.code(refusal.status).header('cache-control', 'no-store').header('x-galaxy-node', 'coordinator');
-  if (refusal.retryAfter !== undefined) reply.header('retry-after', String(refusal.retryAfter));
-  if (asPage) reply.type('text/html; charset=utf-8').send(page(refusal, reply.request.id));
-  else reply.send(refusal.body);
+export function sendRefusal(reply: FastifyReply, rejection: Refusal, asPage: boolean): void {
+  reply.code(rejection.status).header('cache-control', 'no-store').header('x-galaxy-node', 'coordinator');
+  if (rejection.retryAfter !== undefined) reply.header('retry-after', String(rejection.retryAfter));
+  if (asPage) reply.type('text/html; charset=utf-8').send(page(rejection, reply.request.id));
+  else reply.send(rejection.body);
 }
 
-/** For a reply that the proxy has taken over: written by hand. */
-export function writeRefusal(response: ServerResponse, refusal: Refusal): void {
-  const body = JSON.stringify(refusal.body);
-  response.writeHead(refusal.status, {
+/** Writes an error directly to a raw response that the proxy has taken over from Fastify. */
+export function writeRefusal(response: ServerResponse, rejection: Refusal): void {
+  const body = JSON.stringify(rejection.body);
+  response.writeHead(rejection.status, {
     'content-type': 'application/json; charset=utf-8',
     'content-length': Buffer.byteLength(body),
     'cache-control': 'no-store',
     'x-galaxy-node': 'coordinator',
-    ...(refusal.retryAfter === undefined ? {} : { 'retry-after': String(refusal.retryAfter) }),
+    ...(rejection.retryAfter === undefined ? {} : { 'retry-after': String(rejection.retryAfter) }),
   });
   response.end(body);
 }
@@ -66,8 +68,8 @@ function page({ body, retryAfter }: Refusal, request: string): string {
     retryAfter === undefined
       ? ''
       : `<meta http-equiv="refresh" content="${Math.min(retryAfter, REFRESH_SECONDS_MAX)}">`;
-  const heading = retryAfter === undefined ? 'This did not work' : 'Please wait a moment';
-  const after = `<p>${retryAfter === undefined ? '<a href="/">Go to your Galaxy</a>' : 'This page tries again by itself.'}</p>`;
+  const heading = retryAfter === undefined ? 'The request failed' : 'Please wait a moment';
+  const after = `<p>${retryAfter === undefined ? '<a href="/">Go to your Galaxy</a>' : 'This page will retry automatically.'}</p>`;
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Galaxy</title>${again}
 <meta name="viewport" content="width=device-width"><style>body{font:16px/1.5 system-ui,sans-serif;margin:15vh auto;max-width:36em;padding:0 1em;color:#25303d}</style></head>
 <body><h1>${heading}</h1><p>${escapeHtml(printable(body.err_msg))}</p>${after}<p><small>Request id: ${escapeHtml(request)}</small></p></body></html>`;

@@ -1,6 +1,6 @@
 /**
- * How many requests of one client address are under way at the gateway. Those beyond the limit wait their turn, because a class
- * behind one address sends hundreds in the same second. Rejected: `Places`, whose limit cannot change while it is in use.
+ * Limits concurrent gateway requests per client address. Excess requests are queued, because a class behind one address
+ * can send hundreds in a second. `Places` is not used because its limit cannot change at runtime.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { gatewayErrors } from '../errors.js';
@@ -10,12 +10,12 @@ export const TURN_WAIT_MS = 30_000;
 
 interface Client {
   underWay: number;
-  /** In order of arrival. Each lets one request in. */
+  /** Callbacks that each admit one queued request, in order of arrival. */
   line: Set<() => void>;
 }
 
 export class ClientTurns {
-  /** Holds only addresses with a request under way. */
+  /** State per client address. Contains only addresses with a request in progress. */
   private readonly clients = new Map<string, Client>();
 
   constructor(
@@ -23,7 +23,10 @@ export class ClientTurns {
     private readonly options: { streamsPerClientMax: number },
   ) {}
 
-  /** Resolves with what ends the request, to be called once. Errors: `gateway/too-many-streams`, the signal's reason. */
+  /**
+   * Waits for a request slot and returns a function that releases it, which must be called once.
+   * @throws `gateway/too-many-streams`, or the signal's reason
+   */
   async take(address: string, signal?: AbortSignal): Promise<() => void> {
     const client = this.clients.get(address) ?? { underWay: 0, line: new Set() };
     this.clients.set(address, client);
@@ -31,9 +34,9 @@ export class ClientTurns {
     else await this.wait(client, signal);
     return () => {
       client.underWay--;
-      for (const letIn of client.line) {
+      for (const admit of client.line) {
         if (client.underWay >= this.options.streamsPerClientMax) break;
-        letIn();
+        admit();
       }
       if (client.underWay === 0) this.clients.delete(address);
     };
@@ -44,23 +47,23 @@ export class ClientTurns {
     signal?.throwIfAborted();
     if (client.line.size >= WAITING_PER_CLIENT_MAX) throw tooMany();
     return new Promise((resolve, reject) => {
-      const leaveLine = () => {
+      const leaveQueue = () => {
         cancel();
         signal?.removeEventListener('abort', giveUp);
-        client.line.delete(letIn);
+        client.line.delete(admit);
       };
-      const letIn = () => {
-        leaveLine();
+      const admit = () => {
+        leaveQueue();
         client.underWay++;
         resolve();
       };
       const giveUp = () => {
-        leaveLine();
+        leaveQueue();
         reject(signal?.aborted ? signal.reason : tooMany());
       };
       const cancel: Cancel = this.deps.clock.after(TURN_WAIT_MS, giveUp);
       signal?.addEventListener('abort', giveUp);
-      client.line.add(letIn);
+      client.line.add(admit);
     });
   }
 }

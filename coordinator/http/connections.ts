@@ -1,4 +1,4 @@
-/** The limits of the network's address for connections. Requests have a bound of their own (client-turns.ts). */
+/** Connection limits of the network's HTTP server. Requests are limited separately by `ClientTurns`. */
 import type { Server, ServerOptions } from 'node:http';
 import { type Cidr, clientAddress, isAmong } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -7,9 +7,9 @@ import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connectio
 import { KEEP_ALIVE_MS } from '../../protocol/runtime/p2p/listen.js';
 
 export interface ConnectionLimits extends RoomLimits {
-  /** From the first moment of a connection, or of its next request, to the end of the headers. */
+  /** Time allowed for receiving the headers, from the start of the connection or of the next request. */
   headersTimeoutMs: number;
-  /** Between two requests. */
+  /** How long an idle connection stays open between requests. */
   keepAliveMs: number;
 }
 
@@ -19,12 +19,15 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
   keepAliveMs: KEEP_ALIVE_MS,
 };
 
-/** For `createServer`. Node.js looks for connections whose time is up now and then: so much longer may they stay. */
+/**
+ * Returns the options for `createServer`. Node.js checks timeouts periodically, so a connection may outlive its timeout
+ * by one interval.
+ */
 export function serverOptions({ headersTimeoutMs }: ConnectionLimits): ServerOptions {
   return { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: Math.ceil(headersTimeoutMs / 4) };
 }
 
-/** Call it before the server listens. */
+/** Applies the connection limits to a server. Call it before the server listens. */
 export function boundConnections(
   server: Server,
   limits: ConnectionLimits,

@@ -1,7 +1,7 @@
 /**
- * Gets a request to a node that takes it: one after the other, as long as it is certain that nothing is done twice. A
- * request whose account is just moving is refused by its former home, and for a moment by the new one, before anything is
- * done; it waits here and is sent again, because scripts do not repeat what was refused.
+ * Proxies a request to a node, and retries or tries other nodes only when the request cannot take effect twice. While
+ * an account is moving, both homes reject its requests without processing them. The gateway holds and resends such
+ * requests, because scripts do not retry.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -22,16 +22,18 @@ const ATTEMPTS_MAX = 3;
 type Failure = Exclude<ProxyOutcome, { kind: 'answered' }>;
 
 export interface Order {
-  /** Who may take it, best first; at least one. */
+  /** Candidate nodes, best first. Never empty. */
   nodes: readonly Peer[];
-  /** Decides anew where the account is at home; undefined: no node that serves. Absent when the request is nobody's. */
+  /** Resolves the account's home again, returning undefined if no node serves it. Absent for anonymous requests. */
   homeAnew?: () => Promise<Peer | undefined>;
-  /** At the end of the wait the node's own word `moved` is passed on: a page knows what to do with it. */
+  /**
+   * Whether the node's `moved` response is passed to the client when the wait expires. The web client can handle it.
+   */
   takesWord: boolean;
   forwarded: ForwardedFor;
-  /** More headers of the answer. */
+  /** Returns extra response headers for the given node. */
   headersFrom: (node: Peer) => Record<string, string>;
-  /** Ends when the client goes away. */
+  /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
 
@@ -41,33 +43,28 @@ export class Delivery {
   constructor(private readonly deps: ProxyDeps & { clock: Clock; log: Logger }) {}
 
   /**
-   * Resolves with the node that answered.
-   * Errors: `gateway/home-away`, `gateway/node-failed`, `tunnel/busy`, and the signal's reason.
+   * Proxies the request and returns the node that responded.
+   * @throws `gateway/home-away`, `gateway/node-failed`, `tunnel/busy`, or the signal's reason
    */
-  async deliver(request: IncomingMessage, response: ServerResponse, order: Order): Promise<Peer> {
+  async deliver(request: IncomingMessage, response: ServerResponse, plan: Order): Promise<Peer> {
     const body = new SentBody(request, this.share);
     try {
-      return await this.tryAll(request, response, body, order);
+      return await this.tryAll(request, response, body, plan);
     } finally {
       body.release();
     }
   }
 
-  private async tryAll(
-    request: IncomingMessage,
-    response: ServerResponse,
-    body: SentBody,
-    order: Order,
-  ): Promise<Peer> {
-    const { homeAnew, takesWord, forwarded, signal } = order;
-    const [first, ...others] = order.nodes;
+  private async tryAll(request: IncomingMessage, response: ServerResponse, body: SentBody, plan: Order): Promise<Peer> {
+    const { homeAnew, takesWord, forwarded, signal } = plan;
+    const [first, ...others] = plan.nodes;
     let node = first as Peer;
     const until = this.deps.clock.monotonic() + HOME_WAIT_MS;
     const isLate = () => this.deps.clock.monotonic() >= until;
     for (let attempts = 1; ; attempts++) {
       const { peerId, name } = node.record;
       const holdMoved = homeAnew !== undefined && !(takesWord && isLate());
-      const options = { extra: order.headersFrom(node), holdMoved, body };
+      const options = { extra: plan.headersFrom(node), holdMoved, body };
       const outcome = await proxy(this.deps, request, response, { peerId, name }, forwarded, options);
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
@@ -78,22 +75,22 @@ export class Delivery {
           outcome: outcome.kind,
           err: outcome.error,
         };
-        this.deps.log.warn(data, 'a request did not get through');
+        this.deps.log.warn(data, 'failed to proxy a request');
       }
       const mayRepeat =
         outcome.kind === 'broken'
           ? isSafe(request) && attempts < ATTEMPTS_MAX
           : body.isWhole && !isBusy(outcome) && (!isLate() || (outcome.kind === 'moved' && takesWord));
-      const next = mayRepeat ? (others.shift() ?? (await this.decidedAnew(outcome, order))) : undefined;
+      const next = mayRepeat ? (others.shift() ?? (await this.resolveHomeAgain(outcome, plan))) : undefined;
       signal.throwIfAborted();
       if (next === undefined) throw errorOf(outcome);
       node = next;
     }
   }
 
-  private async decidedAnew(outcome: Failure, { homeAnew, signal }: Order): Promise<Peer | undefined> {
+  private async resolveHomeAgain(outcome: Failure, { homeAnew, signal }: Order): Promise<Peer | undefined> {
     if (homeAnew === undefined) return undefined;
-    // What met a connection that was just being closed works on a fresh one; what cannot connect waits for a decision.
+    // Retry a broken connection immediately. After other failures, wait for the home to be decided.
     if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_POLL_MS, signal);
     return homeAnew();
   }
@@ -105,7 +102,8 @@ function isBusy(outcome: Failure): boolean {
 
 function errorOf(outcome: Failure): Error {
   if (outcome.kind === 'broken') return gatewayErrors('node-failed');
-  if (outcome.kind === 'moved') return gatewayErrors('home-away', { reason: 'your account is just moving' });
+  if (outcome.kind === 'moved')
+    return gatewayErrors('home-away', { reason: 'your account is being moved to another node' });
   if (isBusy(outcome)) return outcome.error;
   return gatewayErrors('home-away', { reason: 'it cannot be reached' });
 }

@@ -1,4 +1,4 @@
-/** Decides whether a visitor without an account gets the timing page, and which nodes it names. */
+/** Decides whether an anonymous user gets the page that measures latency to nodes, and which nodes it measures. */
 import { hash } from 'node:crypto';
 import { timingPage, wantsTiming } from '../../protocol/runtime/http/timing-page.js';
 import type { Homes } from '../homes/homes.js';
@@ -8,12 +8,16 @@ import { isMixedContent } from '../members/redirects.js';
 import type { Registry } from '../members/registry.js';
 import type { RequestFacts } from './request-kind.js';
 
-/** The gateway relays this path to `HEALTH_PATH` of a node, so that a browser can time a node without a URL of its own. */
+/**
+ * Path that the gateway relays to a node's `HEALTH_PATH`, so that browsers can measure latency to nodes without a
+ * public URL.
+ */
 export const PING_PATH = '/network/ping';
 export const HEALTH_PATH = '/healthz';
 /**
- * Browsers time this file, which every release serves. `HEALTH_PATH` would not do: Chromium closes the connection after a JSON
- * response from another origin, so every sample would include the TCP and TLS handshakes.
+ * The file that browsers fetch to measure latency; every release serves it. `HEALTH_PATH` is unsuitable because
+ * Chromium closes the connection after a cross-origin JSON response, so every sample would include the TCP and TLS
+ * handshakes.
  */
 const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
@@ -21,7 +25,7 @@ export interface FirstVisitDeps {
   homes: Pick<Homes, 'nearest'>;
   registry: Pick<Registry, 'get'>;
   locate(address: string): Located;
-  /** Whether the location database is the one whose licence asks for a link. */
+  /** Whether the DB-IP location database is in use. Its licence requires an attribution link. */
   usesDbIp(): boolean;
 }
 
@@ -31,14 +35,14 @@ export class FirstVisits {
     private readonly options: { networkUrl(): string },
   ) {}
 
-  /** Undefined when the visitor is routed without a measurement. */
-  pageFor(facts: RequestFacts, client: string): ReturnType<typeof timingPage> | undefined {
-    if (!wantsTiming(facts)) return undefined;
+  /** Returns the latency measurement page, or undefined if the user is routed without a measurement. */
+  pageFor(request: RequestFacts, client: string): ReturnType<typeof timingPage> | undefined {
+    if (!wantsTiming(request)) return undefined;
     const { homes, registry, locate, usesDbIp } = this.deps;
     const located = locate(client);
     const { location } = located;
     const peers = homes.nearest(location).ranked.flatMap(({ peerId }) => registry.get(peerId) ?? []);
-    // An operator who has placed both the visitor and the nodes has decided where she goes.
+    // Skip the measurement if the operator has configured the locations of both the user and the nodes.
     const isDecided = isFromTable(located) && peers.every((peer) => peer.location !== undefined);
     if (peers.length < 2 || isDecided) return undefined;
 
@@ -50,6 +54,6 @@ export class FirstVisits {
     });
     const seed = hash('sha256', client, 'buffer').readUInt32BE();
     const candidates = chooseCandidates(nodes, { isLocated: location !== undefined, seed });
-    return timingPage(facts.url, candidates, { isSecure: networkUrl.startsWith('https:'), creditsDbIp: usesDbIp() });
+    return timingPage(request.url, candidates, { isSecure: networkUrl.startsWith('https:'), creditsDbIp: usesDbIp() });
   }
 }

@@ -1,9 +1,8 @@
 /**
- * A request at the network's address: whose it is, which node it belongs to, and how it gets there. Page loads are sent
- * to nodes whose URL was verified; everything else, and everything for the other nodes, is proxied.
- *
- * A request of an account waits a little while its home is being decided: a program that gets no answer for some seconds
- * notices less than one that gets an error.
+ * This folder serves the network's address, the single URL that users open.
+ * This file is the gateway: it identifies each request's account and routes it to the right node. Page loads are
+ * redirected to nodes with a verified URL; everything else is proxied. A request is held briefly while its account's
+ * home is being decided, because a short delay disrupts API clients less than an error.
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -50,13 +49,13 @@ export interface GatewayDeps extends ProxyDeps {
   directory: Directory;
   homes: Homes;
   registry: Registry;
-  /** Without it, no node may relay requests. */
+  /** Rules for which nodes may relay requests. If omitted, none may. */
   proxies?: ProxyRules;
-  /** Where a visitor's address is. */
+  /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
-  /** Without it, browsers are not asked to time the nodes. */
+  /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
   firstVisits?: Pick<FirstVisits, 'pageFor'> | undefined;
-  /** Counts who is sent where, for the operator's map. */
+  /** Records traffic flows from users to nodes, for the dashboard's map. */
   ways?: Pick<Ways, 'add'>;
   clock: Clock;
   log: Logger;
@@ -68,19 +67,19 @@ export interface GatewayOptions {
   streamsPerClientMax: number;
 }
 
-interface Visit extends Whose {
+interface RequestContext extends Whose {
   facts: RequestFacts;
   client: string;
   location: LatLon | undefined;
-  /** Without the network's cookie there is no ticket for the home's own address, so pages are proxied too. */
+  /** Whether the user has only a node's session cookie. No ticket can then be issued, so page loads are proxied too. */
   hasOnlySession?: boolean;
   timings: Timings;
-  /** Ends when the client goes away. */
+  /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
 
 export class Gateway {
-  private readonly turns: ClientTurns;
+  private readonly clientLimiter: ClientTurns;
   private readonly moves: MovesAsked;
   private readonly delivery: Delivery;
   private readonly nodeSessions: NodeSessions;
@@ -89,22 +88,22 @@ export class Gateway {
     private readonly deps: GatewayDeps,
     private readonly options: GatewayOptions,
   ) {
-    this.turns = new ClientTurns(deps, options);
+    this.clientLimiter = new ClientTurns(deps, options);
     this.moves = new MovesAsked(deps);
     this.delivery = new Delivery(deps);
     this.nodeSessions = new NodeSessions(deps);
   }
 
-  /** Every path that is not the coordinator's own. */
+  /** Handles every path that the coordinator does not serve itself. */
   async serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const facts: RequestFacts = { method: request.method, url: request.raw.url ?? '/', headers: request.headers };
     const isPage = kindOf(facts) === 'page';
     const client = this.clientOf(request);
-    let leave: (() => void) | undefined;
+    let release: (() => void) | undefined;
     const gone = goneSignal(request.raw.socket);
     try {
-      leave = await this.turns.take(client, gone);
-      const visit: Visit = {
+      release = await this.clientLimiter.take(client, gone);
+      const visit: RequestContext = {
         facts,
         client,
         location: this.deps.locate(client),
@@ -121,40 +120,44 @@ export class Gateway {
       if (isEntering) await this.enter(request, reply, visit);
       else if (pathOf(facts.url) === PING_PATH) await this.ping(request, reply, visit);
       else if (isPage && !visit.hasOnlySession) await this.page(request, reply, visit, splitTimings(facts.url).url);
-      else await this.program(request, reply, visit);
+      else await this.proxyRequest(request, reply, visit);
     } catch (error) {
       if (gone.aborted) reply.hijack();
       else this.refuse(reply, error, isPage);
     } finally {
-      leave?.();
+      release?.();
     }
     return reply;
   }
 
-  /** For the coordinator's own paths: they wait for a home as well. */
-  private async counted<T>(request: FastifyRequest, work: (visit: Visit) => Promise<T>): Promise<T> {
-    const leave = await this.turns.take(this.clientOf(request));
+  /**
+   * Runs one of the coordinator's own routes under the per-client limit and a timeout, since these also wait for a
+   * home.
+   */
+  private async withClientLimit<T>(request: FastifyRequest, work: (visit: RequestContext) => Promise<T>): Promise<T> {
+    const release = await this.clientLimiter.take(this.clientOf(request));
     try {
       return await within(this.deps.clock, HOME_WAIT_MS * 2, undefined, async (limit) =>
         work(await this.visit(request, limit)),
       );
     } finally {
-      leave();
+      release();
     }
   }
 
   /**
-   * The first half of `/network/signed-in`: sends a browser back to the node where it has just signed in, with the hash of
-   * the value that it has here as a cookie. Error: `gateway/bad-token`.
+   * First step of `/network/signed-in`: sets the state cookie and redirects the browser, with the cookie's hash, to the
+   * node where it signed in.
+   * @throws `gateway/bad-token`
    */
   sendBack(reply: FastifyReply, back: string, stateHash: string, to: string, cookie: string): void {
-    const { url, node } = this.wayBack(back);
+    const { url, node } = this.parseReturnToken(back);
     reply.header('set-cookie', cookie);
     const base = url === this.options.networkUrl().replace(/\/$/, '') ? '' : url;
     redirect(reply, `${base}${HAND_OFF_PATH}?${new URLSearchParams({ node, state: stateHash, to })}`);
   }
 
-  private wayBack(back: string): { url: string; node: string } {
+  private parseReturnToken(back: string): { url: string; node: string } {
     try {
       const way = openWayBack(back, this.deps.clock.now());
       const peer = this.deps.registry.get(way.node);
@@ -165,17 +168,17 @@ export class Gateway {
     throw gatewayErrors('bad-token');
   }
 
-  /** `/network/go?to=…`: to the visitor's home, or to the nearest node. */
+  /** Handles `/network/go?to=…`: sends the browser to the user's home node, or else to the nearest node. */
   async go(request: FastifyRequest, reply: FastifyReply, to: string): Promise<void> {
-    await this.counted(request, (visit) => this.page(request, reply, visit, to));
+    await this.withClientLimit(request, (visit) => this.page(request, reply, visit, to));
   }
 
-  /** A node's browser asks for the ticket: it has set its nonce cookie and says its hash. */
+  /** Handles `/network/ticket`: issues a sign-in ticket for `node`, bound to the hash of that node's nonce cookie. */
   ticket(request: FastifyRequest, reply: FastifyReply, node: string, nonceHash: string, to: string): Promise<void> {
-    return this.counted(request, (visit) => this.giveTicket(reply, visit, node, nonceHash, to));
+    return this.withClientLimit(request, (visit) => this.giveTicket(reply, visit, node, nonceHash, to));
   }
 
-  private async giveTicket(reply: FastifyReply, visit: Visit, node: string, nonceHash: string, to: string) {
+  private async giveTicket(reply: FastifyReply, visit: RequestContext, node: string, nonceHash: string, to: string) {
     if (visit.account === undefined) return redirect(reply, '/');
     const { home } = await this.home(visit);
     if (home?.record.peerId !== node) return redirect(reply, `/network/go?to=${encodeURIComponent(to)}`);
@@ -186,14 +189,14 @@ export class Gateway {
   }
 
   /**
-   * For `follow.js` on a page whose node is gone or has moved. Answers with an address of the network, never with a
-   * ticket: the window goes there itself, with its cookie, and gets a ticket that only its own browser can use.
+   * Tells `follow.js` where to go when its node is down or the account has moved. Returns a network URL, never a
+   * ticket: the browser navigates there with its cookie and gets a ticket that only it can use.
    */
   whereTo(request: FastifyRequest, to: string, account: string | undefined) {
-    return this.counted(request, (visit) => this.answerWhere(visit, to, account));
+    return this.withClientLimit(request, (visit) => this.locateHome(visit, to, account));
   }
 
-  private async answerWhere(visit: Visit, to: string, account: string | undefined) {
+  private async locateHome(visit: RequestContext, to: string, account: string | undefined) {
     const known = visit.account ?? (account === undefined ? undefined : await this.deps.directory.byId(account));
     const url = `${this.options.networkUrl()}/network/go?to=${encodeURIComponent(to)}`;
     if (known === undefined) {
@@ -215,18 +218,18 @@ export class Gateway {
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
     const { log } = this.deps;
     const { id: request } = reply.request;
-    if (!isDomainError(error)) log.error({ request, err: error }, 'a request at the gateway failed');
-    else log.info({ request, code: error.code, reason: error.message }, 'a request could not be served');
+    if (!isDomainError(error)) log.error({ request, err: error }, 'gateway request failed');
+    else log.info({ request, code: error.code, reason: error.message }, 'could not serve a gateway request');
     if (reply.raw.headersSent) reply.raw.destroy();
     else if (reply.sent) writeRefusal(reply.raw, refusalOf(error, retryAfterMs));
     else sendRefusal(reply, refusalOf(error, retryAfterMs), asPage);
   }
 
-  private async page(request: FastifyRequest, reply: FastifyReply, visit: Visit, to: string): Promise<void> {
+  private async page(request: FastifyRequest, reply: FastifyReply, visit: RequestContext, to: string): Promise<void> {
     const affinity = this.affinity(request);
     if (visit.account !== undefined) {
       const resolved = await this.home(visit);
-      if (resolved.home === undefined) return this.refuseAway(reply, resolved, true);
+      if (resolved.home === undefined) return this.rejectHomeUnavailable(reply, resolved, true);
       if (
         resolved.home.url.verified ||
         affinity?.record.peerId !== resolved.home.record.peerId ||
@@ -236,7 +239,7 @@ export class Gateway {
         this.deps.ways?.add(visit.client, visit.location, resolved.home.record.peerId);
         return redirect(reply, enterUrl(resolved.home, to));
       }
-      return this.program(request, reply, visit);
+      return this.proxyRequest(request, reply, visit);
     }
     const timing = affinity ? undefined : this.deps.firstVisits?.pageFor(visit.facts, visit.client);
     if (timing !== undefined) {
@@ -256,11 +259,15 @@ export class Gateway {
     const canDropTimings = reported !== undefined && request.cookies[TIMINGS_COOKIE] !== undefined;
     if (to !== url || canDropTimings) return redirect(reply, to);
     request.raw.url = url;
-    return this.program(request, reply, visit);
+    return this.proxyRequest(request, reply, visit);
   }
 
-  /** Relays one sample of the timing page. It ties the browser to no node, and is not counted as a visit. */
-  private async ping(request: FastifyRequest, reply: FastifyReply, { facts, client, signal }: Visit): Promise<void> {
+  /** Relays one latency probe to a node. It sets no node affinity and does not count as a visit. */
+  private async ping(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    { facts, client, signal }: RequestContext,
+  ): Promise<void> {
     if (facts.method !== 'HEAD')
       throw gatewayErrors('bad-parameter', { parameter: 'The method', reason: 'must be HEAD' });
     const node = this.deps.registry.get(queryOf(facts.url).get('node') ?? '');
@@ -287,14 +294,14 @@ export class Gateway {
     };
   }
 
-  /** The way into a node without a URL of its own: its sign-in runs under the network's address. */
-  private async enter(request: FastifyRequest, reply: FastifyReply, visit: Visit): Promise<void> {
+  /** Proxies the sign-in routes of a node that has no public URL of its own. */
+  private async enter(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
     const node = this.deps.registry.get(queryOf(visit.facts.url).get('node') ?? '');
     if (node === undefined || !node.routable) return redirect(reply, '/network/go');
     await this.attempt(request, reply, visit, [node], true);
   }
 
-  private async program(request: FastifyRequest, reply: FastifyReply, visit: Visit): Promise<void> {
+  private async proxyRequest(request: FastifyRequest, reply: FastifyReply, visit: RequestContext): Promise<void> {
     if (visit.account === undefined) {
       const affinity = this.affinity(request);
       const { ranked } = this.deps.homes.nearest(visit.location, [], visit.timings);
@@ -305,14 +312,14 @@ export class Gateway {
       return this.attempt(request, reply, visit, nodes, true);
     }
     const resolved = await this.home(visit);
-    if (resolved.home === undefined) return this.refuseAway(reply, resolved, false);
+    if (resolved.home === undefined) return this.rejectHomeUnavailable(reply, resolved, false);
     await this.attempt(request, reply, visit, [resolved.home], false);
   }
 
   private async attempt(
     request: FastifyRequest,
     reply: FastifyReply,
-    visit: Visit,
+    visit: RequestContext,
     nodes: readonly Peer[],
     sticky: boolean,
   ): Promise<void> {
@@ -322,7 +329,7 @@ export class Gateway {
     reply.hijack();
     const node = await this.delivery.deliver(request.raw, reply.raw, {
       nodes,
-      ...(account === undefined ? {} : { homeAnew: () => this.homeAnew(visit, account) }),
+      ...(account === undefined ? {} : { homeAnew: () => this.resolveHomeAgain(visit, account) }),
       takesWord: apiKeyOf(facts) === undefined,
       forwarded: this.forwarded(request, client),
       headersFrom: ({ record: { peerId } }): Record<string, string> =>
@@ -330,26 +337,26 @@ export class Gateway {
       signal,
     });
     const passed = { request: request.id, method: facts.method, url: facts.url, status: reply.raw.statusCode };
-    this.deps.log.debug({ ...passed, peer: node.record.peerId }, 'a request was passed on');
+    this.deps.log.debug({ ...passed, peer: node.record.peerId }, 'request proxied');
     this.deps.ways?.add(client, visit.location, node.record.peerId);
     if (account !== undefined) this.deps.registry.arrived(node.record.peerId, account.account);
   }
 
-  /** It may have changed since the request came. */
-  private async homeAnew(visit: Visit, { account }: Account): Promise<Peer | undefined> {
+  /** Reloads the account and resolves its home, which may have changed since the request arrived. */
+  private async resolveHomeAgain(visit: RequestContext, { account }: Account): Promise<Peer | undefined> {
     visit.account = (await this.deps.directory.byId(account)) ?? visit.account;
     return (await this.home(visit)).home;
   }
 
-  private refuseAway(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
+  private rejectHomeUnavailable(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
     const error = gatewayErrors(resolved.isForbidden ? 'no-allowed-home' : 'home-away', {
-      reason: resolved.hold ?? resolved.reasons[0] ?? 'it is not known why',
+      reason: resolved.hold ?? resolved.reasons[0] ?? 'the reason is unknown',
     });
     this.refuse(reply, error, asPage, resolved.retryAfterMs);
   }
 
-  /** The account's home; waits for one to be there. */
-  private async home(visit: Visit): Promise<Resolved> {
+  /** Resolves the account's home, waiting up to `HOME_WAIT_MS` for one to become available. */
+  private async home(visit: RequestContext): Promise<Resolved> {
     const { clock } = this.deps;
     const until = clock.monotonic() + HOME_WAIT_MS;
     let account = visit.account as Account;
@@ -363,25 +370,25 @@ export class Gateway {
     }
   }
 
-  /** Whoever only names an account need not be its user. */
-  private resolve(visit: Visit, account: Account): Promise<Resolved> {
+  /** Resolves the home once. Moves triggered by unauthenticated callers are rate-limited. */
+  private resolve(visit: RequestContext, account: Account): Promise<Resolved> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
 
-  private nearest(visit: Visit): Peer | undefined {
+  private nearest(visit: RequestContext): Peer | undefined {
     const { node } = this.deps.homes.nearest(visit.location, [], visit.timings);
     return node === undefined ? undefined : this.deps.registry.get(node);
   }
 
-  /** The node that this client was proxied to before, while it takes requests. */
+  /** Returns the node that this client was last proxied to, if it is still serving. */
   private affinity(request: FastifyRequest): Peer | undefined {
     const peerId = request.cookies[AFFINITY_COOKIE];
     const peer = peerId === undefined ? undefined : this.deps.registry.get(peerId);
     return peer?.routable && peer.record.state === 'serving' ? peer : undefined;
   }
 
-  private async visit(request: FastifyRequest, signal: AbortSignal): Promise<Visit> {
+  private async visit(request: FastifyRequest, signal: AbortSignal): Promise<RequestContext> {
     const client = this.clientOf(request);
     return {
       facts: { method: request.method, url: request.raw.url ?? '/', headers: request.headers },
@@ -410,13 +417,16 @@ function timingsOf(request: FastifyRequest): Timings {
   return parseTimings(splitTimings(request.raw.url ?? '/').reported ?? request.cookies[TIMINGS_COOKIE]);
 }
 
-/** The node's own address when it has a verified one, else the network's. */
+/** Returns a node's sign-in URL: on its public URL if that is verified, otherwise on the network's address. */
 function enterUrl(node: Peer, to: string): string {
   const base = node.url.verified ? (node.record.publicUrl?.replace(/\/$/, '') ?? '') : '';
   return `${base}${ENTER_PATH}?node=${node.record.peerId}&to=${encodeURIComponent(safeTarget(to) ?? '/')}`;
 }
 
-/** 307 keeps the method; a ticket or a token in the address must not leave it as a referrer, nor be kept. */
+/**
+ * Sends a 307 redirect, which preserves the method. Caching and referrers are disabled, because the URL may contain a
+ * token.
+ */
 export function redirect(reply: FastifyReply, to: string): void {
   reply
     .code(307)

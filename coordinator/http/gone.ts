@@ -1,4 +1,7 @@
-/** A client goes away by closing its connection. So all requests on one share a signal, which is dear to make. */
+/**
+ * Abort signals that fire when a client disconnects. Signals are expensive to create, so all requests on a connection
+ * share one.
+ */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
 
@@ -7,12 +10,12 @@ const signals = new WeakMap<Socket, AbortSignal>();
 export function goneSignal(socket: Socket): AbortSignal {
   const known = signals.get(socket);
   if (known !== undefined) return known;
-  const gone = new AbortController();
-  const abort = () => gone.abort(new Error('the client went away'));
-  // A client may send many requests without waiting for answers; the gateway bounds how many.
-  setMaxListeners(0, gone.signal);
+  const controller = new AbortController();
+  const abort = () => controller.abort(new Error('the client disconnected'));
+  // A client may pipeline many requests, each adding a listener. The gateway limits their number.
+  setMaxListeners(0, controller.signal);
   if (socket.destroyed) abort();
   else socket.once('close', abort);
-  signals.set(socket, gone.signal);
-  return gone.signal;
+  signals.set(socket, controller.signal);
+  return controller.signal;
 }

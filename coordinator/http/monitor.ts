@@ -1,13 +1,17 @@
-/** /healthz, /readyz and /metrics at the network's address, and the counting and watching of all other requests. */
+/** Serves /healthz, /readyz and /metrics at the network's address, and records metrics for all other requests. */
 import type { FastifyInstance } from 'fastify';
 import { loopHooks } from '../../protocol/ops/monitor/loop-hooks.js';
 import { MONITOR_PATHS, type MonitorDoor } from '../../protocol/ops/monitor/monitor.js';
 
-/** Call it before any other hook is added, or requests that such a hook refuses would not be counted. */
+/**
+ * Adds the monitoring routes and hooks. Call it before adding other hooks, or the requests that they reject are not
+ * counted.
+ */
 export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void {
   const own = new Set<string>();
   for (const path of MONITOR_PATHS) {
-    // The gateway would pass every other method and spelling on to a node, and with it the token.
+    // Match every method and a trailing slash, or the gateway would forward such requests, with the metrics token, to a
+    // node.
     for (const url of [path, `${path}/`]) {
       own.add(url);
       app.all(url, async (request, reply) => {
@@ -22,7 +26,7 @@ export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void
   if (countRequest === undefined) return;
   app.addHook('onRequest', (request, reply, done) => {
     const route = request.routeOptions.url ?? 'unrouted';
-    // The 503 of a probe is no failed request.
+    // Skip the monitoring routes, so that a health probe's 503 does not count as a failed request.
     if (!own.has(route)) countRequest(route === '/*' ? 'gateway' : route, request.method, reply.raw);
     done();
   });

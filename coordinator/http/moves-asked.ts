@@ -1,14 +1,13 @@
 /**
- * How often strangers may have accounts moved. A page whose node is gone asks without a cookie where its account is now,
- * because browsers do not send one across sites; a key that its home has not told of yet, and the name of a sign-in, say
- * whose a request is and prove nothing. All of them must get an answer, but whoever names accounts at will must not keep
- * them moving. Rejected: asking only with what proves it, which would leave every such page and program behind its dead
- * node.
+ * Rate-limits the account moves that unauthenticated requests can trigger. Some legitimate requests name an account
+ * without proof: a cross-site lookup from a page whose node died, an API key not yet registered, or a sign-in name.
+ * Requiring proof would leave these clients stuck on a dead node, but an attacker must not be able to keep accounts
+ * moving.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
 const WINDOW_MS = 2000;
-/** In a window: behind one address there may be a whole institute whose node has just died. */
+/** Maximum moves per client address in one window. A whole institute may share an address. */
 const PER_CLIENT_MAX = 20;
 const TRACKED_MAX = 10_000;
 
@@ -17,7 +16,7 @@ export class MovesAsked {
 
   constructor(private readonly deps: { clock: Clock }) {}
 
-  /** Counts one when it may. */
+  /** Returns whether a move is allowed now, and if so counts it. */
   take(account: string, client: string): boolean {
     const [byAccount, byClient] = [`account ${account}`, `client ${client}`];
     if (this.count(byAccount) >= 1 || this.count(byClient) >= PER_CLIENT_MAX) return false;
@@ -40,7 +39,7 @@ export class MovesAsked {
       window.count++;
       return;
     }
-    // The oldest is the nearest to its end.
+    // Evict the oldest window, which is the closest to expiry.
     if (this.windows.size >= TRACKED_MAX) this.windows.delete(this.windows.keys().next().value as string);
     this.windows.set(key, { untilMs: this.deps.clock.monotonic() + WINDOW_MS, count: 1 });
   }

@@ -11,7 +11,10 @@ export interface RelayDeps {
   registry: Pick<Registry, 'get'>;
 }
 
-/** Only an approved entrance may state a client's address. All clients of any other node count as one. */
+/**
+ * Returns the client address of a relayed request. Only approved entrances are trusted to state it; all clients of any
+ * other node count as one.
+ */
 export function relayedClient({ proxies }: RelayDeps, request: IncomingMessage): string | undefined {
   const peer = tunnelPeerOf(request);
   if (peer === undefined) return undefined;
@@ -19,7 +22,10 @@ export function relayedClient({ proxies }: RelayDeps, request: IncomingMessage):
   return proxies?.isEntrance(peer) && parseAddress(stated) !== undefined ? stated : peer;
 }
 
-/** Error: `entrance/not-approved`. */
+/**
+ * Checks that the relaying node, if any, may proxy requests for this account.
+ * @throws `entrance/not-approved`
+ */
 export function requireProxy({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account): void {
   const peer = tunnelPeerOf(request);
   if (peer === undefined || proxies?.isProxyFor(account, peer)) return;
@@ -27,14 +33,14 @@ export function requireProxy({ proxies, registry }: RelayDeps, request: Incoming
 }
 
 /**
- * Runs before a request goes to a node, because a home of an older version makes neither check.
- * Errors: `entrance/interactive-tool`, `entrance/forbidden`.
+ * Enforces the entrance restrictions before a request is proxied, because older home nodes do not check them.
+ * @throws `entrance/interactive-tool`, `entrance/forbidden`
  */
 export function requireDeliverable({ proxies, registry }: RelayDeps, request: IncomingMessage, account?: Account) {
   if (proxies === undefined) return;
   if (request.url?.startsWith('/interactivetool/') && proxies.hasEntrances) throw entranceErrors('interactive-tool');
   const peer = tunnelPeerOf(request);
   if (peer === undefined || account === undefined) return;
-  const refusal = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);
-  if (refusal !== undefined) throw refusal;
+  const rejection = proxies.refusal(account, peer, registry.get(account.home)?.record.publicUrl);
+  if (rejection !== undefined) throw rejection;
 }

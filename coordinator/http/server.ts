@@ -1,6 +1,6 @@
 /**
- * The network's address: the coordinator's own few pages, and the gateway for all other paths. The body of a request is
- * never parsed here; what is proxied is streamed from the socket.
+ * The HTTP server at the network's address: the coordinator's own routes, and the gateway for all other paths. Request
+ * bodies are never parsed; proxied bodies are streamed from the socket.
  */
 
 import { createHash } from 'node:crypto';
@@ -39,14 +39,14 @@ export interface HttpDeps {
   proxies?: RelayDeps['proxies'];
   random: Random;
   clock: Clock;
-  /** What `/api/network/status` says. */
+  /** Returns the body of `/api/network/status`. */
   status: () => object;
-  /** The operators' pages (coordinator/dashboard). */
+  /** Adds the routes of the dashboard and the public node list (coordinator/dashboard). */
   pages: (app: FastifyInstance) => void;
 }
 
 export interface HttpOptions {
-  /** HOST:PORT. */
+  /** The listen address, as HOST:PORT. */
   listen: string;
   trustedProxies: readonly Cidr[];
   limits?: ConnectionLimits;
@@ -60,7 +60,10 @@ const signedInQuery = z.object({
   state: text.optional(),
   to: text.optional(),
 });
-/** What shows that a sign-in was begun in this browser. Kept for some minutes, or two that come at once would spoil each other's. */
+/**
+ * Cookie that proves that a sign-in started in this browser. It lasts a few minutes, so that concurrent sign-ins can
+ * share it.
+ */
 const STATE_COOKIE = 'galaxy_network_state';
 const STATE_PATH = '/network/signed-in';
 const STATE_SECONDS = 300;
@@ -81,14 +84,14 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   const { gateway, sessions } = deps;
   const limits = options.limits ?? CONNECTION_LIMITS;
   const app = fastify({
-    // The gateway logs what did not get through; a line per request would be the nodes' business.
+    // No access log: the gateway logs failures, and the nodes log individual requests.
     logger: false,
     requestIdHeader: false,
     genReqId: ({ headers }) => settleRequestId(headers, deps.random),
     forceCloseConnections: true,
     return503OnClosing: false,
     routerOptions: { maxParamLength: 4096 },
-    // Headers must come in time (connections.ts); bodies stream for as long as they move.
+    // Only headers have a timeout (connections.ts). Bodies may stream for as long as they make progress.
     connectionTimeout: 0,
     requestTimeout: 0,
     keepAliveTimeout: limits.keepAliveMs,
@@ -157,9 +160,10 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   app.all('/*', (request, reply) => gateway.serve(request, reply));
   app.addHook('onRequest', async (request, reply) => {
     readRestOfBody(request.raw, reply.raw, deps.clock);
-    // On the raw answer, which the proxy takes over.
+    // Set the header on the raw response, because the proxy bypasses Fastify's reply.
     reply.raw.setHeader(REQUEST_ID_HEADER, request.id);
-    // The gateway makes this check itself, once it knows the account.
+    // Check the relaying node for the coordinator's own routes. The gateway does so for the rest, once it knows the
+    // account.
     if (request.routeOptions.url !== '/*') requireProxy(deps, request.raw);
   });
   const shedding = loadShedding();
@@ -178,17 +182,20 @@ export class HttpDoor implements Part {
     this.app = buildHttp(deps, options);
   }
 
-  /** Also serves the requests that nodes relay. */
+  /** The underlying HTTP server, which also serves the requests that nodes relay. */
   get server(): Server {
     return this.app.server;
   }
 
-  /** http://HOST:PORT as listened on; undefined before `start`. */
+  /** The listening URL (http://HOST:PORT). Undefined before `start`. */
   get address(): string | undefined {
     return this.url;
   }
 
-  /** Errors: `http/port-taken`, `http/cannot-listen`. */
+  /**
+   * Starts listening.
+   * @throws `http/port-taken`, `http/cannot-listen`
+   */
   async start(): Promise<void> {
     const { listen } = this.options;
     this.url = await this.app.listen({ ...splitHostPort(listen), backlog: BACKLOG }).catch((cause: unknown) => {
@@ -201,7 +208,7 @@ export class HttpDoor implements Part {
   }
 }
 
-/** A page on a node asks from another origin; no other site may. */
+/** Sets CORS headers that allow only the verified origins of member nodes. */
 function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: Registry): void {
   const origin = request.headers.origin;
   reply.header('vary', 'origin').header('cache-control', 'no-store');

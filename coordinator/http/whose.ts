@@ -1,6 +1,6 @@
 /**
- * Whose a request at the network's address is. A key says so before a cookie does; a name that is to be checked by its
- * home routes as well.
+ * Identifies the account of a gateway request. An API key takes precedence over a cookie. An unverified login name is
+ * enough for routing, because the home node checks the password.
  */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -15,7 +15,7 @@ import { accountOfKey, apiKeyOf, basicLoginOf, keyHash, type RequestFacts } from
 
 export interface Whose {
   account: Account | undefined;
-  /** By a cookie or a key that is known here. Else she is only named, by whoever asks. */
+  /** Whether a valid cookie or known API key proves the identity. If false, the caller has only named the account. */
   isShown: boolean;
 }
 
@@ -24,19 +24,22 @@ export interface WhoseDeps {
   sessions: Pick<Sessions, 'account'>;
 }
 
-/** Error: `gateway/key-revoked`. */
-export async function whose(deps: WhoseDeps, facts: RequestFacts, networkCookie: string | undefined): Promise<Whose> {
+/**
+ * Identifies a request's account from its API key, Basic credentials or network cookie.
+ * @throws `gateway/key-revoked`
+ */
+export async function whose(deps: WhoseDeps, request: RequestFacts, networkCookie: string | undefined): Promise<Whose> {
   const { directory } = deps;
-  const key = apiKeyOf(facts);
+  const key = apiKeyOf(request);
   if (key !== undefined) {
     const owner = await directory.byKeyHash(keyHash(key));
     if (owner !== undefined) return { account: owner, isShown: true };
-    // Its home may not have heard of it, and its former home may have no entry of it: here it is certain.
+    // Reject revoked keys at the gateway, because the current or former home may not know of the revocation.
     if (await directory.isKeyRevoked(keyHash(key))) throw gatewayErrors('key-revoked');
     const claimed = accountOfKey(key);
     return { account: claimed === undefined ? undefined : await directory.byId(claimed), isShown: false };
   }
-  const login = basicLoginOf(facts);
+  const login = basicLoginOf(request);
   if (login !== undefined) return { account: await directory.find(login), isShown: false };
   return byCookie(deps, networkCookie);
 }

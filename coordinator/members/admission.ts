@@ -1,11 +1,9 @@
 /**
- * Whether a node may register now: pure, with the reason as a code of `registerErrors`.
- *
- * The boot number grows at every start and is fsynced by the node before it registers; the nonce is drawn at every
- * start. Together they tell a copied data folder from a lost connection: the same process comes back with the same pair,
- * a copy comes with a number that was used, or while the other is alive. A number grows by itself with every try to start,
- * so what decides is whether the folder knows of the last start that was heard of, and came as far in it. Only a new store id, which
- * an operator gives it with `rejoin`, begins anew.
+ * Pure decision on whether a node may register. Rejections use the codes of `registerErrors`.
+ * At every start, a node fsyncs a higher boot number and draws a random nonce. The pair distinguishes a reconnecting
+ * process (same pair) from a copied data folder (a used number, or the original is still alive). Repeated start
+ * attempts also raise a copy's number, so the folder must also contain the last registered start and have progressed as
+ * far in it. Only a new store id, set by `rejoin`, resets this check.
  */
 import type { ErrorData } from '../../protocol/runtime/errors.js';
 import { goesOnFrom, type Start } from '../../protocol/runtime/store/lineage.js';
@@ -17,12 +15,12 @@ export interface AdmissionRequest {
   boot: number;
   bootNonce: string;
   storeId: string;
-  /** What the folder has behind it; undefined: an older version, which does not say. */
+  /** The data folder's history of process starts. Older versions omit it. */
   starts?: readonly Start[] | undefined;
-  /** The node's clock when it sent this. */
+  /** The node's wall-clock time when it sent the request. */
   nowMs: number;
   version: string;
-  /** The oldest version that it works with. */
+  /** The oldest peer version that the node supports. */
   oldest?: string | undefined;
 }
 
@@ -30,30 +28,30 @@ export interface LastStart {
   boot: number;
   bootNonce: string;
   storeId: string;
-  /** How far it had come when it was last heard; undefined: an older version. */
+  /** The last write progress mark that the node reported for this start. Older versions omit it. */
   mark?: number | undefined;
 }
 
 export interface AdmissionRecord {
   revoked: boolean;
   credentialExpiresAtMs: number;
-  /** The last admitted start; undefined before the first. */
+  /** The node's last admitted process start. Undefined if it has never registered. */
   last?: LastStart;
-  /** A registration under this PeerId is open and was heard from recently. */
+  /** Whether a registration with this PeerId is open and has sent a recent heartbeat. */
   live: boolean;
-  /** Its URL was fetched, or is not needed. */
+  /** Whether the node's public URL has been verified. */
   reachable: boolean;
   reachableReason: string;
 }
 
 export interface AdmissionRules {
   nowMs: number;
-  /** Days an expired credential is still good for asking for a new one. */
+  /** How long after expiry a credential can still be renewed. */
   graceMs: number;
   versionMin: string;
-  /** The coordinator's own; without it, that of the node. */
+  /** The coordinator's version. Defaults to the node's version. */
   version?: string;
-  /** The other nodes that are there. */
+  /** Versions of the other connected nodes. */
   members?: readonly MemberVersion[];
   requireReachableUrl: boolean;
 }
@@ -75,9 +73,9 @@ export type AdmissionCode =
 export type Admission =
   | {
       admitted: true;
-      /** The same process came back; whatever was open under it is replaced. */
+      /** Whether the same process has reconnected. Its previous registration is replaced. */
       resumed: boolean;
-      /** It lacks what it had: copies for others, and the last changes of the accounts at home there. */
+      /** Whether the node has a new store, and so has lost its replicas and its accounts' latest changes. */
       isNewStore: boolean;
       reasons: string[];
     }
@@ -88,51 +86,55 @@ export function admit(
   record: AdmissionRecord | undefined,
   rules: AdmissionRules,
 ): Admission {
-  if (record === undefined) return refuse('not-a-member', {}, 'no credential was ever given to this PeerId');
-  if (record.revoked) return refuse('revoked', {}, 'its credential was revoked');
+  if (record === undefined) return reject('not-a-member', {}, 'no credential was issued to this PeerId');
+  if (record.revoked) return reject('revoked', {}, 'its credential was revoked');
   if (rules.nowMs > record.credentialExpiresAtMs + rules.graceMs) {
     const expired = new Date(record.credentialExpiresAtMs).toISOString().slice(0, 10);
-    return refuse('credential-expired', { expired }, `its credential ended on ${expired}`);
+    return reject('credential-expired', { expired }, `its credential expired on ${expired}`);
   }
   const own = { version: rules.version ?? request.version, oldest: rules.versionMin };
-  const unfit = versionRefusal(request, own, rules.members);
-  if (unfit !== undefined) return refuse(unfit.code, unfit.data, unfit.reason);
+  const incompatibility = versionRefusal(request, own, rules.members);
+  if (incompatibility !== undefined) return reject(incompatibility.code, incompatibility.data, incompatibility.reason);
   const skewMs = Math.abs(request.nowMs - rules.nowMs);
   if (skewMs > CLOCK_SKEW_MAX_MS) {
     const data = { seconds: Math.round(skewMs / 1000), max: CLOCK_SKEW_MAX_MS / 1000 };
-    return refuse('clock-skew', data, `the clocks are ${data.seconds} s apart`);
+    return reject('clock-skew', data, `the clocks are ${data.seconds} s apart`);
   }
   const last = record.last;
   const resumed = last !== undefined && last.boot === request.boot && last.bootNonce === request.bootNonce;
   if (last !== undefined && !resumed) {
     if (request.boot <= last.boot) {
       const data = { boot: request.boot, last: last.boot };
-      return refuse('old-boot', data, `boot ${request.boot} is not above ${last.boot}`);
+      return reject(
+        'old-boot',
+        data,
+        `boot number ${request.boot} is not greater than the last registered one, ${last.boot}`,
+      );
     }
-    if (record.live) return refuse('second-boot', {}, 'another process with this key is registered and alive');
+    if (record.live) return reject('second-boot', {}, 'another process with this key is registered and alive');
     const { bootNonce: nonce, mark, storeId } = last;
-    const isSaid = request.starts !== undefined && mark !== undefined;
-    if (isSaid && storeId === request.storeId && !goesOnFrom({ nonce, mark }, request.starts ?? [])) {
-      // Named, because a hello has no room for all starts: a node that has this one behind it shows it then.
-      return refuse(
+    const hasHistory = request.starts !== undefined && mark !== undefined;
+    if (hasHistory && storeId === request.storeId && !goesOnFrom({ nonce, mark }, request.starts ?? [])) {
+      // Name the expected start: a hello holds only some starts, so a node that has this one can retry with it.
+      return reject(
         'restored',
         { start: nonce },
-        `its data folder does not go on from boot ${last.boot}, mark ${mark}`,
+        `its data folder is older than its last registered state (boot ${last.boot}, mark ${mark})`,
       );
     }
   }
   if (last !== undefined && resumed && last.storeId !== request.storeId) {
-    return refuse('other-store', {}, 'the same start names another store');
+    return reject('other-store', {}, 'the same process reported a different store id');
   }
   if (rules.requireReachableUrl && !record.reachable) {
-    return refuse('no-reachable-url', { reason: record.reachableReason }, record.reachableReason);
+    return reject('no-reachable-url', { reason: record.reachableReason }, record.reachableReason);
   }
-  const reasons = [resumed ? 'the same process came back' : 'a new start'];
+  const reasons = [resumed ? 'the same process reconnected' : 'a new process started'];
   const isNewStore = last !== undefined && last.storeId !== request.storeId;
-  if (isNewStore) reasons.push('its store is new: what the old one confirmed counts no longer');
+  if (isNewStore) reasons.push('its store is new, so its earlier replica confirmations are invalid');
   return { admitted: true, resumed, isNewStore, reasons };
 }
 
-function refuse(code: AdmissionCode, data: ErrorData, reason: string): Admission {
+function reject(code: AdmissionCode, data: ErrorData, reason: string): Admission {
   return { admitted: false, code, data, reasons: [reason] };
 }

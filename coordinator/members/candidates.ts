@@ -1,24 +1,30 @@
-/** Chooses the few nodes that a new visitor's browser times. Pure. */
+/** Pure selection of the few nodes to which a new user's browser measures its latency. */
 import { CANDIDATES_MAX } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import { greatCircleKm } from './routing.js';
 
 export interface Candidate {
-  /** The institution. */
+  /** The name of the node's institution. */
   name: string;
   location: LatLon | undefined;
-  /** The browser times it through the network's address. */
+  /** Whether the browser must measure this node through the gateway. */
   isRelayed: boolean;
 }
 
-/** Browsers open six connections to one origin. A seventh request would wait, and its node would seem far away. */
+/**
+ * Maximum number of nodes measured through the gateway. Browsers open six connections per origin, so a seventh would
+ * seem slow.
+ */
 const RELAYED_MAX = 6;
-/** The remaining places go first to nodes without a location, which no estimate would ever favour. */
+/**
+ * Number of candidates chosen by location. The remaining slots go first to nodes without a location, which no estimate
+ * favours.
+ */
 const BY_LOCATION = 5;
 
 /**
- * `ranked` has the nodes that may take the visitor, best estimate first. `seed` is any whole number that differs between visitors,
- * so that a large network without locations does not offer the same nodes to everybody.
+ * Chooses the nodes to measure from `ranked`, the eligible nodes in order of estimated cost. `seed` is an integer that
+ * varies by user, so that a large network without locations does not offer everyone the same nodes.
  */
 export function chooseCandidates<T extends Candidate>(
   ranked: readonly T[],
@@ -29,15 +35,15 @@ export function chooseCandidates<T extends Candidate>(
   const leaders = [...byInstitution.values()];
   const start = visitor.seed % leaders.length;
   const rotated = [...leaders.slice(start), ...leaders.slice(0, start)];
-  const located = visitor.isLocated ? leaders.filter(({ location }) => location) : farApart(rotated);
+  const located = visitor.isLocated ? leaders.filter(({ location }) => location) : pickSpreadOut(rotated);
   const unlocated = rotated.filter(({ location }) => !location);
   const order = new Set([...located.slice(0, BY_LOCATION), ...unlocated, ...located, ...ranked]);
   let relayed = 0;
   return [...order].filter(({ isRelayed }) => !isRelayed || ++relayed <= RELAYED_MAX).slice(0, CANDIDATES_MAX);
 }
 
-/** Covers the map for a visitor who could be anywhere: each next node is the farthest from those already taken. */
-function farApart<T extends Candidate>(nodes: readonly T[]): T[] {
+/** Picks geographically spread nodes for a user of unknown location: each is the farthest from those already picked. */
+function pickSpreadOut<T extends Candidate>(nodes: readonly T[]): T[] {
   let left = nodes.flatMap((node) => (node.location ? [{ node, at: node.location, km: Infinity }] : []));
   const taken: T[] = [];
   while (left.length > 0 && taken.length < CANDIDATES_MAX) {

@@ -1,4 +1,6 @@
-/** The catalogs of the members. They are kept in memory only, because a node sends its catalog at each registration. */
+/**
+ * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
+ */
 import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
 import { isUpgradedVersion } from '../../protocol/wire/versions.js';
 import type { Registry } from './registry.js';
@@ -12,7 +14,7 @@ export class Catalogs {
     this.byPeer.set(peer, catalog);
   }
 
-  /** Undefined until the node has advertised one, and after its upgrade was undone. */
+  /** Returns a node's catalog. Undefined if the node has not advertised one or has been downgraded. */
   of(peer: string): Catalog | undefined {
     return this.isOld(peer) ? undefined : this.byPeer.get(peer);
   }
@@ -27,7 +29,10 @@ export class Catalogs {
     return this.serving(except).filter((peer) => lacking(this.of(peer)).length === 0);
   }
 
-  /** The needs that no serving node but `peer` has, and the number of nodes of which that is not known. */
+  /**
+   * Returns the requirements that no serving node other than `peer` meets, and the number of nodes whose catalog is
+   * unknown.
+   */
   uniqueTo(peer: string, needs: Fingerprint[]): { needs: Fingerprint[]; unknown: number } {
     const others = this.serving(peer).map((other) => this.of(other));
     const isUnique = (need: Fingerprint) => {

@@ -21,13 +21,13 @@ export interface GeoFiles {
 }
 
 export interface GeoSource {
-  /** The files, if this machine has them. */
+  /** Returns the database files if they are already installed. */
   find(): Promise<GeoFiles | undefined>;
   fetch(signal: AbortSignal): Promise<GeoFiles>;
 }
 
 export interface GeoStatus {
-  /** `own`: the operator's geo.database is used. `off`: no database is used. */
+  /** The location database's state. `own` means that `geo.database` is used, and `off` that there is none. */
   state: 'absent' | 'fetching' | 'ready' | 'failed' | 'damaged' | 'own' | 'off';
   problem?: string;
 }
@@ -37,7 +37,7 @@ const RETRY = { firstMs: 60_000, mostMs: 6 * 3_600_000 };
 export class DefaultGeoDatabase implements GeoDatabase, Part {
   status: GeoStatus = { state: 'absent' };
   private files: GeoFiles | undefined;
-  /** By file. Null stands for a damaged one, which is not read again. */
+  /** File path → opened database. Null marks a damaged file, which is not read again. */
   private readonly opened = new Map<string, GeoDatabase | null>();
   private readonly background: Background;
 
@@ -63,7 +63,7 @@ export class DefaultGeoDatabase implements GeoDatabase, Part {
     const file = this.files?.[parseAddress(address)?.bits === 32 ? 'ipv4' : 'ipv6'];
     if (file === undefined) return undefined;
     try {
-      // This read blocks once for each file, so that even the first visitor is located.
+      // Read synchronously, once per file, so that even the first user is located.
       if (!this.opened.has(file)) this.opened.set(file, geoDatabaseOf(readFileSync(file)));
       return this.opened.get(file)?.find(address);
     } catch (error) {
@@ -90,6 +90,6 @@ export class DefaultGeoDatabase implements GeoDatabase, Part {
 
   private transition(status: GeoStatus): void {
     this.status = status;
-    this.deps.log[status.problem ? 'warn' : 'info']({ ...status }, 'the state of the location database changed');
+    this.deps.log[status.problem ? 'warn' : 'info']({ ...status }, 'location database state changed');
   }
 }

@@ -1,18 +1,18 @@
-/** Users who were sent to a node and have not come yet: the node does not know of them, and routing counts them as load. */
+/** Tracks users who were routed to a node but have not arrived yet, so that routing can count them as load. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
-/** Who did not come within this is not counted any more. */
+/** A user who has not arrived within this time no longer counts. */
 const EXPECTED_MS = 30_000;
 const EXPECTED_MAX = 10_000;
 
 export class ExpectedUsers {
-  /** Account → when it was sent, and how many waiting jobs it counts for. */
+  /** Account → when it was routed, and its weight as a number of queued jobs. */
   private readonly sent = new Map<string, { at: number; weight: number }>();
   private weights = 0;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** Each counts by her weight. */
+  /** The total weight of the expected users. */
   get size(): number {
     return this.weights;
   }

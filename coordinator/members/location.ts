@@ -1,7 +1,6 @@
 /**
- * Where a visitor is: her address against the table of the configuration, then against a city database.
- * Matching is pure; only `openGeoDatabase` reads a file. Rejected: asking a service on the web, which would tell it every
- * visitor's address and put a stranger between a user and her node.
+ * IP geolocation: matches an address against the configured table, then against a city database. A web service is
+ * deliberately not used, because it would learn every user's address and add an external dependency.
  */
 import { readFile } from 'node:fs/promises';
 import * as maxmind from 'maxmind';
@@ -9,7 +8,7 @@ import { bareAddress, type Cidr, contains, parseAddress, parseCidr } from '../..
 import { describeError } from '../../protocol/runtime/errors.js';
 import { coordinatorErrors } from '../errors.js';
 
-/** Degrees. */
+/** Latitude and longitude in degrees. */
 export interface LatLon {
   lat: number;
   lon: number;
@@ -30,23 +29,27 @@ export interface GeoDatabase {
   find(address: string): LatLon | undefined;
 }
 
-const FROM_TABLE = 'the table has';
+const FROM_TABLE = 'the locations table has';
 
 /** Whether the operator's table gave the location. */
 export function isFromTable({ reason }: Located): boolean {
   return reason.startsWith(FROM_TABLE);
 }
 
-/** 'LAT,LON' in degrees. Error: `coordinator/bad-location`. */
+/**
+ * Parses 'LAT,LON' in degrees.
+ * @throws `coordinator/bad-location`
+ */
 export function parseLocation(text: string): LatLon {
   const parts = text.split(',').map((part) => part.trim());
-  if (parts.length !== 2) throw coordinatorErrors('bad-location', { text, reason: 'two numbers with a comma' });
+  if (parts.length !== 2)
+    throw coordinatorErrors('bad-location', { text, reason: 'expected two numbers separated by a comma' });
   const [lat, lon] = parts.map((part) => (/^[+-]?\d{1,3}(\.\d{1,12})?$/.test(part) ? Number(part) : Number.NaN));
   if (lat === undefined || Number.isNaN(lat) || Math.abs(lat) > 90) {
-    throw coordinatorErrors('bad-location', { text, reason: 'the latitude is a number from -90 to 90' });
+    throw coordinatorErrors('bad-location', { text, reason: 'the latitude must be a number from -90 to 90' });
   }
   if (lon === undefined || Number.isNaN(lon) || Math.abs(lon) > 180) {
-    throw coordinatorErrors('bad-location', { text, reason: 'the longitude is a number from -180 to 180' });
+    throw coordinatorErrors('bad-location', { text, reason: 'the longitude must be a number from -180 to 180' });
   }
   return { lat, lon };
 }
@@ -59,7 +62,7 @@ export function parseLocationTable(table: Record<string, string>): LocationRule[
   }));
 }
 
-/** Reads the table and the database that the options name. Throws for either when it cannot be used. */
+/** Creates an IP geolocation function from the configured table and database. Throws if either is invalid. */
 export async function openLocator(
   options: {
     locations: Record<string, string>;
@@ -72,7 +75,7 @@ export async function openLocator(
   return (address) => locate(address, rules, database);
 }
 
-/** The longest matching range of the table, else the database, else nothing; with the reason. */
+/** Locates an IP address by the table's longest matching range, or else by the database, and reports the source. */
 export function locate(address: string, rules: readonly LocationRule[], database: GeoDatabase | undefined): Located {
   const parsed = parseAddress(address);
   if (parsed === undefined) return { location: undefined, reason: 'the address is not an IP address' };
@@ -121,7 +124,10 @@ export function geoDatabaseOf(bytes: Buffer): GeoDatabase {
   };
 }
 
-/** Error: `coordinator/no-geo-database`. */
+/**
+ * Opens an MMDB file.
+ * @throws `coordinator/no-geo-database`
+ */
 export async function openGeoDatabase(file: string): Promise<GeoDatabase> {
   try {
     return geoDatabaseOf(await readFile(file));

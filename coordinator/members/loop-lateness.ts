@@ -1,7 +1,7 @@
-/** By how much this process's own timers are late: what is heard late then is not the fault of who said it. */
+/** Measures this process's event loop lag, so that peers are not blamed for heartbeats that it processed late. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
-/** Two digests should come within this. */
+/** How long a lag peak is remembered: enough time for two heartbeats to arrive. */
 const HOLD_MS = 2000;
 
 export class LoopLateness {
@@ -9,7 +9,7 @@ export class LoopLateness {
   private heldMs = 0;
   private heldUntilMs = 0;
 
-  /** `everyMs`: how often `tick` is to be called. */
+  /** `everyMs` is the expected interval between calls to `tick`. */
   constructor(
     private readonly clock: Pick<Clock, 'monotonic'>,
     private readonly everyMs: number,
@@ -23,14 +23,14 @@ export class LoopLateness {
     const now = this.clock.monotonic();
     const lateMs = Math.max(0, now - this.lastMs - this.everyMs);
     this.lastMs = now;
-    // Remembered for a while: what piled up while the loop was late must be handled before anybody is accused.
+    // Remember the peak, so that the backlog of heartbeats is processed before any peer is declared silent.
     if (lateMs >= this.heldMs || now > this.heldUntilMs) {
       this.heldMs = lateMs;
       this.heldUntilMs = now + HOLD_MS;
     }
   }
 
-  /** Now, a tick that is due and has not come included. */
+  /** The current lag in milliseconds, including any overdue tick. */
   get ms(): number {
     return Math.max(this.heldMs, this.clock.monotonic() - this.lastMs - this.everyMs, 0);
   }

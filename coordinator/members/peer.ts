@@ -1,16 +1,12 @@
 /**
- * A member as the coordinator knows it: its states, what is stored of it, what is shown of it. Values only; registry.ts
- * holds and changes them.
- *
- * States and their exits (`presence.ts` is beside them, not among them: a draining node may be silent too):
- *
- *   joined    a credential was given, it has never registered        → joining, revoked
- *   joining   registered; takes nobody yet                           → serving, draining, revoked
- *   serving   takes users                                            → joining (a new start), draining, revoked
- *   draining  takes nobody, hands over; holder for nobody            → serving (called off), joining, drained, revoked
- *   drained   has its receipt (written by drains.ts)                 → draining (another inventory than the receipt's),
- *                                                                      joining (a new start), revoked
- *   revoked   final                                                  → nothing
+ * Types and pure helpers for the coordinator's view of a member; registry.ts holds the state.
+ * A member has one of these states (`EXITS` lists the transitions; reachability is separate, see presence.ts):
+ * - joined: has a credential, but has never registered
+ * - joining: registered after a start, but not yet accepting users
+ * - serving: accepts users
+ * - draining: accepts no users, hands over its data and does not count as a holder; serves again if cancelled
+ * - drained: has its receipt (drains.ts); drains again if its inventory no longer matches the receipt
+ * - revoked: permanently removed
  */
 import { z } from 'zod';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -30,16 +26,16 @@ export const EXITS: Record<PeerState, readonly PeerState[]> = {
   revoked: [],
 };
 
-/** What a digest says that the coordinator uses. */
+/** The load figures that the coordinator uses from a node's heartbeat. */
 export interface PeerLoad {
   state: 'joining' | 'serving' | 'draining' | 'drained';
   slots: number;
   queued: number;
   running: number;
   freeBytes: number;
-  /** For its own users; older nodes do not say it. */
+  /** Free space for the node's own users. Older nodes omit it. */
   roomBytes?: number | undefined;
-  /** Bytes accepted there that are not safe yet. */
+  /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: number;
   sequence: number;
 }
@@ -69,14 +65,14 @@ export const storedPeer = z.object({
   publicUrl: z.string().nullable(),
   addresses: z.array(z.string()),
   version: z.string(),
-  /** The oldest version that it works with. */
+  /** The oldest peer version that the node supports. */
   oldest: z.string().optional(),
   capacityBytes: z.number(),
   readsGuests: z.boolean().optional(),
   receipt: z.string().optional(),
-  /** When it got that. */
+  /** When the node received its drain receipt. */
   leftAt: z.number().optional(),
-  /** It goes away for a while and said that it is back by then, ms since 1970. Kept until it starts again. */
+  /** Announced end of a temporary absence, in Unix milliseconds. Cleared when the node restarts. */
   awayUntil: z.number().optional(),
 });
 export type PeerRecord = z.output<typeof storedPeer>;
@@ -84,7 +80,7 @@ export type PeerRecord = z.output<typeof storedPeer>;
 export interface UrlCheck {
   verified: boolean;
   reason: string;
-  /** Monotonic. */
+  /** Monotonic time of the check. */
   atMs: number;
 }
 
@@ -93,25 +89,25 @@ export interface Peer {
   readonly location: LatLon | undefined;
   readonly presence: Presence;
   readonly presenceReason: string;
-  /** Monotonic. */
+  /** Monotonic time at which the node became unreachable. */
   readonly lostAtMs: number | undefined;
-  /** Since when it serves and answers without a break; monotonic. */
+  /** Monotonic time since which the node has been continuously serving and responding. */
   readonly wellSinceMs: number | undefined;
-  /** By the wall clock as it is set now: for people. */
+  /** Wall-clock time of the last heartbeat, for display. */
   readonly lastHeardAt: number | undefined;
   readonly load: PeerLoad | undefined;
   readonly url: UrlCheck;
-  /** It goes away for a while, or is away, and is expected back by then, ms since 1970. Undefined once that has passed. */
+  /** Announced end of a temporary absence, in Unix milliseconds. Undefined once that time has passed. */
   readonly awayUntil?: number | undefined;
-  /** When it said so to this process; monotonic. */
+  /** Monotonic time at which the node announced its absence to this process. */
   readonly awaySinceMs?: number | undefined;
-  /** Whether new requests go to it. */
+  /** Whether new requests can be routed to the node. */
   readonly routable: boolean;
   readonly logPartners: readonly string[];
   readonly assigned: number;
 }
 
-/** One line of the operators' list. */
+/** One row of the node list shown to operators. */
 export interface PeerRow {
   peerId: string;
   name: string;
@@ -124,23 +120,23 @@ export interface PeerRow {
   urlVerified: boolean;
   urlReason: string;
   lastHeardMs: number | null;
-  /** When it was drained: the number of its receipt, and when it got it. */
+  /** The number of the node's drain receipt, if it was drained. */
   receipt: string | null;
   leftAtMs: number | null;
-  /** Away for a while, and expected back by then. */
+  /** When a temporarily absent node is expected back. */
   awayUntilMs: number | null;
   slots: number;
   queued: number;
   running: number;
   freeBytes: number;
   atRiskBytes: number;
-  /** As in its last hello; empty before the first. */
+  /** The version that the node last registered with. Empty before its first registration. */
   version: string;
-  /** It is a member, and its version is older than the coordinator's. */
+  /** Whether the node is a current member with an older version than the coordinator. */
   isBehind: boolean;
 }
 
-/** Nodes that left are listed for so long. */
+/** How long nodes that have left remain in the list. */
 export const LEFT_SHOWN_MS = 30 * 24 * 3600 * 1000;
 
 export function hasLeftLongAgo({ presence, leftAtMs }: Pick<PeerRow, 'presence' | 'leftAtMs'>, now: number): boolean {
@@ -148,24 +144,24 @@ export function hasLeftLongAgo({ presence, leftAtMs }: Pick<PeerRow, 'presence' 
 }
 
 export function assertExit(from: PeerState, to: PeerState): void {
-  if (!EXITS[from].includes(to)) throw new Error(`a peer cannot go from ${from} to ${to}`);
+  if (!EXITS[from].includes(to)) throw new Error(`invalid peer state transition from ${from} to ${to}`);
 }
 
-/** Without what a receipt said of a state that is over. */
+/** Returns the record in a new state, without a drain receipt that no longer applies. */
 export function inState(record: PeerRecord, to: PeerState): PeerRecord {
   const { state: from } = record;
   if (from === to) return record;
   assertExit(from, to);
-  const over = to === 'joining' || from === 'drained' ? { receipt: undefined, leftAt: undefined } : {};
-  return { ...record, state: to, ...over };
+  const cleared = to === 'joining' || from === 'drained' ? { receipt: undefined, leftAt: undefined } : {};
+  return { ...record, state: to, ...cleared };
 }
 
-/** After an admitted registration. Only the same start goes on as what it was. */
+/** Returns the record after an admitted registration. Only a reconnecting process keeps its state. */
 export function registeredRecord(before: PeerRecord, hello: Hello, resumed: boolean): PeerRecord {
   const { boot, bootNonce, storeId, mark, version, publicUrl, capacityBytes } = hello;
-  const goesOn = resumed && before.state !== 'joined';
+  const keepsState = resumed && before.state !== 'joined';
   return {
-    ...(goesOn ? before : { ...inState(before, 'joining'), awayUntil: undefined }),
+    ...(keepsState ? before : { ...inState(before, 'joining'), awayUntil: undefined }),
     last: { boot, bootNonce, storeId, ...(mark === undefined ? {} : { mark }) },
     version,
     oldest: hello.oldest,

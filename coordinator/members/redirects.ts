@@ -3,7 +3,7 @@ import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { publicUrlMend } from '../../protocol/runtime/http/public-url.js';
 import type { PeerRow } from './peer.js';
 
-/** The nodes that have one problem in common. */
+/** A problem that affects redirects to a group of nodes, and its fix. */
 export interface RedirectProblem {
   problem: string;
   remedy: string;
@@ -43,8 +43,8 @@ export function redirectProblems(rows: readonly Row[], networkUrl: string): Redi
   );
   if (plain.length > 0) {
     problems.push({
-      problem: `Browsers cannot time ${names(plain)} directly, and lose encryption there: the URL is plain http in an https network.`,
-      remedy: 'Serve the node by https, or turn allowPlainHttp off.',
+      problem: `Browsers cannot measure the latency to ${names(plain)} directly, and their traffic is not encrypted: the URL uses plain HTTP in an HTTPS network.`,
+      remedy: 'Serve the node over HTTPS, or turn allowPlainHttp off.',
     });
   }
   return problems;

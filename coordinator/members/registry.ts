@@ -1,8 +1,7 @@
 /**
- * Every member: what it is doing, whether it can be reached, how loaded it is, when it was last heard.
- *
- * On disk: what must outlive this process (last boot and nonce, state, addresses). Digests and presence are memory: a
- * coordinator that starts knows nothing of them until it hears.
+ * This folder tracks the member nodes: admission, presence, location and routing.
+ * This file is the registry of each member's state, reachability and load. The last boot, state and addresses are
+ * persisted. Heartbeats and presence are held only in memory, so they are unknown after a restart until nodes register.
  */
 
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -40,7 +39,7 @@ import { type RoutingNode, routingNodeOf } from './routing.js';
 interface Entry {
   record: PeerRecord;
   location: LatLon | undefined;
-  /** From its IP address. It is used when the credential states no location. */
+  /** Location estimated from the node's IP address, used if its credential has none. */
   estimatedLocation?: LatLon | undefined;
   heard: Heard;
   presence: Presence;
@@ -51,7 +50,7 @@ interface Entry {
   load: PeerLoad | undefined;
   url: UrlCheck;
   logPartners: readonly string[];
-  /** Announced over `/galaxy/handover/1`: a digest that was under way does not call it off. */
+  /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
   drainAnnounced: boolean;
   expected: ExpectedUsers;
 }
@@ -68,13 +67,16 @@ export class Registry {
   private cancelSweep: Cancel | undefined;
   private unsubscribe: (() => void) | undefined;
   private readonly lateness: LoopLateness;
-  /** Monotonic, as everything here that says how long ago something was: the wall clock may be set. */
+  /** When the registry started. Monotonic, like all durations here, because the wall clock can be changed. */
   startedAtMs = 0;
 
   constructor(
     private readonly deps: {
       store: Store;
-      /** Where it is noted how far nodes have come; see protocol/runtime/store/lineage.ts. */
+      /**
+       * Store for nodes' progress marks, whose writes are excluded from restore detection; see
+       * protocol/runtime/store/lineage.ts.
+       */
       uncounted?: Pick<Store, 'commit'>;
       clock: Clock;
       log: Logger;
@@ -91,7 +93,7 @@ export class Registry {
     for await (const [peerId, value] of this.deps.store.iterate(NAMESPACES.peers)) {
       this.put(peerId, storedPeer.parse(readJson(value)));
     }
-    for (const entry of this.peers.values()) this.judge(entry);
+    for (const entry of this.peers.values()) this.updatePresence(entry);
     this.sync([...this.peers.keys(), ...this.deps.members.list().map((credential) => credential.peerId)]);
     this.unsubscribe = this.deps.members.onChange(({ peers }) => this.sync(peers));
     this.lateness.begin();
@@ -108,7 +110,7 @@ export class Registry {
     return entry && this.view(entry);
   }
 
-  /** In order of node numbers. */
+  /** Returns all peers, ordered by node number. */
   list(): Peer[] {
     return [...this.peers.values()]
       .sort((a, b) => a.record.nodeNumber - b.record.nodeNumber)
@@ -119,18 +121,24 @@ export class Registry {
     return this.list().map(rowOf);
   }
 
-  /** By PeerId, or by a name that only one member has. Errors: `coordinator/no-such-peer`, `coordinator/peer-ambiguous`. */
-  find(who: string): Peer {
-    const byId = this.get(who);
+  /**
+   * Finds a peer by PeerId or by a unique name.
+   * @throws `coordinator/no-such-peer`, `coordinator/peer-ambiguous`
+   */
+  find(nameOrId: string): Peer {
+    const byId = this.get(nameOrId);
     if (byId) return byId;
-    const named = this.list().filter((peer) => peer.record.name === who && peer.record.state !== 'revoked');
-    if (named.length > 1) throw coordinatorErrors('peer-ambiguous', { peer: who });
+    const named = this.list().filter((peer) => peer.record.name === nameOrId && peer.record.state !== 'revoked');
+    if (named.length > 1) throw coordinatorErrors('peer-ambiguous', { peer: nameOrId });
     const [only] = named;
-    if (only === undefined) throw coordinatorErrors('no-such-peer', { peer: who });
+    if (only === undefined) throw coordinatorErrors('no-such-peer', { peer: nameOrId });
     return only;
   }
 
-  /** For the batch that stores a new member's credential. Error: `coordinator/too-many-peers`. */
+  /**
+   * Returns the operations that store a new member's record, for the batch with its credential.
+   * @throws `coordinator/too-many-peers`
+   */
   memberOps(member: { peerId: string; name: string; nodeNumber: number }): StoreOp[] {
     const before = this.peers.get(member.peerId)?.record;
     if (before === undefined && this.peers.size >= this.options.peersMax) {
@@ -154,45 +162,48 @@ export class Registry {
     };
   }
 
-  /** An admitted registration; on disk before the peer is welcomed, or its boot number could be used twice. */
+  /**
+   * Persists an admitted registration. This must finish before the peer is welcomed, or its boot number could be
+   * reused.
+   */
   async admitted(peerId: string, hello: Hello, resumed: boolean): Promise<void> {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     let before: PeerRecord;
     let record: PeerRecord;
     do {
       before = entry.record;
       record = registeredRecord(before, hello, resumed);
-      // The new start and its state in one write: the start alone would be taken for one whose state was decided already.
+      // Write the new boot and its state atomically; otherwise a reconnect would resume the previous boot's state.
       await this.deps.store.commit([this.op(record)]);
-      // What changed meanwhile, a revocation say, was written after this: once more, on top of it.
+      // If the record changed during the write (for example by a revocation), apply the registration again on top.
     } while (entry.record !== before);
     if (record.publicUrl !== before.publicUrl) entry.url = unchecked(record.publicUrl);
-    this.become(entry, record);
+    this.setRecord(entry, record);
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     if (!resumed) {
       entry.load = undefined;
       entry.drainAnnounced = false;
     }
-    this.judge(entry);
+    this.updatePresence(entry);
     this.emit(entry);
   }
 
-  /** Takes the record of a member that has only ever registered with the coordinator's other machine. */
+  /** Imports the record of a member that has registered only with the coordinator's other machine. */
   async registeredElsewhere(record: PeerRecord): Promise<void> {
     const entry = this.peers.get(record.peerId);
     if (entry?.record.state !== 'joined') return;
-    this.become(entry, record);
+    this.setRecord(entry, record);
     await this.deps.store.commit([this.op(record)]);
     this.emit(entry);
   }
 
-  /** A digest on the open registration stream; an older one than the last is ignored. */
+  /** Processes a heartbeat from the registration stream. Out-of-order heartbeats are ignored. */
   heard(
     peerId: string,
     load: PeerLoad,
     more: { publicUrl: string | null; logPartners: readonly string[]; mark?: number | undefined },
   ): void {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     if (entry.load !== undefined && load.sequence <= entry.load.sequence) return;
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     entry.load = load;
@@ -208,32 +219,32 @@ export class Registry {
       entry.record = { ...entry.record, last: { ...last, mark: more.mark } };
       this.persist(entry, this.deps.uncounted);
     }
-    // 'drained' is the coordinator's word, never the leaver's.
+    // Only the coordinator declares a node drained, so a node's own claim counts as draining.
     const next = load.state === 'drained' || entry.drainAnnounced ? 'draining' : load.state;
-    // Nor does a digest take it back.
+    // A heartbeat cannot take a node out of the drained state.
     const isDrained = entry.record.state === 'drained';
     if (!isDrained && next !== entry.record.state && EXITS[entry.record.state].includes(next) && next !== 'joining') {
       this.transition(entry, next);
     }
-    this.judge(entry);
+    this.updatePresence(entry);
     this.emit(entry);
   }
 
-  /** The registration stream ended; the caller redials once and reports with `redialed`. */
+  /** Records that the registration stream closed. The caller then redials once and calls `redialed`. */
   closed(peerId: string): void {
     const entry = this.peers.get(peerId);
     if (entry === undefined || !entry.heard.open) return;
     entry.heard = { ...entry.heard, open: false, closedAtMs: this.deps.clock.monotonic(), redialed: undefined };
-    this.judge(entry);
+    this.updatePresence(entry);
     this.emit(entry);
   }
 
   redialed(peerId: string, answer: 'answered' | 'refused'): void {
     const entry = this.peers.get(peerId);
-    // Hanging up on a dead node is followed by a redial too, which must not begin the wait for its death anew.
+    // Disconnecting a dead node also triggers a redial, which must not restart the `deadMs` timer.
     if (entry === undefined || entry.heard.open || entry.presence === 'dead') return;
     entry.heard = { ...entry.heard, redialed: answer };
-    this.judge(entry);
+    this.updatePresence(entry);
     this.emit(entry);
   }
 
@@ -244,33 +255,36 @@ export class Registry {
     this.emit(entry);
   }
 
-  /** Asked by a door before the digest says so; the same as a digest that says draining. */
+  /** Marks a peer as draining when it announces a drain, without waiting for its heartbeat. */
   draining(peerId: string): void {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     entry.drainAnnounced = true;
     if (entry.record.state !== 'draining') this.transition(entry, 'draining');
     this.emit(entry);
   }
 
-  /** The next digest says what it does instead. */
+  /** Clears the drain announcement. The next heartbeat sets the peer's state. */
   drainCancelled(peerId: string): void {
-    this.required(peerId).drainAnnounced = false;
+    this.requireEntry(peerId).drainAnnounced = false;
   }
 
-  /** It is back by then, ms since 1970, as it says. On disk before it is answered, and until it starts again. */
+  /** Durably records a temporary absence until `awayUntil` (Unix milliseconds). A restart of the node clears it. */
   async goesAway(peerId: string, awayUntil: number): Promise<void> {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     entry.record = { ...entry.record, awayUntil };
     entry.awaySinceMs = this.deps.clock.monotonic();
     await this.deps.store.commit([this.op(entry.record)]);
-    this.judge(entry);
-    this.deps.log.info({ peer: peerId, name: entry.record.name, awayUntil }, 'a peer goes away for a while');
+    this.updatePresence(entry);
+    this.deps.log.info({ peer: peerId, name: entry.record.name, awayUntil }, 'peer announced a temporary absence');
     this.emit(entry);
   }
 
-  /** The write that makes a peer drained, and what to do once it is on disk: drains.ts puts both with the receipt. */
+  /**
+   * Returns the operation that marks a peer drained, to commit with its receipt, and a callback to run after the
+   * commit.
+   */
   drainedOp(peerId: string, receipt: string): { op: StoreOp; done: () => boolean } {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     assertExit(entry.record.state, 'drained');
     const leftAt = this.deps.clock.now();
     const record: PeerRecord = { ...entry.record, state: 'drained', receipt, leftAt };
@@ -279,30 +293,30 @@ export class Registry {
       done: () => {
         const { state, last } = entry.record;
         const isSameStart = last?.boot === record.last?.boot && last?.bootNonce === record.last?.bootNonce;
-        // It started anew while this was written. What was written last is what is on disk: its present record.
+        // The node restarted during the write. Save its current record again, over the drained one.
         if (state !== 'draining' || !isSameStart) {
           this.persist(entry);
           return false;
         }
         entry.record = { ...entry.record, state: 'drained', receipt, leftAt };
-        this.judge(entry);
-        this.deps.log.info({ peer: record.peerId, name: record.name, state: 'drained' }, 'a peer changed its state');
+        this.updatePresence(entry);
+        this.deps.log.info({ peer: record.peerId, name: record.name, state: 'drained' }, 'peer state changed');
         this.emit(entry);
         return true;
       },
     };
   }
 
-  /** What a drained peer has is not what its receipt speaks of: it is draining again, without a receipt. */
+  /** Returns a drained peer to the draining state, because its inventory no longer matches its receipt. */
   drainReopened(peerId: string): void {
-    const entry = this.required(peerId);
+    const entry = this.requireEntry(peerId);
     if (entry.record.state !== 'drained') return;
     entry.drainAnnounced = true;
     this.transition(entry, 'draining');
     this.emit(entry);
   }
 
-  /** A user was sent there and has not come yet. She counts for `weight` waiting jobs, or for one. */
+  /** Records that a user was routed to a node. Until arrival, the user counts as `weight` queued jobs (default 1). */
   assigned(peerId: string, account: string, weight?: number): void {
     this.peers.get(peerId)?.expected.add(account, weight);
   }
@@ -311,7 +325,9 @@ export class Registry {
     this.peers.get(peerId)?.expected.arrived(account);
   }
 
-  /** For routing.ts. `partnersOf`: mark who follows the logs of this home. */
+  /**
+   * Returns all nodes as routing input. If `partnersOf` is given, that node's log partners are marked with `hasLog`.
+   */
   routingNodes(partnersOf?: string): RoutingNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
     return this.list().map((peer) => routingNodeOf(peer, partners));
@@ -322,7 +338,7 @@ export class Registry {
     return [...this.peers.values()].every(({ record }) => allowsUpgrade(record));
   }
 
-  /** By how much this process's own timers are late, now. */
+  /** This process's current event loop lag. */
   get loopLateMs(): number {
     return this.lateness.ms;
   }
@@ -335,42 +351,42 @@ export class Registry {
     this.lateness.tick();
     for (const entry of this.peers.values()) {
       const before = entry.presence;
-      this.judge(entry);
+      this.updatePresence(entry);
       entry.expected.forgetOld();
       if (entry.presence !== before) this.emit(entry);
     }
   }
 
-  private judge(entry: Entry): void {
+  private updatePresence(entry: Entry): void {
     const { startedAtMs } = this;
     const { state, receipt } = entry.record;
     const left = state === 'drained' && receipt !== undefined ? { receipt } : {};
     const awayUntil = this.awayUntil(entry);
     const away = awayUntil === undefined ? {} : { awayUntil };
-    const verdict = presenceOf({ ...entry.heard, ...left, ...away }, this.deps.clock.monotonic(), {
+    const result = presenceOf({ ...entry.heard, ...left, ...away }, this.deps.clock.monotonic(), {
       ...this.options,
       startedAtMs,
       loopLateMs: this.loopLateMs,
     });
-    if (verdict.presence !== entry.presence) {
+    if (result.presence !== entry.presence) {
       const { peerId, name } = entry.record;
       this.deps.log.info(
-        { peer: peerId, name, presence: verdict.presence, reason: verdict.reason },
-        'the presence of a peer changed',
+        { peer: peerId, name, presence: result.presence, reason: result.reason },
+        'peer presence changed',
       );
     }
-    entry.presence = verdict.presence;
-    entry.presenceReason = verdict.reason;
-    entry.lostAtMs = verdict.lostAtMs;
-    const isWell = verdict.presence === 'alive' && state === 'serving' && awayUntil === undefined;
-    entry.wellSinceMs = isWell ? (entry.wellSinceMs ?? this.deps.clock.monotonic()) : undefined;
+    entry.presence = result.presence;
+    entry.presenceReason = result.reason;
+    entry.lostAtMs = result.lostAtMs;
+    const isHealthy = result.presence === 'alive' && state === 'serving' && awayUntil === undefined;
+    entry.wellSinceMs = isHealthy ? (entry.wellSinceMs ?? this.deps.clock.monotonic()) : undefined;
   }
 
   private awayUntil({ record: { awayUntil } }: Entry): number | undefined {
     return awayUntil !== undefined && this.deps.clock.now() < awayUntil ? awayUntil : undefined;
   }
 
-  /** Brings the peers in line with the member list. */
+  /** Updates the peers' records from the member list. */
   private sync(peerIds: readonly string[]): void {
     for (const peerId of peerIds) {
       const credential = this.deps.members.get(peerId)?.credential;
@@ -384,7 +400,7 @@ export class Registry {
         entry.location = location ?? undefined;
       }
       if (revoked && entry.record.state !== 'revoked') this.transition(entry, 'revoked');
-      this.judge(entry);
+      this.updatePresence(entry);
       this.emit(entry);
     }
   }
@@ -411,24 +427,24 @@ export class Registry {
 
   private transition(entry: Entry, to: PeerState): void {
     if (entry.record.state === to) return;
-    this.become(entry, inState(entry.record, to));
+    this.setRecord(entry, inState(entry.record, to));
     this.persist(entry);
   }
 
-  private become(entry: Entry, record: PeerRecord): void {
+  private setRecord(entry: Entry, record: PeerRecord): void {
     const from = entry.record.state;
     const { peerId, name, state } = record;
     entry.record = record;
-    if (state !== from) this.deps.log.info({ peer: peerId, name, from, state }, 'a peer changed its state');
+    if (state !== from) this.deps.log.info({ peer: peerId, name, from, state }, 'peer state changed');
   }
 
   /**
-   * For what comes again after a crash: a digest says state and URL, the member list a revocation, the next question after
-   * a receipt that a drain is open again. A start and the end of a drain do not; they are written before they count.
+   * Saves a record in the background. Only for changes that are reported again after a crash (state, URL, revocation, a
+   * reopened drain); registrations and completed drains must be awaited.
    */
   private persist(entry: Entry, store: Pick<Store, 'commit'> = this.deps.store): void {
     store.commit([this.op(entry.record)]).catch((error: unknown) => {
-      this.deps.log.warn({ peer: entry.record.peerId, err: error }, "a peer's record was not saved");
+      this.deps.log.warn({ peer: entry.record.peerId, err: error }, 'failed to save a peer record');
     });
   }
 
@@ -436,7 +452,7 @@ export class Registry {
     return { ns: NAMESPACES.peers, key: record.peerId, value: JSON.stringify(record) };
   }
 
-  private required(peerId: string): Entry {
+  private requireEntry(peerId: string): Entry {
     const entry = this.peers.get(peerId);
     if (entry === undefined) throw coordinatorErrors('no-such-peer', { peer: peerId });
     return entry;

@@ -1,24 +1,21 @@
 /**
- * Which node takes a visitor or an account: pure and deterministic, with its reasons.
- *
- * The cost of a node is an estimate of the round trip in milliseconds plus a penalty for its load. Users who were sent
- * there and have not shown up in its digest yet count as load: without that, all users of a dead node would be sent to
- * the one nearest neighbour within a second. Rejected: drawing among the best few by chance, because then the same
- * question has two answers and nobody can explain either.
- *
- * For an account, fit comes before cost: first the version, then what her open work needs, then what her recent work needed.
- *
- * Nodes with the same name are siblings: machines of one institution. Who has to leave her home goes to a sibling of it before
- * any other node. Among siblings the number of their users counts too, since idle ones would otherwise all cost the same.
+ * Pure, deterministic choice of a node for a user, with reasons. There is no random tie-breaking, so every decision can
+ * be explained.
+ * A node's cost is the estimated round trip in milliseconds plus a load penalty. Users routed to a node who have not
+ * arrived yet count as load; otherwise all users of a dead node would go to its nearest neighbour.
+ * For an account, suitability comes before cost: first the node's version, then the requirements of unfinished work,
+ * then those of recent work.
+ * Nodes with the same name belong to one institution. An account that must move prefers a node of its home's
+ * institution. Within an institution the number of users also counts, since idle nodes would otherwise cost the same.
  */
 
 import { type Timings, timingKey } from '../../protocol/runtime/http/timing-page.js';
 import type { LatLon } from './location.js';
 import type { Peer, PeerState } from './peer.js';
 
-/** How many of an account's needs a node does not meet. */
+/** How many of an account's required tools and reference data a node lacks. */
 export interface Gap {
-  /** The node runs a version before 0.3.0, which ignores the tool versions and reference data that work was accepted with. */
+  /** Whether the node predates 0.3.0, and so ignores the pinned tool versions and reference data of submitted work. */
   isOld: boolean;
   open: number;
   recent: number;
@@ -28,31 +25,31 @@ export interface RoutingNode {
   peerId: string;
   name: string;
   state: PeerState;
-  /** False while the coordinator cannot reach it; see registry.ts. */
+  /** Whether the coordinator can currently reach the node; see registry.ts. */
   routable: boolean;
-  /** It goes away for a while. */
+  /** Whether the node has announced a temporary absence. */
   isAway?: boolean;
-  /** It would refuse her next upload. */
+  /** Whether the node has too little free space to accept an upload. */
   isFull?: boolean;
-  /** Why placement rules do not let it be this account's home. */
+  /** The reason why the placement rules forbid this node as the account's home. */
   forbidden?: string | undefined;
   location?: LatLon;
   slots: number;
   queued: number;
   running: number;
-  /** Users sent there whose arrival the node has not reported, as so many waiting jobs. */
+  /** Load from users who were routed to the node but have not arrived, as a number of queued jobs. */
   assigned: number;
-  /** Accounts at home there, and visitors who were sent there lately. Weighed between siblings only. */
+  /** Number of accounts on the node plus recent anonymous users. Compared only within an institution. */
   users?: number;
   /** The round trip from this visitor's browser; see `withTimings`. */
   measuredRttMs?: number;
-  /** This node follows the account's log and so need not fetch it first. */
+  /** Whether the node already replicates the account log, and so need not fetch it. */
   hasLog?: boolean;
-  /** Set when a home is chosen for an account. */
+  /** The account's requirements that the node lacks. Set only when choosing a home. */
   gap?: Gap;
 }
 
-/** `partners`: of the home in question, by PeerId, when it matters who follows its logs. */
+/** Converts a peer to routing input. `partners` are the PeerIds of the current home's log partners. */
 export function routingNodeOf(peer: Peer, partners?: readonly string[]): RoutingNode {
   const { peerId, name, state } = peer.record;
   return {
@@ -61,7 +58,7 @@ export function routingNodeOf(peer: Peer, partners?: readonly string[]): Routing
     state,
     routable: peer.routable,
     isAway: peer.awayUntil !== undefined,
-    ...((peer.load?.roomBytes ?? ROOM_MIN_BYTES) < ROOM_MIN_BYTES ? { isFull: true } : {}),
+    ...((peer.load?.roomBytes ?? FREE_BYTES_MIN) < FREE_BYTES_MIN ? { isFull: true } : {}),
     ...(peer.location ? { location: peer.location } : {}),
     slots: peer.load?.slots ?? 1,
     queued: peer.load?.queued ?? 0,
@@ -73,11 +70,11 @@ export function routingNodeOf(peer: Peer, partners?: readonly string[]): Routing
 
 export interface RoutingQuestion {
   client?: LatLon | undefined;
-  /** The account's home: first choice while it can take her. */
+  /** The account's home node, which is chosen whenever it can serve the user. */
   home?: string;
-  /** The name of the home that she has to leave: its siblings come first. */
+  /** The institution of the home that the account is leaving. Its other nodes are preferred. */
   institution?: string | undefined;
-  /** Never one of these. */
+  /** PeerIds of nodes that must not be chosen. */
   exclude?: readonly string[];
   /** The length of the account's log, which a node that does not follow it has to fetch first. */
   logEntries?: number;
@@ -93,32 +90,41 @@ export interface Ranked {
 export interface Route {
   node: string | undefined;
   reasons: string[];
-  /** The nodes that could take her, best first. */
+  /** The eligible nodes, best first. */
   ranked: Ranked[];
 }
 
-/** Light in fibre goes 200 km in a millisecond; cables are about half as long again as the great circle. */
+/**
+ * Round-trip time per kilometre: light in fibre covers 200 km per millisecond, and cables are about 1.5 times the
+ * great-circle distance.
+ */
 const RTT_MS_PER_KM = (2 * 1.5) / 200;
 const RTT_BASE_MS = 2;
-/** Somebody whose place is unknown is taken to be this far away. */
+/** Round-trip time assumed for a node of unknown location. */
 const RTT_UNKNOWN_MS = 75;
-/** A node that the browser could not reach costs more than the longest queue that still takes visitors. */
+/**
+ * Round-trip time assumed for a node that the browser could not reach. It exceeds the load penalty of any node that is
+ * not overloaded.
+ */
 const RTT_NO_ANSWER_MS = 5000;
-/** A machine with all slots busy is as unattractive as one 2000 km further away. */
+/** Penalty for a node whose slots are all busy, equivalent to 2000 km of distance. */
 const PENALTY_BUSY_MS = 30;
-/** A waiting job or an expected user, per slot. */
+/** Penalty for each queued job or expected user per job slot. */
 const PENALTY_WAITING_MS = 60;
 /**
- * For who has to fetch an account's log first, which takes a second for some thousand entries. She waits for it once: a second of
- * that counts like 30 ms at each of her requests.
+ * Base penalty for a node that must fetch the account log first, which takes about a second per few thousand entries.
+ * Each second of that one-time wait adds about 30 ms.
  */
 const PENALTY_NO_LOG_MS = 40;
 const ENTRIES_PER_PENALTY_MS = 100;
-/** For the sibling with the most users per slot, as much as for busy slots: jobs that wait soon outweigh users who may be asleep. */
+/**
+ * Penalty for the institution's node with the most users per slot. Kept small, so that queued jobs outweigh users who
+ * may be idle.
+ */
 const PENALTY_USERS_MS = 30;
-/** Older nodes do not say how much room they have, and count as having it. */
-const ROOM_MIN_BYTES = 2 ** 20;
-/** Jobs waiting per slot at which a node takes nobody new. */
+/** A node with less free space than this counts as full. Older nodes do not report it and never count as full. */
+const FREE_BYTES_MIN = 2 ** 20;
+/** Number of queued jobs per slot above which a node counts as overloaded. */
 export const OVERLOAD_WAITING_PER_SLOT = 50;
 
 export function greatCircleKm(a: LatLon, b: LatLon): number {
@@ -134,8 +140,8 @@ export function estimatedRttMs(a: LatLon, b: LatLon): number {
 }
 
 /**
- * Adds a browser's timings. They change only costs, so false ones cannot lead to a node that the rules exclude. A node that was
- * not timed is as far away as its sibling, or else no nearer than the slowest node that answered.
+ * Adds a browser's latency measurements. They affect only costs, so forged ones cannot bypass the rules. An unmeasured
+ * node gets the latency of another node of its institution, or else ranks behind the slowest node that responded.
  */
 export function withTimings(nodes: RoutingNode[], timings: Timings | undefined, client?: LatLon): RoutingNode[] {
   if (!timings?.size) return nodes;
@@ -160,50 +166,51 @@ export function loadPenaltyMs(node: Pick<RoutingNode, 'slots' | 'queued' | 'runn
   );
 }
 
-/** What somebody who changes her home counts for until she has come: herself, and the jobs that wait of an average user. */
+/** Estimates the load that a moved user adds to the new home: one plus the average number of queued jobs per user. */
 export function weightOfUser(nodes: readonly Pick<RoutingNode, 'queued' | 'users'>[]): number {
   const users = nodes.reduce((sum, node) => sum + (node.users ?? 0), 0);
   return 1 + Math.floor(nodes.reduce((sum, node) => sum + node.queued, 0) / Math.max(1, users));
 }
 
-export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]): Route {
+export function nearest(request: RoutingQuestion, nodes: readonly RoutingNode[]): Route {
   const reasons: string[] = [];
   const usable: RoutingNode[] = [];
   for (const node of nodes) {
-    const refusal = refusalOf(node, question);
-    if (refusal === undefined) usable.push(node);
-    else reasons.push(`${node.name}: ${refusal}`);
+    const exclusion = getExclusionReason(node, request);
+    if (exclusion === undefined) usable.push(node);
+    else reasons.push(`${node.name}: ${exclusion}`);
   }
-  const home = usable.find((node) => node.peerId === question.home);
-  const withRoom = usable.filter((node) => !node.isFull);
-  // A long queue is better than a full disk, and that is better than no Galaxy at all.
-  const roomy = withRoom.length > 0 ? withRoom : usable;
-  const current = bestFitting(roomy, 'isOld', reasons);
+  const home = usable.find((node) => node.peerId === request.home);
+  const withSpace = usable.filter((node) => !node.isFull);
+  // Prefer nodes with free space, even overloaded ones, but use a full node rather than none.
+  const eligible = withSpace.length > 0 ? withSpace : usable;
+  const current = bestFitting(eligible, 'isOld', reasons);
   const able = bestFitting(current, 'open', reasons);
   for (const node of usable) if (node.isFull) reasons.push(`${node.name}: its disk is full`);
   const free = able.filter((node) => !isOverloaded(node));
-  if (question.home !== undefined && home !== undefined && !isOverloaded(home)) {
+  if (request.home !== undefined && home !== undefined && !isOverloaded(home)) {
     return {
       node: home.peerId,
-      reasons: [`${home.name} is the home of this account and serves`, ...reasons],
-      ranked: rank(question, free),
+      reasons: [`${home.name} is the account's home node and is serving`, ...reasons],
+      ranked: rank(request, free),
     };
   }
-  if (home !== undefined) reasons.push(`${home.name}: the home, and overloaded`);
-  // Nobody has room: the least bad one is still better than no Galaxy at all.
+  if (home !== undefined) reasons.push(`${home.name}: it is the home node, but it is overloaded`);
+  // If every node is overloaded, choose the best of them anyway.
   const candidates = bestFitting(free.length > 0 ? free : able, 'recent', reasons);
-  const ranked = siblingsFirst(question, candidates);
+  const ranked = rankByInstitution(request, candidates);
   const best = ranked[0];
-  if (best === undefined) return { node: undefined, reasons: ['no node serves', ...reasons], ranked };
+  if (best === undefined) return { node: undefined, reasons: ['no node is serving', ...reasons], ranked };
   if (free.length === 0) reasons.push('every node is overloaded');
-  const { institution, exclude } = question;
-  const isFitDecisive = roomy.some((node) => node.name === institution && !isOverloaded(node));
-  if (best.name === institution) reasons.unshift(`${best.peerId} is a node of the same institution, which comes first`);
+  const { institution, exclude } = request;
+  const isFitDecisive = eligible.some((node) => node.name === institution && !isOverloaded(node));
+  if (best.name === institution)
+    reasons.unshift(`${best.peerId} is preferred because it belongs to the same institution`);
   else if (
     nodes.some(({ name, state, peerId }) => name === institution && state === 'serving' && !exclude?.includes(peerId))
   ) {
     reasons.unshift(
-      `no other node of ${institution} answers, has room and is not overloaded${isFitDecisive ? ', and fits as well' : ''}`,
+      `no other node of ${institution} is responding with free space and spare capacity${isFitDecisive ? ' and meets the same requirements' : ''}`,
     );
   }
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
@@ -211,11 +218,11 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
 
 const GAP_REASONS: Record<keyof Gap, string> = {
   isOld: 'it runs an older version',
-  open: 'it lacks tools or reference data that open work needs',
+  open: 'it lacks tools or reference data that unfinished work needs',
   recent: 'it lacks tools or reference data that recent work needed',
 };
 
-/** Keeps the nodes with the smallest gap in one respect, and adds a reason for each of the others. */
+/** Keeps the nodes that best meet one kind of requirement, and records a reason for excluding each of the others. */
 function bestFitting(nodes: RoutingNode[], respect: keyof Gap, reasons: string[]): RoutingNode[] {
   const gapOf = (node: RoutingNode) => Number(node.gap?.[respect] ?? 0);
   const smallest = Math.min(...nodes.map(gapOf));
@@ -224,12 +231,12 @@ function bestFitting(nodes: RoutingNode[], respect: keyof Gap, reasons: string[]
 }
 
 /**
- * The institution is chosen first: her own, or that of the cheapest node. Then its nodes are weighed against each other, so that
- * their users never send anybody to another institution.
+ * Ranks one institution's nodes first: the account's own, or else that of the cheapest node. User counts reorder only
+ * those nodes, so they never push a user to another institution.
  */
-function siblingsFirst(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
-  const ranked = rank(question, nodes);
-  const institution = nodes.some(({ name }) => name === question.institution) ? question.institution : ranked[0]?.name;
+function rankByInstitution(request: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
+  const ranked = rank(request, nodes);
+  const institution = nodes.some(({ name }) => name === request.institution) ? request.institution : ranked[0]?.name;
   const siblings = new Map(nodes.filter(({ name }) => name === institution).map((node) => [node.peerId, node]));
   const others = ranked.filter(({ peerId }) => !siblings.has(peerId));
   const own = ranked.filter(({ peerId }) => siblings.has(peerId));
@@ -252,25 +259,25 @@ function byCost(a: Ranked, b: Ranked): number {
 /** If only placement rules leave an account without a home, returns one of those rules. */
 export function ruleInTheWay(nodes: readonly RoutingNode[], home: string): string | undefined {
   const serving = nodes.filter(
-    (node) => refusalOf({ ...node, forbidden: undefined }, { exclude: [home] }) === undefined,
+    (node) => getExclusionReason({ ...node, forbidden: undefined }, { exclude: [home] }) === undefined,
   );
   return serving.every(({ forbidden }) => forbidden !== undefined) ? serving[0]?.forbidden : undefined;
 }
 
-function refusalOf(node: RoutingNode, question: RoutingQuestion): string | undefined {
+function getExclusionReason(node: RoutingNode, request: RoutingQuestion): string | undefined {
   if (node.state !== 'serving') return `it is ${node.state}`;
-  if (node.isAway) return 'it is away for a while';
-  if (!node.routable) return 'it does not answer';
-  if (question.exclude?.includes(node.peerId)) return 'it is excluded';
+  if (node.isAway) return 'it is temporarily away';
+  if (!node.routable) return 'it is not responding';
+  if (request.exclude?.includes(node.peerId)) return 'it is excluded';
   return node.forbidden;
 }
 
-function rank(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
+function rank(request: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
   return nodes
     .map((node) => {
-      const { rttMs, how } = roundTrip(question.client, node);
+      const { rttMs, how } = roundTrip(request.client, node);
       const loadMs = loadPenaltyMs(node);
-      const fetchMs = PENALTY_NO_LOG_MS + Math.round((question.logEntries ?? 0) / ENTRIES_PER_PENALTY_MS);
+      const fetchMs = PENALTY_NO_LOG_MS + Math.round((request.logEntries ?? 0) / ENTRIES_PER_PENALTY_MS);
       const logMs = node.hasLog === false ? fetchMs : 0;
       const costMs = rttMs + loadMs + logMs;
       const log = logMs > 0 ? `, ${logMs} ms for fetching the log` : '';
@@ -280,13 +287,16 @@ function rank(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[
     .sort(byCost);
 }
 
-/** A client of unknown place is as far from every node, so only load decides. */
+/**
+ * Returns the measured or estimated round trip to a node. It is 0 for a client of unknown location, so that only load
+ * decides.
+ */
 function roundTrip(client: LatLon | undefined, node: RoutingNode): { rttMs: number; how: string } {
   if (node.measuredRttMs !== undefined) {
     return { rttMs: node.measuredRttMs, how: `${node.measuredRttMs.toFixed(0)} ms away as measured` };
   }
-  if (client === undefined) return { rttMs: 0, how: 'the place of the visitor is unknown' };
-  if (node.location === undefined) return { rttMs: RTT_UNKNOWN_MS, how: 'its place is unknown' };
+  if (client === undefined) return { rttMs: 0, how: "the user's location is unknown" };
+  if (node.location === undefined) return { rttMs: RTT_UNKNOWN_MS, how: 'its location is unknown' };
   const rttMs = estimatedRttMs(client, node.location);
   return { rttMs, how: `about ${rttMs.toFixed(0)} ms away (${greatCircleKm(client, node.location).toFixed(0)} km)` };
 }

@@ -1,4 +1,4 @@
-/** Whether a node's version fits the network: the coordinator's, and that of every node that it would meet. Pure. */
+/** Pure check that a node's version is compatible with the coordinator and with every other connected node. */
 import { mismatchOf, type VersionRange } from '../../protocol/wire/versions.js';
 import type { Peer } from './peer.js';
 
@@ -12,14 +12,17 @@ export interface VersionRefusal {
   reason: string;
 }
 
-/** One that is dead or away holds nobody up: it is compared with the others when it comes back. */
+/** Returns the versions of the other connected nodes. Dead and absent nodes are checked when they return. */
 export function othersThere(peers: readonly Peer[], own: string): MemberVersion[] {
   return peers
     .filter(({ record, presence }) => record.peerId !== own && (presence === 'alive' || presence === 'unroutable'))
     .map(({ record }) => record);
 }
 
-/** `members`: the other nodes that are there. Undefined: it fits. */
+/**
+ * Returns why a node's version is incompatible with the coordinator or with one of `members`, or undefined if it is
+ * compatible.
+ */
 export function versionRefusal(
   node: VersionRange,
   coordinator: VersionRange,
@@ -33,7 +36,7 @@ export function versionRefusal(
       : { code: 'coordinator-version', data, reason: `it needs a coordinator of version ${data.needed}` };
   }
   for (const member of members) {
-    // Nearly all have the same version, and each of a thousand is compared with all others when the coordinator starts.
+    // Fast path for equal versions: after a coordinator start, every node is compared with every other.
     const mismatch = member.version === node.version ? undefined : mismatchOf(node, member);
     if (mismatch === undefined) continue;
     const { behind, ...data } = mismatch;

@@ -1,7 +1,6 @@
 /**
- * Who else reaches a node that the coordinator has lost. Two other nodes are asked as soon as it is lost, so that their
- * words are there when somebody needs them (rehome.ts): what only the coordinator does not reach is not dead, and what
- * others do not reach either is not the fault of the coordinator's own network.
+ * Indirect probes: when the coordinator loses a node, it immediately asks two other nodes whether they can reach it.
+ * Their reports let rehome.ts distinguish a dead node from a fault in the coordinator's own network.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -11,18 +10,18 @@ import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import type { Peer } from './peer.js';
 import type { Registry } from './registry.js';
 
-/** Names of those that answered. */
+/** The names of the nodes that can (`reach`) and cannot (`lack`) reach the lost node. */
 export interface Testimony {
   reach: readonly string[];
   lack: readonly string[];
-  /** Nodes that serve and owe their answer, while fewer than two have given one. */
+  /** Serving nodes that have not responded yet. Set only while there are fewer than two reports. */
   awaited?: readonly string[];
-  /** The first words are on their way. */
+  /** Whether the first round of probes is still in progress. */
   isAsking: boolean;
 }
 
 export interface WitnessesDeps {
-  /** Whether the witness reaches the other one now. */
+  /** Asks the node `witness` whether it can reach the node `about`. */
   ask: (witness: string, about: string, signal: AbortSignal) => Promise<boolean>;
   registry: Pick<Registry, 'get' | 'list' | 'onChange'>;
   clock: Clock;
@@ -30,30 +29,32 @@ export interface WitnessesDeps {
 }
 
 const WITNESSES = 2;
-/** One that does not answer itself is replaced by another. */
+/** Maximum number of nodes asked per round. A node that does not respond is replaced by another. */
 const ASKED_MAX = 4;
-const ANSWER_MS = 2500;
-/** Asked again after this: by itself while the loss is recent, later only when somebody needs to know. */
-const AGAIN_MS = 5000;
+const PROBE_TIMEOUT_MS = 2500;
+/** Minimum interval between rounds. Rounds repeat automatically while the loss is recent, and later only on demand. */
+const REPEAT_MS = 5000;
 const RECENT_MS = 60_000;
-const LOOK_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
-/** `late`: the answer did not come. `unable`: it does not know the question, as older versions do not. */
-type Word = 'reach' | 'lack' | 'late' | 'unable';
+/**
+ * A probe's result. `late`: no response in time. `unable`: the node does not support the call, as in older versions.
+ */
+type ProbeResult = 'reach' | 'lack' | 'late' | 'unable';
 
-interface Question {
-  /** When the peer was lost: words from before say nothing. */
+interface ProbeRound {
+  /** When the peer was lost. Reports about an earlier loss are discarded. */
   lostAtMs: number;
   askedAtMs: number;
   isUnderWay: boolean;
-  /** By PeerId: machines of one institution share their name. */
-  said: Map<string, Word> | undefined;
+  /** Probe results by the reporter's PeerId, since nodes of one institution share a name. */
+  said: Map<string, ProbeResult> | undefined;
 }
 
 export class Witnesses implements Part {
-  /** No more than there are members. */
-  private readonly questions = new Map<string, Question>();
-  /** Nodes that can be asked. Who was asked goes to the end, so that many losses at once do not all go to the same two. */
+  /** The latest probe round for each lost member. */
+  private readonly rounds = new Map<string, ProbeRound>();
+  /** Nodes that can be asked, in round-robin order, so that simultaneous losses are spread over them. */
   private readonly serving = new Set<string>();
   private readonly background: Background;
   private readonly releases: Cancel[] = [];
@@ -67,7 +68,7 @@ export class Witnesses implements Part {
     for (const peer of registry.list()) this.changed(peer);
     this.releases.push(
       registry.onChange((peer) => this.changed(peer)),
-      clock.every(LOOK_MS, () => this.keepFresh()),
+      clock.every(POLL_INTERVAL_MS, () => this.keepFresh()),
     );
   }
 
@@ -78,14 +79,15 @@ export class Witnesses implements Part {
 
   about(peerId: string): Testimony {
     const { registry } = this.deps;
-    const question = this.look(registry.get(peerId));
-    const whoSaid = (word: Word) => [...(question?.said ?? [])].filter(([, said]) => said === word).map(([who]) => who);
+    const round = this.refresh(registry.get(peerId));
+    const reportersOf = (result: ProbeResult) =>
+      [...(round?.said ?? [])].filter(([, said]) => said === result).map(([who]) => who);
     const nameOf = (witness: string) => registry.get(witness)?.record.name ?? witness;
-    const [reach, lack] = [whoSaid('reach').map(nameOf), whoSaid('lack').map(nameOf)];
-    // A witness that was lost itself in the meantime owes nothing.
-    const late = whoSaid('late').filter((witness) => this.serving.has(witness));
+    const [reach, lack] = [reportersOf('reach').map(nameOf), reportersOf('lack').map(nameOf)];
+    // Do not wait for a report from a node that has itself been lost since.
+    const late = reportersOf('late').filter((witness) => this.serving.has(witness));
     const isShort = reach.length + lack.length < WITNESSES && late.length > 0;
-    const isAsking = question !== undefined && question.said === undefined;
+    const isAsking = round !== undefined && round.said === undefined;
     return { reach, lack, isAsking, ...(isShort ? { awaited: late.map(nameOf) } : {}) };
   }
 
@@ -93,66 +95,72 @@ export class Witnesses implements Part {
     const { peerId, state } = peer.record;
     if (peer.routable && state === 'serving') this.serving.add(peerId);
     else this.serving.delete(peerId);
-    if (peer.presence === 'unroutable' || peer.presence === 'dead') this.look(peer);
-    else if (peer.presence === 'alive') this.questions.delete(peerId);
+    if (peer.presence === 'unroutable' || peer.presence === 'dead') this.refresh(peer);
+    else if (peer.presence === 'alive') this.rounds.delete(peerId);
   }
 
-  /** A user who comes half a minute after the loss must neither wait for the answers nor be moved on old ones. */
+  /** Repeats the probes for recently lost nodes, so that failover neither waits for reports nor uses stale ones. */
   private keepFresh(): void {
     const now = this.deps.clock.monotonic();
-    for (const [peerId, { lostAtMs }] of this.questions) {
-      if (now - lostAtMs < RECENT_MS) this.look(this.deps.registry.get(peerId));
+    for (const [peerId, { lostAtMs }] of this.rounds) {
+      if (now - lostAtMs < RECENT_MS) this.refresh(this.deps.registry.get(peerId));
     }
   }
 
-  /** Undefined: there is nothing to ask, because it is there or has said that it goes. */
-  private look(peer: Peer | undefined): Question | undefined {
+  /**
+   * Returns a peer's probe round, starting a new one if it is due. Undefined if the peer is reachable or announced its
+   * departure.
+   */
+  private refresh(peer: Peer | undefined): ProbeRound | undefined {
     if (peer?.lostAtMs === undefined || peer.awayUntil !== undefined || peer.presence === 'left') return undefined;
     const { lostAtMs, record } = peer;
     const now = this.deps.clock.monotonic();
-    const last = this.questions.get(record.peerId);
+    const last = this.rounds.get(record.peerId);
     const before = last?.lostAtMs === lostAtMs ? last : undefined;
-    if (before !== undefined && (before.isUnderWay || now - before.askedAtMs < AGAIN_MS)) return before;
-    const question: Question = { lostAtMs, askedAtMs: now, isUnderWay: true, said: before?.said };
-    this.questions.set(record.peerId, question);
-    this.background.run('asking who reaches a node', async (signal) => {
-      question.said = await this.askAround(record.peerId, this.witnessesFor(peer, question), signal);
-      question.isUnderWay = false;
+    if (before !== undefined && (before.isUnderWay || now - before.askedAtMs < REPEAT_MS)) return before;
+    const round: ProbeRound = { lostAtMs, askedAtMs: now, isUnderWay: true, said: before?.said };
+    this.rounds.set(record.peerId, round);
+    this.background.run('probe a lost node through other nodes', async (signal) => {
+      round.said = await this.runProbes(record.peerId, this.witnessesFor(peer, round), signal);
+      round.isUnderWay = false;
     });
-    return question;
+    return round;
   }
 
-  private async askAround(about: string, witnesses: string[], signal: AbortSignal): Promise<Map<string, Word>> {
-    const said = new Map<string, Word>();
+  private async runProbes(about: string, witnesses: string[], signal: AbortSignal): Promise<Map<string, ProbeResult>> {
+    const said = new Map<string, ProbeResult>();
     const askNext = async (): Promise<void> => {
       for (let next = witnesses.shift(); next !== undefined && !signal.aborted; next = witnesses.shift()) {
         if (!this.serving.delete(next)) continue;
         this.serving.add(next);
-        const word = await this.ask(next, about, signal);
-        said.set(next, word);
-        if (isAnswer(word)) return;
+        const result = await this.ask(next, about, signal);
+        said.set(next, result);
+        if (isAnswer(result)) return;
       }
     };
     await Promise.all(Array.from({ length: WITNESSES }, askNext));
     return said;
   }
 
-  private async ask(witness: string, about: string, signal: AbortSignal): Promise<Word> {
-    const limit = startDeadline(this.deps.clock, ANSWER_MS, signal);
+  private async ask(witness: string, about: string, signal: AbortSignal): Promise<ProbeResult> {
+    const limit = startDeadline(this.deps.clock, PROBE_TIMEOUT_MS, signal);
     try {
       return (await this.deps.ask(witness, about, limit.signal)) ? 'reach' : 'lack';
     } catch (error) {
-      this.deps.log.debug({ peer: witness, reason: describeError(error) }, 'a node could not say whom it reaches');
-      const isPassing = isDomainError(error) && !['wire/unknown-method', 'host/not-supported'].includes(error.code);
-      return limit.signal.aborted || isPassing ? 'late' : 'unable';
+      this.deps.log.debug({ peer: witness, reason: describeError(error) }, 'indirect probe failed');
+      const isTransient = isDomainError(error) && !['wire/unknown-method', 'host/not-supported'].includes(error.code);
+      return limit.signal.aborted || isTransient ? 'late' : 'unable';
     } finally {
       limit.cancel();
     }
   }
 
-  /** Those that follow its logs have spoken with it last. Then come those that have answered before. */
-  private witnessesFor({ logPartners }: Peer, { said }: Question): string[] {
-    const answered = [...(said ?? [])].filter(([, word]) => isAnswer(word)).map(([witness]) => witness);
+  /**
+   * Chooses the nodes to ask: first the lost node's log partners, which had the latest contact, then those that
+   * responded before.
+   */
+  private witnessesFor({ logPartners }: Peer, { said }: ProbeRound): string[] {
+    const answered = [...(said ?? [])].filter(([, result]) => isAnswer(result)).map(([witness]) => witness);
     const chosen = new Set([...logPartners, ...answered].filter((witness) => this.serving.has(witness)));
     for (const witness of this.serving) {
       if (chosen.size >= ASKED_MAX) break;
@@ -162,6 +170,6 @@ export class Witnesses implements Part {
   }
 }
 
-function isAnswer(word: Word): boolean {
-  return word === 'reach' || word === 'lack';
+function isAnswer(result: ProbeResult): boolean {
+  return result === 'reach' || result === 'lack';
 }

@@ -1,4 +1,7 @@
-/** `/galaxy/catalog/1` at the coordinator. A node may report on, and ask about, only the accounts that are at home there. */
+/**
+ * The coordinator's handlers for `/galaxy/catalog/1`. A node may report on and query only the accounts whose home it
+ * is.
+ */
 import { Catalog } from '../../protocol/account/catalog.js';
 import { catalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';

@@ -1,9 +1,7 @@
 /**
- * Words that a node must carry out (`seal`, `adopt`), until it has. One that failed is given again with growing pauses for
- * ten minutes, as long as it is still meant; what fails is shown to operators with its cause, and stays shown after the
- * last try. A node that registers anew asks for its leases by itself: nothing older is held against it.
- *
- *   given → done · failed → given again … → failed for good
+ * Sends commands (`seal`, `adopt`) to nodes and tracks them until they complete. A failed command is retried with
+ * backoff for ten minutes while it is still current. Failures are shown to operators, also after the last attempt. A
+ * node that registers again fetches its leases itself, so its pending commands are dropped.
  */
 
 import type { Command } from '../../protocol/calls/register.js';
@@ -14,25 +12,25 @@ import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 export interface FailedCommand {
   what: Command['what'];
   account: string;
-  /** The code of the node's error; 'unanswered' when it did not say how it ended. */
+  /** The node's error code, or 'unanswered' after a timeout. */
   code: string;
   attempts: number;
-  /** Monotonic. */
+  /** Monotonic time of the first failure. */
   sinceMs: number;
-  /** It is tried again. */
+  /** Whether the command will be retried. */
   again: boolean;
 }
 
 export interface CommandsDeps {
-  /** False when the node has no open line. */
+  /** Sends a command. Returns false if the node is not connected. */
   send: (peer: string, id: number, command: Command) => boolean;
-  /** Whether it is still what the directory says. */
+  /** Whether the command still matches the directory. */
   isMeant: (peer: string, command: Command) => boolean;
   clock: Clock;
   log: Logger;
 }
 
-interface Given {
+interface PendingCommand {
   id: number;
   command: Command;
   attempts: number;
@@ -42,34 +40,46 @@ interface Given {
 }
 
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
-/** From the first failure on. */
+/** How long a command is retried, counted from its first failure. */
 const GIVE_UP_MS = 10 * 60_000;
-/** A seal waits for log partners, a take-over for holders; longer than this no honest one takes. */
-const ANSWER_MS = 3 * 60_000;
-/** As many wait for one node; past that the oldest is forgotten, and the node learns of it when it asks for its leases. */
+/** Command timeout. It is long because `seal` waits for log partners and `adopt` for holders. */
+const RESPONSE_TIMEOUT_MS = 3 * 60_000;
+/**
+ * Maximum pending commands per node. Beyond it the oldest is dropped; the node catches up when it fetches its leases.
+ */
 const COMMANDS_MAX = 10_000;
 const SHOWN_MAX = 20;
 
 export class Commands {
-  /** PeerId → what it was told and has not done, by kind and account. */
-  private readonly peers = new Map<string, Map<string, Given>>();
-  /** Those that were sent and not answered. */
+  /** PeerId → pending commands, keyed by kind and account. */
+  private readonly peers = new Map<string, Map<string, PendingCommand>>();
+  /** Commands awaiting a response, by id. */
   private readonly sent = new Map<number, { peer: string; name: string }>();
   private nextId = 1;
 
   constructor(private readonly deps: CommandsDeps) {}
 
-  /** False when the node has no open line: it will ask for its leases when it is back. */
+  /**
+   * Sends a command and tracks it. Returns false if the node is not connected; it fetches its leases when it
+   * reconnects.
+   */
   give(peer: string, command: Command): boolean {
-    const commands = this.peers.get(peer) ?? new Map<string, Given>();
+    const commands = this.peers.get(peer) ?? new Map<string, PendingCommand>();
     this.peers.set(peer, commands);
     const name = `${command.what} ${command.account}`;
     this.forget(commands, name);
-    const given: Given = { id: 0, command, attempts: 0, failure: undefined, isOver: false, cancel: undefined };
-    commands.set(name, given);
+    const pending: PendingCommand = {
+      id: 0,
+      command,
+      attempts: 0,
+      failure: undefined,
+      isOver: false,
+      cancel: undefined,
+    };
+    commands.set(name, pending);
     const [oldest] = commands.keys();
     if (commands.size > COMMANDS_MAX && oldest !== undefined) this.forget(commands, oldest);
-    return this.send(peer, name, given);
+    return this.send(peer, name, pending);
   }
 
   done(peer: string, id: number, code?: string): void {
@@ -77,12 +87,12 @@ export class Commands {
     const commands = this.peers.get(peer);
     if (sent === undefined || sent.peer !== peer || commands === undefined) return;
     this.sent.delete(id);
-    const given = commands.get(sent.name);
+    const pending = commands.get(sent.name);
     if (code === undefined) this.forget(commands, sent.name);
-    else if (given !== undefined) this.failed(peer, sent.name, given, code);
+    else if (pending !== undefined) this.failed(peer, sent.name, pending, code);
   }
 
-  /** The node lost its line, or has a new one. */
+  /** Drops a node's pending commands after it disconnects or reconnects. */
   lost(peer: string): void {
     const commands = this.peers.get(peer);
     for (const name of commands?.keys() ?? []) if (commands !== undefined) this.forget(commands, name);
@@ -93,7 +103,7 @@ export class Commands {
     for (const peer of [...this.peers.keys()]) this.lost(peer);
   }
 
-  /** How many failed and are not done, and the first of them. */
+  /** Returns the number of a node's failed, still current commands, and the first few of them. */
   failures(peer: string): { count: number; first: FailedCommand[] } {
     const first: FailedCommand[] = [];
     let count = 0;
@@ -106,61 +116,61 @@ export class Commands {
     return { count, first };
   }
 
-  private send(peer: string, name: string, given: Given): boolean {
-    this.sent.delete(given.id);
-    given.id = this.nextId++;
-    this.sent.set(given.id, { peer, name });
-    given.attempts += 1;
-    given.cancel?.();
-    given.cancel = this.deps.clock.after(ANSWER_MS, () => this.failed(peer, name, given, 'unanswered'));
-    if (this.deps.send(peer, given.id, given.command)) return true;
+  private send(peer: string, name: string, pending: PendingCommand): boolean {
+    this.sent.delete(pending.id);
+    pending.id = this.nextId++;
+    this.sent.set(pending.id, { peer, name });
+    pending.attempts += 1;
+    pending.cancel?.();
+    pending.cancel = this.deps.clock.after(RESPONSE_TIMEOUT_MS, () => this.failed(peer, name, pending, 'unanswered'));
+    if (this.deps.send(peer, pending.id, pending.command)) return true;
     this.lost(peer);
     return false;
   }
 
-  private failed(peer: string, name: string, given: Given, code: string): void {
+  private failed(peer: string, name: string, pending: PendingCommand, code: string): void {
     const { clock, log } = this.deps;
-    const { command, attempts } = given;
-    given.cancel?.();
-    const sinceMs = given.failure?.sinceMs ?? clock.monotonic();
-    given.failure = { code, sinceMs };
-    given.isOver = clock.monotonic() - sinceMs >= GIVE_UP_MS;
+    const { command, attempts } = pending;
+    pending.cancel?.();
+    const sinceMs = pending.failure?.sinceMs ?? clock.monotonic();
+    pending.failure = { code, sinceMs };
+    pending.isOver = clock.monotonic() - sinceMs >= GIVE_UP_MS;
     const what = { peer, command: command.what, account: command.account, code, attempts };
-    if (given.isOver) {
-      log.error(what, 'a command failed at a node and is not tried again; the node does it when it registers anew');
+    if (pending.isOver) {
+      log.error(what, 'node command failed permanently; the node will catch up when it registers again');
       return;
     }
-    log.warn(what, 'a command failed at a node and is tried again');
+    log.warn(what, 'node command failed; will retry');
     const pauseMs = pauseAfter(attempts - 1, RETRY);
-    given.cancel = clock.after(pauseMs, () => {
+    pending.cancel = clock.after(pauseMs, () => {
       const commands = this.peers.get(peer);
-      if (commands?.get(name) !== given) return;
-      if (this.deps.isMeant(peer, command)) this.send(peer, name, given);
+      if (commands?.get(name) !== pending) return;
+      if (this.deps.isMeant(peer, command)) this.send(peer, name, pending);
       else this.forget(commands, name);
     });
   }
 
-  private forget(commands: Map<string, Given>, name: string): void {
-    const given = commands.get(name);
-    if (given === undefined) return;
-    given.cancel?.();
-    this.sent.delete(given.id);
+  private forget(commands: Map<string, PendingCommand>, name: string): void {
+    const pending = commands.get(name);
+    if (pending === undefined) return;
+    pending.cancel?.();
+    this.sent.delete(pending.id);
     commands.delete(name);
   }
 }
 
-/** Whose eyes a text is for: whose account it is about is nothing for the public. */
+/** Who will read a status text. Texts for the public omit account ids. */
 export type Audience = 'public' | 'operator';
 
-/** For people: the first of them. */
+/** Describes the first failed command in readable text. Returns null if there is none. */
 export function commandProblem(
   { count, first: [worst] }: ReturnType<Commands['failures']>,
   audience: Audience,
 ): string | null {
   if (worst === undefined) return null;
   const account = audience === 'operator' ? `the account ${worst.account}` : 'an account';
-  const what = worst.what === 'seal' ? `to give up ${account}` : `to take over ${account}`;
-  const more = count > 1 ? ` (and ${count - 1} more like it)` : '';
-  const next = worst.again ? 'it is tried again' : 'not tried any more until the node registers anew';
-  return `it could not be made ${what}: ${worst.code}, ${worst.attempts} times; ${next}${more}`;
+  const what = worst.what === 'seal' ? `to release ${account}` : `to take over ${account}`;
+  const more = count > 1 ? ` (and ${count - 1} more)` : '';
+  const next = worst.again ? 'will retry' : 'no more retries until the node registers again';
+  return `it failed ${what} (${worst.code}, attempt ${worst.attempts}); ${next}${more}`;
 }

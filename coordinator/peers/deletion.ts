@@ -1,4 +1,6 @@
-/** `/galaxy/deletion/1` at the coordinator: which blobs of a holder nothing refers to any more. */
+/**
+ * The coordinator's handlers for `/galaxy/deletion/1`, which tell a holder which of its blobs are no longer referenced.
+ */
 
 import { mayDeleteCall } from '../../protocol/calls/deletion.js';
 import type { Verdict } from '../../protocol/deletion/verdict.js';
@@ -11,14 +13,14 @@ import type { DeletionJudges } from '../repository/deletion-judges.js';
 export async function serveDeletion(deps: {
   host: Pick<Host, 'handle'>;
   judges: Pick<DeletionJudges, 'judgeFor'>;
-  /** Further calls of the same protocol. */
+  /** Handlers for the protocol's other calls. */
   calls?: readonly AnsweredCall[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
   const mayDelete = answer(mayDeleteCall, async ({ blobs, graceMs, busySince }) => {
     const verdicts = await deps.judges.judgeFor(blobs, { graceMs, busySince });
-    // All name the first of one list: it is sent once.
+    // Each decision lists a prefix of the same list of late nodes, so send the list once and a count per decision.
     const late = verdicts.reduce<string[]>((longest, verdict) => {
       const names = lateOf(verdict);
       return names.length > longest.length ? names : longest;

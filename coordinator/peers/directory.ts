@@ -1,4 +1,4 @@
-/** `/galaxy/directory/1`: nodes ask the directory. What changes an account is asked by its home, or refused. */
+/** The coordinator's handlers for `/galaxy/directory/1`. Only an account's home node may change the account. */
 
 import { EVERYBODY } from '../../protocol/account/kind.js';
 import { type RecordKind, SHOWN_KINDS } from '../../protocol/account/records.js';
@@ -41,14 +41,17 @@ export interface DirectoryDoorDeps {
   homes: Homes;
   authority?: Pick<Authority, 'require'>;
   secondMachine?: Pick<SecondMachine, 'secure'>;
-  /** False for a member that may know of a higher term, or hold changes that the directory lacks. */
+  /**
+   * Whether the member's calls may be served. False if it may know a higher term, or hold changes that the directory
+   * lacks.
+   */
   mayAnswer?(peer: string): boolean;
   sessions: Sessions;
   signIn: SignIn;
   reminders: Reminders;
-  /** What waits at other nodes for an account. */
+  /** Returns the account's unreplicated changes that are stranded on other nodes. */
   waiting: (account: string, except: string) => Promise<({ name: string } & Missing)[]>;
-  /** The repository's log, once that has started. */
+  /** Returns the repository's account log. Available once the repository has started. */
   logs: () => Pick<AccountLog, 'ownerOf' | 'listedFor'>;
   clock: Clock;
   log: Logger;
@@ -57,7 +60,7 @@ export interface DirectoryDoorDeps {
 export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
   const { directory, sessions } = deps;
 
-  const homed = async (account: string, peer: string): Promise<Account> => {
+  const requireHome = async (account: string, peer: string): Promise<Account> => {
     const found = await directory.byId(account);
     if (found === undefined) throw directoryErrors('not-found');
     if (found.home !== peer) throw directoryErrors('not-home', { account });
@@ -77,14 +80,14 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
   });
 
   const secure = (ns: string, key: string, isNewName = false) =>
-    orAway(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
+    mapStandbyErrors(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
   const calls = [
     answer(directoryCalls.claim, async (claim, { peer }) => {
       assertHash(claim.passwordHash);
-      // A node on its way out must not gather accounts that it then has to hand over.
+      // A draining node must not create accounts that it would then have to hand over.
       const state = deps.registry.get(peer)?.record.state;
       if (state === 'draining' || state === 'drained') throw directoryErrors('away');
-      await orAway(deps.authority?.require('name'));
+      await mapStandbyErrors(deps.authority?.require('name'));
       const account = await directory.claim(claim, peer);
       await secure(NAMESPACES.accounts, account.account, true);
       return {
@@ -107,34 +110,35 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       };
     }),
     answer(directoryCalls.handOff, async ({ account }, { peer }) => {
-      const { sessionsAfter } = await homed(account, peer);
+      const { sessionsAfter } = await requireHome(account, peer);
       return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
     answer(directoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
-      await homed(key.account, peer);
+      await requireHome(key.account, peer);
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
-      // A known key may be left from a request that failed because no second machine had confirmed it.
+      // Replicate known keys too, unless this is a reminder: an earlier request may have failed before a second machine
+      // confirmed it.
       if (!isKnown || !isReminder) await secure(NAMESPACES.keys, key.hash);
       return {};
     }),
     answer(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {
-      const { sessionsAfter } = await homed(account, peer);
+      const { sessionsAfter } = await requireHome(account, peer);
       const revoked = [];
       for (const hash of hashes) if (await directory.isKeyRevoked(hash)) revoked.push(hash);
       return { revoked, sessionsNotBefore: sessionsAfter };
     }),
     answer(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
-      await homed(account, peer);
+      await requireHome(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       const isNewName = change.email !== undefined || change.username !== undefined;
-      if (isNewName) await orAway(deps.authority?.require('name'));
+      if (isNewName) await mapStandbyErrors(deps.authority?.require('name'));
       const updated = await directory.update(account, change, { endSessions });
       await secure(NAMESPACES.accounts, account, isNewName);
       return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
     }),
     answer(directoryCalls.prefer, async ({ account, node }, { peer }) => {
-      const before = await homed(account, peer);
+      const before = await requireHome(account, peer);
       if (node === undefined) return { preferred: preferredHome(before) ?? peer };
       if (deps.registry.get(node)?.record.state !== 'serving') throw directoryErrors('no-such-node');
       deps.homes.requireAllowed(before, node);
@@ -155,11 +159,11 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     }),
     answer(directoryCalls.ownerOf, async ({ id }) => ({ account: (await deps.logs().ownerOf(id)) ?? null })),
     answer(directoryCalls.sharedWith, async ({ account }, { peer }) => {
-      await homed(account, peer);
+      await requireHome(account, peer);
       return { owners: await ownersShowing(deps.logs(), account, SHOWN_KINDS) };
     }),
     answer(directoryCalls.published, async () => ({
-      // Libraries first: they are few, and many use them.
+      // List libraries first, because there are few and they are widely used.
       owners: await ownersShowing(deps.logs(), EVERYBODY, ['library', ...SHOWN_KINDS]),
     })),
     answer(directoryCalls.libraryLogs, async ({ libraries }) => {
@@ -176,17 +180,17 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       const institution = members?.institutionOf(peer);
       if (members === undefined || institution === undefined) throw directoryErrors('away');
       const accounts: string[] = [];
-      let looked = 0;
+      let scanned = 0;
       for await (const one of directory.accounts(after)) {
         if (one.home !== peer && institutionOfAccount(one, members) === institution) accounts.push(one.account);
-        looked += 1;
-        if (accounts.length === ACCOUNTS_PER_CALL || looked === ACCOUNTS_SCANNED_MAX)
+        scanned += 1;
+        if (accounts.length === ACCOUNTS_PER_CALL || scanned === ACCOUNTS_SCANNED_MAX)
           return { accounts, next: one.account };
       }
       return { accounts };
     }),
     answer(directoryCalls.waiting, async ({ account }, { peer }) => {
-      await homed(account, peer);
+      await requireHome(account, peer);
       return { waiting: await deps.waiting(account, peer) };
     }),
     answer(directoryCalls.leases, async ({ after }, { peer }) => {
@@ -219,8 +223,8 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
   await serveCalls(deps, 'directory', withCallerCheck(calls, checkCaller));
 }
 
-/** Nodes of every version know what to do about `directory/away`. */
-async function orAway(work: Promise<void> | undefined): Promise<void> {
+/** Converts standby errors to `directory/away`, which nodes of every version handle. */
+async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> {
   try {
     await work;
   } catch (cause) {
@@ -238,12 +242,12 @@ async function recall({ directory, members, registry, homes }: DirectoryDoorDeps
   if (account.home === peer) return;
   const node = registry.get(peer);
   if (node?.record.state !== 'serving' || node.awayUntil !== undefined) {
-    throw placementErrors('forbidden', { reason: 'this node is leaving, so it takes no accounts' });
+    throw placementErrors('forbidden', { reason: 'this node is leaving and cannot accept accounts' });
   }
   await homes.move(account, peer, 'its institution recalled it');
 }
 
-/** Who shows something of these kinds to `whom`, as far as one answer looks. */
+/** Returns up to `OWNERS_MAX` accounts that share items of these kinds with `whom`. */
 export async function ownersShowing(
   log: Pick<AccountLog, 'listedFor'>,
   whom: string,

@@ -1,4 +1,4 @@
-/** The coordinator's answers to the erasure calls of `/galaxy/deletion/1`. */
+/** The coordinator's handlers for the erasure calls of `/galaxy/deletion/1`. */
 import { erasureCalls, HOLDERS_PAGE_MAX, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
 import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/tombstones.js';
 import { checkErasureOrder } from '../../protocol/trust/erasure.js';

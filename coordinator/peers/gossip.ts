@@ -1,6 +1,6 @@
 /**
- * The coordinator in the members' gossip: it hands on what they say of themselves and each other, so that nodes which cannot
- * dial each other hear of each other through it. It decides nothing by that; its own view comes from the registration streams.
+ * Relays membership gossip, so that nodes that cannot dial each other still learn each other's state. The coordinator
+ * bases no decision on gossip; it uses the registration streams.
  */
 
 import { changesTopic, decodeChange, openAnnouncement } from '../../protocol/membership/announcement.js';
@@ -30,12 +30,12 @@ export function relayChanges(
   );
 }
 
-/** Of versions that announce no changes. */
+/** Relays the heartbeats of older nodes, which do not gossip membership changes. */
 export function relayHeartbeats(
   deps: { host: Pick<Host, 'subscribe'>; members: Pick<MemberList, 'admits' | 'onChange' | 'get'>; clock: Clock },
   options: { network: string },
 ): void {
-  // Holds members only: whoever is not one is ignored before it is looked up.
+  // The last heartbeat of each member. Non-members are ignored earlier, so the map cannot grow without limit.
   const last = new Map<string, Pick<Digest, 'boot' | 'sequence'>>();
   deps.members.onChange(({ peers }) => {
     for (const peer of peers) if (deps.members.get(peer) === undefined) last.delete(peer);
@@ -45,9 +45,10 @@ export function relayHeartbeats(
     (from, bytes) => {
       const now = deps.clock.now();
       const admits = (peer: string) => deps.members.admits(peer, now);
-      const judged = judgeDigest(from, bytes, { admits, last: (peer) => last.get(peer), now });
-      if (judged.verdict === 'accept') last.set(from, { boot: judged.digest.boot, sequence: judged.digest.sequence });
-      return judged.verdict;
+      const validation = judgeDigest(from, bytes, { admits, last: (peer) => last.get(peer), now });
+      if (validation.verdict === 'accept')
+        last.set(from, { boot: validation.digest.boot, sequence: validation.digest.sequence });
+      return validation.verdict;
     },
     () => {},
   );

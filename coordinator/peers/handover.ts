@@ -1,4 +1,7 @@
-/** `/galaxy/handover/1`: a node leaves, step by step; every call may be repeated. See drains.ts. */
+/**
+ * The coordinator's handlers for `/galaxy/handover/1`, which a node calls as it leaves. All are idempotent; see
+ * drains.ts.
+ */
 
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { handoverCalls } from '../../protocol/calls/handover.js';
@@ -15,8 +18,8 @@ import { NAMESPACES } from '../namespaces.js';
 import type { Authority } from '../standby/authority.js';
 import type { SecondMachine } from '../standby/second-machine.js';
 
-/** Asked again after a lost answer: where it went the first time. */
-const WENT_BEFORE = ['it was handed over before'];
+/** The reason returned when a node repeats a handover request whose response was lost. */
+const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 
 export interface HandoverDeps {
   host: Pick<Host, 'handle'>;
@@ -24,7 +27,7 @@ export interface HandoverDeps {
   authority?: Pick<Authority, 'require'>;
   secondMachine?: Pick<SecondMachine, 'secure'>;
   homes: Homes;
-  /** Without it, an account returns whatever its work needs. */
+  /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
   moves?: Pick<Moves, 'decide' | 'carryOut'>;
   directory: Directory;
   registry: Registry;
@@ -56,7 +59,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
       if (registry.get(peer)?.awayUntil === undefined) drains.assertDraining(peer);
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
-      if (account.home !== peer) return newHome(account, WENT_BEFORE);
+      if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, route } = await deps.homes.handOver(account);
       return newHome(now, route.reasons);
     }),
@@ -72,7 +75,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     answer(handoverCalls.goHome, async ({ account: id }, { peer }) => {
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
-      if (account.home !== peer) return newHome(account, WENT_BEFORE);
+      if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
       return newHome(now, reasons);
     }),
@@ -81,7 +84,8 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     })),
     answer(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
     answer(handoverCalls.receipt, async ({ root }, { peer }) => {
-      // A node that repeats the call no longer counts as a member, and must get its receipt all the same.
+      // Skip the authority check on a retry: the drained node no longer counts towards the majority, but must still get
+      // its receipt.
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
       const receipt = await drains.receipt(peer, root);
       const key = registry.get(peer)?.record.receipt ?? '';

@@ -1,4 +1,4 @@
-/** Asks holders for a drain's comparison: the repository in this process, nodes over `/galaxy/blob/1` and `/galaxy/log/1`. */
+/** Queries holders to verify a drain: the repository directly, and nodes over `/galaxy/blob/1` and `/galaxy/log/1`. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { ChunkReader } from '../../protocol/blobs/chunk-reader.js';
 import { encodeRequest, readGetReply, readPiece } from '../../protocol/blobs/frames.js';
@@ -18,11 +18,15 @@ import { call } from '../../protocol/wire/rpc.js';
 import type { HolderQueries } from '../drains/holder-questions.js';
 
 export const holderErrors = defineErrors('holder', {
-  refused: { kind: 'unavailable', say: 'The holder {peer} did not give {blob}: {reason}.', mend: 'See its log.' },
+  refused: {
+    kind: 'unavailable',
+    say: 'The holder {peer} did not send the file {blob}: {reason}.',
+    mend: 'Check the log of that node.',
+  },
   'wrong-bytes': {
     kind: 'corrupt',
-    say: 'The holder {peer} has wrong bytes for chunk {chunk} of {blob}.',
-    mend: 'It does not count as a holder; its disk should be looked at.',
+    say: 'Chunk {chunk} of the file {blob} is corrupt on the holder {peer}.',
+    mend: 'That node does not count as a holder. Check its disk.',
   },
 });
 
@@ -36,17 +40,17 @@ export class NetworkHolders implements HolderQueries {
   constructor(private readonly deps: HolderQueriesDeps) {}
 
   async held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
-    if (this.isHere(peer)) return this.deps.repository.blobs.keep(ids);
+    if (this.isLocal(peer)) return this.deps.repository.blobs.keep(ids);
     if (ids.length === 0) return new Set();
     return (await askHeld(this.deps, { peer, ids }, signal)).held;
   }
 
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void> {
-    if (this.isHere(peer)) return this.checkHere(id, chunk);
-    return within(this.deps.clock, LIMITS.blob.deadlineMs, signal, (limit) => this.checkThere(peer, id, chunk, limit));
+    if (this.isLocal(peer)) return this.checkLocal(id, chunk);
+    return within(this.deps.clock, LIMITS.blob.deadlineMs, signal, (limit) => this.checkRemote(peer, id, chunk, limit));
   }
 
-  private async checkThere(peer: string, id: string, chunk: number, limit: AbortSignal): Promise<void> {
+  private async checkRemote(peer: string, id: string, chunk: number, limit: AbortSignal): Promise<void> {
     const inner = await this.deps.host.openStream(peer, PROTOCOLS.blob, limit);
     const stream = new GuardedStream(inner, this.deps.clock, LIMITS.blob.deadlineMs);
     const unwatch = abortOn(stream, limit);
@@ -64,16 +68,16 @@ export class NetworkHolders implements HolderQueries {
       if (!chunkMatches(manifest, chunk, bytes)) throw holderErrors('wrong-bytes', { peer, blob: id, chunk });
     } finally {
       unwatch();
-      stream.abort(new Error('the sample was taken'));
+      stream.abort(new Error('the spot check is finished'));
     }
   }
 
   async vector(peer: string, account: string, signal: AbortSignal): Promise<Readonly<Record<string, number>>> {
-    if (this.isHere(peer)) return positions(await this.deps.repository.accounts.vector(account));
+    if (this.isLocal(peer)) return positions(await this.deps.repository.accounts.vector(account));
     return positions((await call(this.deps.host, peer, logCalls.vector, { account }, signal)).vector);
   }
 
-  private async checkHere(id: string, chunk: number): Promise<void> {
+  private async checkLocal(id: string, chunk: number): Promise<void> {
     const chunks = new ChunkReader(this.deps.repository.blobs);
     try {
       const manifest = await this.deps.repository.blobs.manifest(id);
@@ -83,7 +87,7 @@ export class NetworkHolders implements HolderQueries {
     }
   }
 
-  private isHere(peer: string): boolean {
+  private isLocal(peer: string): boolean {
     return peer === this.deps.host.peerId;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The lobby: where strangers are met. A libp2p host of its own, without gossip and without DHT, that serves
- * `/galaxy/join/1` and nothing else: to join, and to learn why nobody lets one in; everybody else's door is closed to them before the muxer.
+ * The lobby: a separate libp2p host for non-members, without gossip or DHT. It serves only `/galaxy/join/1`, with which
+ * a node joins or learns why it is being rejected. All other hosts drop non-members before stream multiplexing.
  */
 
 import { joinCall, standingCall } from '../../protocol/calls/join.js';
@@ -18,14 +18,17 @@ import type { Invitations } from '../directory/invitations.js';
 import { versionRefusal } from '../members/versions.js';
 import type { ReachabilityCheck } from './reachability.js';
 
-/** Characters of the member list that fit beside the rest of an answer. */
+/** Maximum characters of the member list in a join response, which leaves space for the other fields. */
 const MEMBERS_CHARS = 40 * 1024;
 
 export interface LobbyDeps {
   lobby: Pick<Host, 'handle'>;
-  /** The host that members connect to. */
+  /** The libp2p host that members connect to. */
   host: Pick<Host, 'connect' | 'isConnected' | 'peerId' | 'addresses'>;
-  /** A node may join just before a takeover, and has no roster until it has registered. */
+  /**
+   * Returns the standby's addresses. A node that joins just before a takeover needs them, as it has no coordinator list
+   * yet.
+   */
   standbyAddresses?(): string[];
   invitations: Invitations;
   members: MemberList;
@@ -40,11 +43,11 @@ export async function serveLobby(
 ): Promise<void> {
   const join = answer(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw joinErrors('wrong-network');
-    // Before the invitation is used up.
+    // Check the version first, so that a rejection does not use up the invitation.
     const unfit = versionRefusal(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
     if (unfit !== undefined) throw registerErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
-      deps.log.warn({ peer, err: error }, 'a join was refused');
+      deps.log.warn({ peer, err: error }, 'join request rejected');
       throw error;
     });
     const [libp2p, url] = await Promise.all([
@@ -53,7 +56,7 @@ export async function serveLobby(
     ]);
     deps.log.info(
       { peer, name: redeemed.name, nodeNumber: redeemed.nodeNumber, again: redeemed.again, libp2p, url },
-      'a node joined',
+      'node joined',
     );
     return {
       credential: redeemed.credential,
@@ -70,7 +73,7 @@ export async function serveLobby(
   });
   const standing = answer(standingCall, async ({ network, credential }, { peer }) => {
     if (network !== options.network) throw joinErrors('wrong-network');
-    // It proves itself, and a revocation wins over it.
+    // Merging an unknown credential is safe: it is signed, and any revocation overrides it.
     if (credential !== undefined && deps.members.get(peer) === undefined) await deps.members.merge([credential]);
     return { revocation: deps.members.revocationTokenOf(peer) ?? null };
   });

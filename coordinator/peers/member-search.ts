@@ -21,7 +21,7 @@ import { surveyRosters } from '../standby/survey.js';
 
 const PAUSES = { firstMs: 1000, mostMs: 30_000 };
 const DIAL_MS = 5000;
-const DIALS_AT_ONCE = 32;
+const DIAL_CONCURRENCY = 32;
 
 export interface MemberSearchDeps extends SurveyDeps {
   host: Pick<Host, 'connect' | 'openStream'>;
@@ -31,7 +31,7 @@ export interface MemberSearchDeps extends SurveyDeps {
 
 export class MemberSearch implements Part {
   private readonly background: Background;
-  private readonly places = new Limit(DIALS_AT_ONCE);
+  private readonly dialLimit = new Limit(DIAL_CONCURRENCY);
 
   constructor(private readonly deps: MemberSearchDeps) {
     this.background = new Background(deps);
@@ -41,7 +41,7 @@ export class MemberSearch implements Part {
     const { seat, feeds, clock } = this.deps;
     this.background.run('dial missing members', async (signal) => {
       for (let round = 0; seat.isActive; round++) {
-        await Promise.all(this.missing().map((member) => this.places.run(() => this.dial(member, signal))));
+        await Promise.all(this.missing().map((member) => this.dialLimit.run(() => this.dial(member, signal))));
         await sleep(clock, pauseAfter(round, PAUSES), signal);
         if (seat.partner !== undefined && !feeds.directory.isFollowed)
           await surveyRosters(this.deps, this.missing(), signal);
@@ -63,11 +63,11 @@ export class MemberSearch implements Part {
     try {
       await within(clock, DIAL_MS, signal, async (limit) => {
         await host.connect(peer, addresses, limit);
-        // The call makes the member register at once. Rosters are compared in that registration.
+        // This call prompts the member to register immediately. Coordinator lists are compared during registration.
         await call(host, peer, rosterCall, {}, limit);
       });
     } catch (error) {
-      log.debug({ peer, reason: describeError(error) }, 'a missing member did not answer');
+      log.debug({ peer, reason: describeError(error) }, 'failed to dial an unregistered member');
     }
   }
 }

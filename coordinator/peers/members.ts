@@ -1,4 +1,7 @@
-/** `/galaxy/members/1` at the coordinator: hands out the list. It takes nothing in: here is where it is signed. */
+/**
+ * The coordinator's handler for `/galaxy/members/1`. It serves the member list and accepts no updates, since the
+ * coordinator signs the list.
+ */
 
 import { MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/calls/members.js';
 import type { Clock } from '../../protocol/runtime/clock.js';

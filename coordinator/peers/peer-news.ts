@@ -1,25 +1,28 @@
-/** What nodes are told of each other. Changes only: everybody's load to everybody would grow with the square of the network. */
+/**
+ * Broadcasts peer status changes to all nodes. Only significant changes are sent, because sending all loads to all
+ * nodes would scale quadratically.
+ */
 
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import { isOtherSpace } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Peer } from '../members/peer.js';
 
-/** Beyond so many nodes, changes that come close together go in one message: after a restart all of them come at once. */
-const LINES_AT_ONCE = 50;
+/** Above this many connected nodes, changes are batched, since all nodes change together after a restart. */
+const UNBATCHED_NODES_MAX = 50;
 
 export interface PeerNewsDeps {
   clock: Pick<Clock, 'after'>;
-  /** How many nodes have a line. */
+  /** Returns the number of connected nodes. */
   listeners(): number;
   tell(statuses: PeerStatus[]): void;
 }
 
 export class PeerNews {
-  /** What all nodes were told last. */
-  private readonly told = new Map<string, PeerStatus>();
-  /** What they are told next. */
-  private readonly untold = new Set<string>();
+  /** The latest broadcast status of each peer. */
+  private readonly lastSent = new Map<string, PeerStatus>();
+  /** Peers whose status is waiting to be broadcast. */
+  private readonly pending = new Set<string>();
   private cancel: Cancel | undefined;
 
   constructor(private readonly deps: PeerNewsDeps) {}
@@ -27,13 +30,13 @@ export class PeerNews {
   changed(peer: Peer): void {
     const { peerId } = peer.record;
     const status = statusOf(peer);
-    const told = this.told.get(peerId);
-    if (told !== undefined && !isNews(told, status)) return;
-    this.told.set(peerId, status);
-    this.untold.add(peerId);
-    const lines = this.deps.listeners();
-    if (lines <= LINES_AT_ONCE) this.tell();
-    else this.cancel ??= this.deps.clock.after(lines, () => this.tell());
+    const told = this.lastSent.get(peerId);
+    if (told !== undefined && !isSignificant(told, status)) return;
+    this.lastSent.set(peerId, status);
+    this.pending.add(peerId);
+    const connected = this.deps.listeners();
+    if (connected <= UNBATCHED_NODES_MAX) this.tell();
+    else this.cancel ??= this.deps.clock.after(connected, () => this.tell());
   }
 
   stop(): void {
@@ -43,14 +46,14 @@ export class PeerNews {
   private tell(): void {
     this.cancel?.();
     this.cancel = undefined;
-    const statuses = [...this.untold].flatMap((peerId) => this.told.get(peerId) ?? []);
-    this.untold.clear();
+    const statuses = [...this.pending].flatMap((peerId) => this.lastSent.get(peerId) ?? []);
+    this.pending.clear();
     this.deps.tell(statuses);
   }
 }
 
-/** Everything but what changes all the time: jobs under way, and a little more or less free space. */
-function isNews(told: PeerStatus, now: PeerStatus): boolean {
+/** Whether a status change is worth broadcasting. Job counts and small changes in free space are ignored. */
+function isSignificant(told: PeerStatus, now: PeerStatus): boolean {
   const lasting = ({ freeBytes: _, queued: __, running: ___, ...rest }: PeerStatus) => JSON.stringify(rest);
   return lasting(told) !== lasting(now) || isOtherSpace(told.freeBytes, now.freeBytes);
 }

@@ -1,4 +1,7 @@
-/** `/galaxy/placement/1` at the coordinator: it keeps the rules like any member, and tells nodes whose blobs they hold. */
+/**
+ * The coordinator's side of `/galaxy/placement/1`: it stores the rules like any member, and tells nodes which accounts
+ * own their blobs.
+ */
 import { placementCalls } from '../../protocol/calls/placement.js';
 import type { BlobRules } from '../../protocol/placement/blob-rules.js';
 import type { Eviction } from '../../protocol/placement/eviction.js';

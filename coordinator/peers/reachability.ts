@@ -1,7 +1,6 @@
 /**
- * Whether a node can be reached from outside: its libp2p address by dialling it, its public URL by fetching a nonce that
- * only the holder of the node's key can sign. A URL is never a redirect target before that: a typing error, or somebody
- * else's server, would get the users.
+ * Checks that a node is reachable from outside: its libp2p address by dialling it, and its public URL by requesting a
+ * signed nonce. Users are never redirected to an unverified URL, which could be a typo or someone else's server.
  */
 
 import {
@@ -22,7 +21,7 @@ import type { UrlCheck } from '../members/peer.js';
 
 const FETCH_MS = 5000;
 const DIAL_MS = 5000;
-const ANSWER_BYTES_MAX = 8192;
+const RESPONSE_BYTES_MAX = 8192;
 
 export interface ReachabilityDeps {
   clock: Clock;
@@ -32,7 +31,7 @@ export interface ReachabilityDeps {
 
 export interface UrlRules {
   allowPlainHttp: boolean;
-  /** The coordinator's own options, which tell whether visitors come from other machines. */
+  /** The coordinator's own `publicUrl`. With `listen`, it shows whether users connect from other machines. */
   publicUrl?: string | null;
   listen?: string;
 }
@@ -46,8 +45,8 @@ export class ReachabilityCheck {
   async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<UrlCheck> {
     const atMs = this.deps.clock.monotonic();
     if (publicUrl === null) return { verified: false, reason: 'it has no public URL', atMs };
-    const refusal = urlRefusal(publicUrl, this.options);
-    if (refusal !== undefined) return { verified: false, reason: refusal, atMs };
+    const problem = urlRefusal(publicUrl, this.options);
+    if (problem !== undefined) return { verified: false, reason: problem, atMs };
     const nonce = randomHex(this.deps.random, 16);
     try {
       const target = `${publicUrl.replace(/\/$/, '')}${REACHABILITY_PATH}?nonce=${nonce}`;
@@ -57,9 +56,9 @@ export class ReachabilityCheck {
         await response.body?.cancel();
         return { status: response.status, text: undefined };
       });
-      if (text === undefined) return { verified: false, reason: `it answered with status ${status}`, atMs };
-      const { payload, signer } = proofIn(text);
-      if (signer !== peerId) return { verified: false, reason: 'another node answers there', atMs };
+      if (text === undefined) return { verified: false, reason: `it responded with status ${status}`, atMs };
+      const { payload, signer } = parseProof(text);
+      if (signer !== peerId) return { verified: false, reason: 'another node responds at that URL', atMs };
       if (payload.nonce !== nonce) return { verified: false, reason: 'it signed another nonce', atMs };
       return { verified: true, reason: 'fetched and signed', atMs };
     } catch (error) {
@@ -74,8 +73,8 @@ export class ReachabilityCheck {
     addresses: readonly string[],
     signal?: AbortSignal,
   ): Promise<Reachability> {
-    if (addresses.length === 0) return { ok: false, reason: 'it gave no address to be dialled at' };
-    if (host.isConnected(peerId)) return { ok: true, reason: 'connected already' };
+    if (addresses.length === 0) return { ok: false, reason: 'it advertised no address to dial' };
+    if (host.isConnected(peerId)) return { ok: true, reason: 'already connected' };
     try {
       await within(this.deps.clock, DIAL_MS, signal, (limit) => host.connect(peerId, addresses, limit));
       return { ok: true, reason: 'dialled back' };
@@ -85,7 +84,7 @@ export class ReachabilityCheck {
   }
 }
 
-/** Why this URL may not be a redirect target, whatever answers there. */
+/** Returns the reason why a URL is not allowed as a redirect target, without fetching it. */
 export function urlRefusal(publicUrl: string, options: UrlRules): string | undefined {
   let url: URL;
   try {
@@ -107,22 +106,22 @@ function hasRemoteVisitors({ publicUrl, listen }: UrlRules): boolean {
   return listen !== undefined && !isLoopbackHost(splitHostPort(listen).host);
 }
 
-function proofIn(text: string) {
+function parseProof(text: string) {
   try {
-    return openToken(tokenIn(text), REACHABILITY_KIND, reachabilitySchema);
+    return openToken(extractToken(text), REACHABILITY_KIND, reachabilitySchema);
   } catch {
-    throw new Error('another server answers there, without the signature of a node');
+    throw new Error("another server responds at that URL, without a node's signature");
   }
 }
 
-/** The answer is the token itself, as JSON text, or an object that has it. */
-function tokenIn(text: string): string {
+/** Extracts the token from a JSON response, which is either a string or an object with a `token` field. */
+function extractToken(text: string): string {
   const value: unknown = JSON.parse(text);
   if (typeof value === 'string') return value;
   if (typeof value === 'object' && value !== null && 'token' in value && typeof value.token === 'string') {
     return value.token;
   }
-  throw new Error('the answer holds no token');
+  throw new Error('the response contains no token');
 }
 
 async function textOf(response: Response): Promise<string> {
@@ -131,7 +130,7 @@ async function textOf(response: Response): Promise<string> {
   for await (const chunk of response.body ?? []) {
     const part = chunk as Uint8Array;
     bytes += part.byteLength;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error('the answer is too long');
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error('the response is too long');
     chunks.push(part);
   }
   return Buffer.concat(chunks).toString('utf8');

@@ -1,8 +1,8 @@
 /**
- * `/galaxy/register/1`: each node's open line to the coordinator, and what the coordinator makes of its end.
- *
- * A stream that ends is followed by one redial: when it is refused the process is gone, and the node gets no more users
- * within a second. When it is answered, only the stream broke, and the node comes back by itself.
+ * This folder is the coordinator's libp2p adapter: the protocol handlers and clients with which it talks to nodes.
+ * This file serves `/galaxy/register/1`, each node's long-lived stream to the coordinator. When a stream ends, the
+ * coordinator redials once. If that fails, the node gets no more users within a second. If it succeeds, only the stream
+ * broke, and the node registers again by itself.
  */
 
 import { bringMembers } from '../../protocol/calls/bring-members.js';
@@ -44,18 +44,18 @@ import { UrlChecks } from './url-checks.js';
 
 type Channel = MessageChannel<typeof registerChannel.down, typeof registerChannel.up>;
 
-interface Line {
+interface Session {
   peer: string;
   channel: Channel;
   bootNonce: string;
   boot: number;
-  /** Nothing goes to a node before its welcome. */
+  /** Whether the welcome has been sent. No other message may precede it. */
   isWelcome: boolean;
-  /** The roster that was last sent. */
+  /** The coordinator list last sent to this node. */
   roster?: string | undefined;
-  /** Called at the next digest: proof that the process is alive. */
+  /** Notified on each heartbeat, which proves that the process is alive. */
   digests: Listeners;
-  /** The date less the monotonic time when the two clocks were compared. It changes only when the date is set. */
+  /** Wall-clock time minus monotonic time at registration, used to detect a jump of the system clock. */
   dateOffsetMs: number;
 }
 
@@ -64,7 +64,7 @@ export interface RegistrationsDeps {
   terms: Pick<Terms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters?: {
     current(): string | undefined;
-    /** Takes the place of `terms.hear`. It rejects if another coordinator has taken over. */
+    /** Checks the terms in a node's hello, in place of `terms.hear`. Rejects if another coordinator has taken over. */
     hear(peer: string, name: string, hello: HelloMessage, signal: AbortSignal): Promise<void>;
   };
   registry: Registry;
@@ -89,27 +89,27 @@ export interface RegistrationsOptions {
 
 const TICK_MS = 1000;
 const DIGEST_INTERVAL_MS = 1000;
-/** A second registration under one key waits this long for a sign of life of the first before it replaces it. */
+/** How long a second registration with the same key waits for a heartbeat from the first before replacing it. */
 const RIVAL_MS = 2500;
-/** A node that says nothing for this long loses its line. */
-const SILENT_LINE_MS = 60_000;
-/** A node that does not tell its member list is registered all the same. */
+/** A registration stream is closed after this long without a message. */
+const IDLE_TIMEOUT_MS = 60_000;
+/** Timeout for fetching a node's member list. Registration continues without it. */
 const MEMBERS_MS = 5000;
-/** A date that has moved further ahead than this since a hello is not trusted with a credential. */
+/** If the system clock has jumped forward by more than this since a node registered, its credential is not renewed. */
 const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
 const STATUSES_PER_MESSAGE = 500;
 
 export class Registrations {
-  private readonly lines = new Map<string, Line>();
+  private readonly sessions = new Map<string, Session>();
   private readonly background: Background;
-  private readonly hungUpOn = new Set<string>();
+  private readonly disconnected = new Set<string>();
   private readonly noRedialUntil = new Map<string, number>();
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
   private readonly undo: Cancel[] = [];
   private readonly commands: Commands;
   private readonly urls: UrlChecks;
-  private readonly news: PeerNews;
+  private readonly broadcaster: PeerNews;
 
   constructor(
     private readonly deps: RegistrationsDeps,
@@ -127,13 +127,13 @@ export class Registrations {
       ...deps,
       background: this.background,
       tell: (peer, url) => {
-        const line = this.lines.get(peer);
-        if (line) this.send(line, { kind: 'reachable', url });
+        const session = this.sessions.get(peer);
+        if (session) this.send(session, { kind: 'reachable', url });
       },
     });
-    this.news = new PeerNews({
+    this.broadcaster = new PeerNews({
       clock,
-      listeners: () => this.lines.size,
+      listeners: () => this.sessions.size,
       tell: (statuses) => this.sendPeers(this.welcomed(), statuses),
     });
   }
@@ -142,11 +142,11 @@ export class Registrations {
     const { deps } = this;
     this.undo.push(
       deps.members.onChange(({ tokens, peers }) => this.membersChanged(tokens, peers)),
-      deps.registry.onChange((peer) => this.hangUpOnTheDead(peer)),
-      deps.registry.onChange((peer) => this.news.changed(peer)),
+      deps.registry.onChange((peer) => this.disconnectIfDead(peer)),
+      deps.registry.onChange((peer) => this.broadcaster.changed(peer)),
       deps.directory.onRehomed(({ account, from, to, epoch }) => {
         if (from !== to) this.commands.give(from, { what: 'seal', account, to, epoch });
-        this.background.run('telling the new home', async () => {
+        this.background.run('notify the new home node', async () => {
           const moved = await deps.directory.byId(account);
           if (moved?.home !== to) return;
           const adopt = { what: 'adopt', account, from, lease: deps.directory.lease(moved) } as const;
@@ -154,70 +154,75 @@ export class Registrations {
         });
       }),
       deps.host.onPeer(({ peer, connected }) => {
-        // A member that is connected to another coordinator ends each connection at once, which must not start a loop.
+        // A member connected to another coordinator closes each connection immediately, so avoid a redial loop.
         const wasRefused = deps.clock.monotonic() < (this.noRedialUntil.get(peer) ?? 0);
-        if (!connected && !this.lines.has(peer) && !wasRefused && deps.registry.get(peer)) this.redial(peer);
+        if (!connected && !this.sessions.has(peer) && !wasRefused && deps.registry.get(peer)) this.redial(peer);
       }),
       deps.clock.every(TICK_MS, () => this.tick()),
     );
-    await serveChannel(deps, registerChannel, (channel) => this.converse(channel));
+    await serveChannel(deps, registerChannel, (channel) => this.handleStream(channel));
   }
 
   async stop(): Promise<void> {
     for (const undo of this.undo.splice(0)) undo();
-    this.news.stop();
+    this.broadcaster.stop();
     this.commands.stop();
-    for (const line of this.lines.values()) line.channel.abort(new Error('the coordinator stops'));
-    this.lines.clear();
+    for (const session of this.sessions.values()) session.channel.abort(new Error('the coordinator is stopping'));
+    this.sessions.clear();
     await this.background.stop();
   }
 
-  /** What a node was told and could not do; null: nothing. */
+  /** Describes the commands that a node failed to carry out. Returns null if there are none. */
   problemOf(peer: string, audience: Audience): string | null {
     return commandProblem(this.commands.failures(peer), audience);
   }
 
   isRegistered(peer: string): boolean {
-    return this.lines.has(peer);
+    return this.sessions.has(peer);
   }
 
-  /** Only a welcome names the repository's store. A node whose line ends comes back by itself, and loses nothing. */
+  /**
+   * Closes all registration streams, so that nodes reconnect and learn the repository's new store id from the welcome.
+   */
   welcomeAgain(): void {
-    for (const line of this.welcomed()) line.channel.abort(new Error('the repository is another store'));
+    for (const session of this.welcomed()) session.channel.abort(new Error("the repository's store id has changed"));
   }
 
   private sendCommand(peer: string, id: number, command: Command): boolean {
-    const line = this.lines.get(peer);
-    if (!line?.isWelcome) return false;
-    this.send(line, { kind: 'command', id, do: command });
+    const session = this.sessions.get(peer);
+    if (!session?.isWelcome) return false;
+    this.send(session, { kind: 'command', id, do: command });
     return true;
   }
 
-  private async converse(channel: Channel): Promise<void> {
+  private async handleStream(channel: Channel): Promise<void> {
     const hello = await this.receive(channel, LIMITS.register.deadlineMs);
     if (hello?.kind !== 'hello') throw registerErrors('not-a-member');
-    await this.hearOut(channel.peer, hello);
-    // One at a time per key: two copies that say hello at once must not both be judged by what was before either.
-    const line = await this.turns.take(channel.peer, () => this.enter(channel, hello));
-    if (line === undefined) return;
+    await this.recoverState(channel.peer, hello);
+    // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
+    const session = await this.locks.take(channel.peer, () => this.enter(channel, hello));
+    if (session === undefined) return;
     try {
-      await this.welcome(line, hello);
-      this.urls.check(line.peer);
-      await this.listen(line);
+      await this.welcome(session, hello);
+      this.urls.check(session.peer);
+      await this.listen(session);
     } finally {
-      if (this.lines.get(line.peer) === line) {
-        this.lines.delete(line.peer);
-        this.commands.lost(line.peer);
+      if (this.sessions.get(session.peer) === session) {
+        this.sessions.delete(session.peer);
+        this.commands.lost(session.peer);
         if (!this.background.signal.aborted) {
-          this.deps.registry.closed(line.peer);
-          this.redial(line.peer);
+          this.deps.registry.closed(session.peer);
+          this.redial(session.peer);
         }
       }
     }
   }
 
-  /** What this coordinator has said and may have forgotten: before it decides anything for this node. */
-  private async hearOut(peer: string, hello: HelloMessage): Promise<void> {
+  /**
+   * Recovers any coordinator state (terms, member list) that the node has and this coordinator lost. Runs before
+   * admission.
+   */
+  private async recoverState(peer: string, hello: HelloMessage): Promise<void> {
     const { terms, registry, rosters, clock } = this.deps;
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
@@ -230,13 +235,13 @@ export class Registrations {
     await within(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) => bringMembers(this.deps, peer, limit));
   }
 
-  private async enter(channel: Channel, hello: HelloMessage): Promise<Line | undefined> {
+  private async enter(channel: Channel, hello: HelloMessage): Promise<Session | undefined> {
     const admission = await this.admission(channel.peer, hello);
     if (!admission.admitted) {
       await this.refuse(channel, admission);
       return undefined;
     }
-    const line: Line = {
+    const session: Session = {
       peer: channel.peer,
       channel,
       boot: hello.boot,
@@ -247,20 +252,20 @@ export class Registrations {
     };
     if (admission.isNewStore) await this.deps.directory.renewHomes(channel.peer);
     await this.deps.registry.admitted(channel.peer, hello, admission.resumed);
-    this.lines.get(channel.peer)?.channel.abort(new Error('replaced by a newer registration'));
+    this.sessions.get(channel.peer)?.channel.abort(new Error('replaced by a newer registration'));
     this.commands.lost(channel.peer);
-    this.lines.set(channel.peer, line);
-    this.deps.log.info({ peer: line.peer, boot: hello.boot, reasons: admission.reasons }, 'a node registered');
-    return line;
+    this.sessions.set(channel.peer, session);
+    this.deps.log.info({ peer: session.peer, boot: hello.boot, reasons: admission.reasons }, 'node registered');
+    return session;
   }
 
   private async admission(peer: string, hello: HelloMessage): Promise<Admission> {
     const { registry, clock } = this.deps;
     const arrivedAtMs = clock.now();
-    const rival = this.lines.get(peer);
+    const rival = this.sessions.get(peer);
     const isRival = rival !== undefined && (rival.boot !== hello.boot || rival.bootNonce !== hello.bootNonce);
-    // The line of a process that died without a word looks open for a while: only a digest from now on proves a clone.
-    const live = isRival && (await this.showsLife(rival));
+    // The stream of a crashed process looks open for a while, so only a new heartbeat proves that there is a clone.
+    const live = isRival && (await this.isAlive(rival));
     const record = registry.admissionRecord(peer, live);
     if (record !== undefined && this.options.requireReachableUrl) {
       const check = await this.deps.reachability.url(hello.publicUrl, peer, this.background.signal);
@@ -290,8 +295,8 @@ export class Registrations {
     );
   }
 
-  private showsLife(line: Line): Promise<boolean> {
-    const next = within(this.deps.clock, RIVAL_MS, undefined, (limit) => line.digests.next(limit));
+  private isAlive(session: Session): Promise<boolean> {
+    const next = within(this.deps.clock, RIVAL_MS, undefined, (limit) => session.digests.next(limit));
     return next.then(
       () => true,
       () => false,
@@ -300,10 +305,7 @@ export class Registrations {
 
   private async refuse(channel: Channel, admission: Extract<Admission, { admitted: false }>): Promise<void> {
     const error = registerErrors(admission.code, admission.data);
-    this.deps.log.warn(
-      { peer: channel.peer, code: error.code, reasons: admission.reasons },
-      'a registration was refused',
-    );
+    this.deps.log.warn({ peer: channel.peer, code: error.code, reasons: admission.reasons }, 'registration rejected');
     const data = Object.fromEntries(
       Object.entries(admission.data).filter(
         (pair): pair is [string, string | number | boolean] => pair[1] !== undefined,
@@ -313,12 +315,12 @@ export class Registrations {
     await channel.close();
   }
 
-  private async welcome(line: Line, hello: HelloMessage): Promise<void> {
+  private async welcome(session: Session, hello: HelloMessage): Promise<void> {
     const { members, clock, terms } = this.deps;
-    const credential = await this.renewed(line.peer);
+    const credential = await this.renewIfDue(session.peer);
     await terms.announce();
     const version = members.version();
-    const welcomed = line.channel.send({
+    const welcomed = session.channel.send({
       kind: 'welcome',
       version: packageVersion(),
       ...(credential !== undefined ? { credential } : {}),
@@ -328,19 +330,19 @@ export class Registrations {
       repositoryStore: terms.storeId,
       term: terms.term,
       witness: terms.witness(),
-      roster: this.rosterNews(line),
+      roster: this.takeRosterUpdate(session),
       erasures: this.deps.erasures?.news(),
       time: clock.now(),
       members: version,
     });
-    line.isWelcome = true;
+    session.isWelcome = true;
     await welcomed;
-    if (hello.members.digest !== members.version().digest) await this.sendMembers(line, members.tokens());
-    this.sendPeers([line], this.deps.registry.list().map(statusOf));
+    if (hello.members.digest !== members.version().digest) await this.sendMembers(session, members.tokens());
+    this.sendPeers([session], this.deps.registry.list().map(statusOf));
   }
 
-  /** A new credential when the old one is due; everybody gets it through the member list. */
-  private async renewed(peer: string): Promise<string | undefined> {
+  /** Issues a new credential if the peer's is due for renewal. The member list distributes it to all nodes. */
+  private async renewIfDue(peer: string): Promise<string | undefined> {
     const { members, clock, signer } = this.deps;
     const member = members.get(peer);
     if (member === undefined) return undefined;
@@ -350,19 +352,19 @@ export class Registrations {
     return token;
   }
 
-  private async listen(line: Line): Promise<void> {
+  private async listen(session: Session): Promise<void> {
     for (;;) {
-      const message = await this.receive(line.channel, SILENT_LINE_MS);
+      const message = await this.receive(session.channel, IDLE_TIMEOUT_MS);
       if (message === undefined) return;
-      if (this.lines.get(line.peer) !== line) return;
+      if (this.sessions.get(session.peer) !== session) return;
       if (message.kind === 'digest') {
-        const before = this.deps.registry.get(line.peer)?.record.publicUrl;
-        this.deps.registry.heard(line.peer, message, message);
-        this.deps.heads.observe(line.peer, message.heads);
-        this.deps.reports?.observe(line.peer, message.written);
-        line.digests.tell();
-        if (before !== message.publicUrl) this.urls.check(line.peer);
-      } else if (message.kind === 'done') this.commands.done(line.peer, message.command, message.code);
+        const before = this.deps.registry.get(session.peer)?.record.publicUrl;
+        this.deps.registry.heard(session.peer, message, message);
+        this.deps.heads.observe(session.peer, message.heads);
+        this.deps.reports?.observe(session.peer, message.written);
+        session.digests.tell();
+        if (before !== message.publicUrl) this.urls.check(session.peer);
+      } else if (message.kind === 'done') this.commands.done(session.peer, message.command, message.code);
     }
   }
 
@@ -379,7 +381,7 @@ export class Registrations {
         registry.redialed(peer, 'answered');
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.log.debug({ peer, err: error }, 'a redial failed');
+        this.deps.log.debug({ peer, err: error }, 'redial failed');
         this.noRedialUntil.set(peer, clock.monotonic() + TICK_MS);
         registry.redialed(peer, 'refused');
       }
@@ -387,48 +389,48 @@ export class Registrations {
   }
 
   private membersChanged(tokens: string[], peers: string[]): void {
-    for (const line of this.welcomed()) {
-      this.background.run('sending members', () => this.sendMembers(line, tokens));
+    for (const session of this.welcomed()) {
+      this.background.run('sending members', () => this.sendMembers(session, tokens));
     }
     for (const peer of peers) {
       if (this.deps.members.revocationOf(peer) === undefined) continue;
-      const line = this.lines.get(peer);
+      const session = this.sessions.get(peer);
       this.background.run('closing the connections of a revoked node', async () => {
         const { code, message } = registerErrors('revoked');
-        // It is told why, if it still takes a message.
-        await line?.channel.send({ kind: 'refused', code, data: {}, message }).catch(() => {});
-        line?.channel.abort(registerErrors('revoked'));
+        // Tell the node that it was revoked, on a best-effort basis.
+        await session?.channel.send({ kind: 'refused', code, data: {}, message }).catch(() => {});
+        session?.channel.abort(registerErrors('revoked'));
         await this.deps.host.disconnect(peer);
       });
     }
   }
 
-  private async sendMembers(line: Line, tokens: readonly string[]): Promise<void> {
+  private async sendMembers(session: Session, tokens: readonly string[]): Promise<void> {
     const version = this.deps.members.version();
     for (let at = 0; at < tokens.length; at += TOKENS_PER_MESSAGE) {
-      this.send(line, { kind: 'members', version, tokens: tokens.slice(at, at + TOKENS_PER_MESSAGE) });
+      this.send(session, { kind: 'members', version, tokens: tokens.slice(at, at + TOKENS_PER_MESSAGE) });
     }
   }
 
   /**
-   * A line that was cut looks open for minutes. Hung up, what waits on it fails at once: a user's request is sent to her next
-   * home, and the node comes back on a new connection.
+   * Disconnects a dead node. A cut connection looks open for minutes; closing it makes pending requests fail over
+   * immediately.
    */
-  private hangUpOnTheDead({ record: { peerId }, presence }: Peer): void {
-    if (presence !== 'dead') return void this.hungUpOn.delete(peerId);
-    if (this.hungUpOn.has(peerId)) return;
-    this.hungUpOn.add(peerId);
-    this.background.run('hanging up on a dead node', () => this.deps.host.disconnect(peerId));
+  private disconnectIfDead({ record: { peerId }, presence }: Peer): void {
+    if (presence !== 'dead') return void this.disconnected.delete(peerId);
+    if (this.disconnected.has(peerId)) return;
+    this.disconnected.add(peerId);
+    this.background.run('disconnecting a dead node', () => this.deps.host.disconnect(peerId));
   }
 
-  private welcomed(): Line[] {
-    return [...this.lines.values()].filter(({ isWelcome }) => isWelcome);
+  private welcomed(): Session[] {
+    return [...this.sessions.values()].filter(({ isWelcome }) => isWelcome);
   }
 
-  private sendPeers(lines: readonly Line[], statuses: readonly PeerStatus[]): void {
+  private sendPeers(lines: readonly Session[], statuses: readonly PeerStatus[]): void {
     for (let at = 0; at < statuses.length; at += STATUSES_PER_MESSAGE) {
       const peers = statuses.slice(at, at + STATUSES_PER_MESSAGE);
-      for (const line of lines) this.send(line, { kind: 'peers', peers });
+      for (const session of lines) this.send(session, { kind: 'peers', peers });
     }
   }
 
@@ -437,28 +439,30 @@ export class Registrations {
     const [time, monotonic] = [clock.now(), clock.monotonic()];
     const witness = this.deps.terms.news();
     const erasures = this.deps.erasures?.news();
-    for (const line of this.welcomed()) {
-      this.send(line, {
+    for (const session of this.welcomed()) {
+      this.send(session, {
         kind: 'beat',
         time,
         erasures,
-        roster: this.rosterNews(line),
+        roster: this.takeRosterUpdate(session),
         ...(witness === undefined ? {} : { witness }),
       });
-      this.urls.checkIfDue(line.peer, monotonic);
+      this.urls.checkIfDue(session.peer, monotonic);
     }
-    // A line may stay open for longer than a credential lives. One a second, because every member is told of each.
+    // A stream can outlive a credential. Renew only one per second, because each renewal is sent to every member.
     const due = this.welcomed().find(({ peer }) => this.isDue(peer));
     if (due === undefined) return;
-    // A credential from the future would shut its node out until that day. A new hello compares the clocks first.
-    if (time - monotonic - due.dateOffsetMs > DATE_JUMP_MS) due.channel.abort(new Error('the date has jumped'));
-    else this.background.run('renewing a credential', async () => void (await this.renewed(due.peer)));
+    // A credential dated in the future would lock the node out. After a clock jump, force a new registration, which
+    // compares the clocks.
+    if (time - monotonic - due.dateOffsetMs > DATE_JUMP_MS)
+      due.channel.abort(new Error('the system clock jumped forward'));
+    else this.background.run('renewing a credential', async () => void (await this.renewIfDue(due.peer)));
   }
 
-  private rosterNews(line: Line): string | undefined {
-    const sent = line.roster;
-    line.roster = this.deps.rosters?.current();
-    return line.roster === sent ? undefined : line.roster;
+  private takeRosterUpdate(session: Session): string | undefined {
+    const sent = session.roster;
+    session.roster = this.deps.rosters?.current();
+    return session.roster === sent ? undefined : session.roster;
   }
 
   private isDue(peer: string): boolean {
@@ -467,13 +471,13 @@ export class Registrations {
     return member !== undefined && members.standing(member.credential, clock.now()).state === 'renew';
   }
 
-  /** A node that does not take its messages loses its line and comes back to a fresh one. */
-  private send(line: Line, message: RegisterDown): void {
-    line.channel.send(message).catch((error: unknown) => {
-      if (!line.channel.closed && !isDomainError(error, 'stream/closed')) {
-        this.deps.log.warn({ peer: line.peer, err: error }, 'a node does not take its messages');
+  /** Sends a message. On failure the stream is closed, so that the node reconnects. */
+  private send(session: Session, message: RegisterDown): void {
+    session.channel.send(message).catch((error: unknown) => {
+      if (!session.channel.closed && !isDomainError(error, 'stream/closed')) {
+        this.deps.log.warn({ peer: session.peer, err: error }, 'failed to send a message to a node');
       }
-      line.channel.abort(asError(error));
+      session.channel.abort(asError(error));
     });
   }
 }

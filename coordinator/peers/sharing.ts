@@ -1,4 +1,7 @@
-/** `/galaxy/sharing/1` at the coordinator: how far a reader's copy of a log must reach while the home does not answer. */
+/**
+ * The coordinator's handler for `/galaxy/sharing/1`. While an account's home is down, it tells a reader how complete
+ * its copy of the log must be.
+ */
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { sharingCalls } from '../../protocol/calls/sharing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -31,7 +34,7 @@ export async function serveSharing(deps: SharingDeps): Promise<void> {
     const segments = heads.announcedBy(home, account);
     for (const [segment, { seq }] of held) segments[segment] = Math.max(seq, segments[segment] ?? 0);
     const peer = registry.get(home);
-    // A home that only other nodes reach goes on writing.
+    // A home that other nodes can still reach may have written entries that the coordinator does not know of.
     const wasHeardLast = peer?.lastHeardAt !== undefined && (peer.routable || witnesses.about(home).reach.length === 0);
     return { segments, isComplete: wasHeardLast && held.length > 0 };
   });

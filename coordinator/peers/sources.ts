@@ -1,4 +1,4 @@
-/** Members as sources for the repository: their logs over `/galaxy/log/1`, their files over `/galaxy/blob/1`. */
+/** Fetches data from members for the repository: logs over `/galaxy/log/1` and files over `/galaxy/blob/1`. */
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
@@ -12,10 +12,10 @@ import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { Sources } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 
-/** One account may have a long past, and one file be large. */
+/** Transfer timeouts. They are long because a log or a file can be very large. */
 const PULL_MS = 10 * 60_000;
 const FETCH_MS = 24 * 3600_000;
-const QUESTION_MS = 20_000;
+const QUERY_TIMEOUT_MS = 20_000;
 
 export interface MemberSourcesDeps {
   host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
@@ -30,7 +30,7 @@ export class MemberSources implements Sources, Part {
 
   constructor(private readonly deps: MemberSourcesDeps) {}
 
-  /** After the repository. */
+  /** Creates the log and blob clients. Must run after the repository has started. */
   async start(): Promise<void> {
     const { host, fastLane, repository, clock, log } = this.deps;
     this.opened = {
@@ -57,14 +57,15 @@ export class MemberSources implements Sources, Part {
       try {
         return await exchange.pull(peer, account, limit);
       } catch (error) {
-        // What the maker of the account wrote by its own word is taken once a lease is here that names it.
+        // Pull again: the origin node's epoch 0 entries are accepted only after a lease that names that node has been
+        // stored.
         if (!isDomainError(error, 'log/untrusted')) throw error;
         return 1 + (await exchange.pull(peer, account, limit));
       }
     });
   }
 
-  /** The other way: gives a member what it lacks of the account. Resolves with the number of entries. */
+  /** Sends a member the account's log entries that it lacks, and returns their number. */
   async offer(peer: string, account: string, signal: AbortSignal): Promise<number> {
     return (await this.parts.exchange.offerAccount(peer, account, signal)).entries;
   }
@@ -73,7 +74,7 @@ export class MemberSources implements Sources, Part {
     const { host, clock } = this.deps;
     return within(
       clock,
-      QUESTION_MS,
+      QUERY_TIMEOUT_MS,
       signal,
       async (limit) => (await askHeld({ host, clock }, { peer, ids }, limit)).held,
     );
@@ -87,7 +88,7 @@ export class MemberSources implements Sources, Part {
   }
 
   private get parts(): { exchange: LogExchange; fetcher: BlobFetcher } {
-    if (this.opened === undefined) throw new Error('the sources are not started');
+    if (this.opened === undefined) throw new Error('the member data client has not been started');
     return this.opened;
   }
 }

@@ -1,4 +1,7 @@
-/** `/galaxy/standby/1` at the active coordinator: it gives the standby its changes, and merges what only the standby has. */
+/**
+ * The active coordinator's handlers for `/galaxy/standby/1`: they send changes to the standby, and merge rows that only
+ * the standby has.
+ */
 
 import { firstStandbyPage, followCalls, rosterCall, standbyErrors } from '../../protocol/calls/standby.js';
 import type { BlobRules } from '../../protocol/placement/blob-rules.js';

@@ -1,4 +1,4 @@
-/** When the public URLs of registered nodes are fetched, and who learns the result. */
+/** Schedules the verification of nodes' public URLs, and reports the results to the registry and the node. */
 
 import type { Reachability } from '../../protocol/calls/join.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
@@ -6,7 +6,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Registry } from '../members/registry.js';
 import type { ReachabilityCheck } from './reachability.js';
 
-/** Public URLs are fetched again this often; a failed one sooner. */
+/** Interval between checks of a verified public URL. Failed checks are retried sooner. */
 const URL_AGAIN_MS = 5 * 60_000;
 const URL_RETRY_MS = 30_000;
 
@@ -15,7 +15,7 @@ export interface UrlChecksDeps {
   reachability: ReachabilityCheck;
   background: Background;
   log: Logger;
-  /** Tells the node itself. */
+  /** Sends the result to the node. */
   tell(peer: string, url: Reachability): void;
 }
 
@@ -39,9 +39,9 @@ export class UrlChecks {
         const before = this.deps.registry.get(peer)?.url;
         this.deps.registry.urlChecked(peer, publicUrl, check);
         const { verified, reason } = check;
-        const isNews = before?.verified !== verified || before.reason !== reason;
-        if (isNews) this.deps.log.info({ peer, publicUrl, verified, reason }, 'a public URL was checked');
-        // A node that has started again has forgotten what it was told.
+        const hasChanged = before?.verified !== verified || before.reason !== reason;
+        if (hasChanged) this.deps.log.info({ peer, publicUrl, verified, reason }, 'public URL check result changed');
+        // Always send the result, because a restarted node has lost the previous one.
         this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
       } finally {
         this.checking.delete(peer);

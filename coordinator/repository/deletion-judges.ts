@@ -1,6 +1,6 @@
 /**
- * Which blobs nothing in the network refers to any more: the repository has every account's log, and every member says up to
- * when it has brought what it wrote. For the repository's own blobs, and for holders that ask.
+ * Decides which blobs are no longer referenced anywhere in the network, for the repository and for holders that ask.
+ * The repository has every account log, and each member reports up to what time it has delivered its entries.
  */
 import type { KeptBlob } from '../../protocol/blobs/blob.js';
 import type { Judges } from '../../protocol/deletion/deletion.js';
@@ -35,14 +35,14 @@ export class DeletionJudges implements Judges {
     holder: Pick<Circumstances, 'graceMs' | 'busySince'>,
   ): Promise<Verdict[]> {
     const { accounts, reports, clock } = this.deps;
-    // Before the index is read: what a member had written by then is in it.
-    const circumstances = { ...holder, now: clock.now(), reports: reports.list() };
-    const verdicts: Verdict[] = [];
+    // Take the reports before reading the index, so that the index includes everything that they cover.
+    const context = { ...holder, now: clock.now(), reports: reports.list() };
+    const decisions: Verdict[] = [];
     for (const { blob, keptAt } of blobs) {
       const { neededBy, endedAt } = await accounts().needs.of(blob);
-      verdicts.push(judge(withPastTimes({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), circumstances));
+      decisions.push(judge(withPastTimes({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), context));
     }
-    return verdicts;
+    return decisions;
   }
 
   async mayGo({ blob }: KeptBlob): Promise<boolean> {

@@ -15,12 +15,15 @@ export function hasLeft({ state }: Pick<Member, 'state'>): boolean {
   return state === 'drained' || state === 'revoked';
 }
 
-/** A member that has never registered has not told its version. */
+/** Whether a member's version predates erasure. False if it has never registered, since its version is unknown. */
 export function isTooOld({ state, version }: Member): boolean {
   return state !== 'joined' && compareVersions(version, FIRST_VERSION_THAT_ERASES) < 0;
 }
 
-/** When the last node of a user's own institution has left, the right passes to her home. Otherwise nobody would have it. */
+/**
+ * Returns the institution that may erase an account: the user's own, or that of the home node once all its nodes have
+ * left.
+ */
 export function institutionInCharge(own: string, home: string | undefined, members: readonly Member[]): string {
   return members.some((member) => member.name === own && !hasLeft(member)) ? own : (home ?? own);
 }

@@ -1,4 +1,4 @@
-/** The coordinator's part in erasures: it countersigns orders, collects confirmations and says when files may go. */
+/** Coordinates account erasure: countersigns orders, collects confirmations and decides when files may be deleted. */
 import { z } from 'zod';
 import {
   confirmedStage,
@@ -32,7 +32,7 @@ import type { Repository } from './repository.js';
 const confirmationRow = z.object({
   stage: confirmedStage,
   round: z.number(),
-  /** A restored node has another store, and has to confirm again. */
+  /** The node's store id at confirmation. A restored node has a new one and must confirm again. */
   nodeStore: z.string().optional(),
   repositoryStore: z.string(),
   untouched: untouchedCopies,
@@ -62,19 +62,25 @@ export class Erasures {
 
   constructor(private readonly deps: ErasuresDeps) {}
 
-  /** Sent to every node with each beat. */
+  /** Returns the erasure summary that is sent to every node with each heartbeat. */
   news(): ErasureNews {
     return { digest: this.deps.tombstones.digest, progress: this.progress };
   }
 
-  /** Errors: as `authorize`. */
+  /**
+   * Checks that the peer may erase the account, and counts its libraries and log entries.
+   * @throws The errors of `authorize`.
+   */
   async check(peer: string, account: string): Promise<{ libraries: number; entries: number }> {
     await this.authorize(peer, account);
     const view = await this.deps.repository.accounts.view(account, { inPassing: true });
     return { libraries: [...view.list('library')].length, entries: await logEntries(this.deps, account) };
   }
 
-  /** Returns the tombstone once it is on disk. Errors: as `authorize` and `checkErasureOrder`. */
+  /**
+   * Countersigns an erasure order and returns the tombstone once it is on disk.
+   * @throws The errors of `authorize` and `checkErasureOrder`.
+   */
   async countersign(peer: string, order: string): Promise<string> {
     const { tombstones, signer, clock } = this.deps;
     const account = checkErasureOrder(order, peer);
@@ -87,13 +93,16 @@ export class Erasures {
     return token;
   }
 
-  /** Errors: as `checkTombstone`. */
+  /**
+   * Verifies and stores signed tombstones.
+   * @throws The errors of `checkTombstone`.
+   */
   async accept(tokens: readonly string[]): Promise<void> {
     await this.deps.tombstones.add(tokens.map((token) => checkTombstone(token, this.deps.signer.peerId)));
   }
 
   async addFiles(account: string, blobs: readonly string[]): Promise<void> {
-    this.required(account);
+    this.requireErasure(account);
     await this.deps.files.add(account, blobs);
   }
 
@@ -102,7 +111,7 @@ export class Erasures {
     const nodeStore = registry.get(peer)?.record.last?.storeId;
     const ops: StoreOp[] = [];
     for (const { account, round, stage, hadFiles } of accounts) {
-      this.required(account);
+      this.requireErasure(account);
       const key = `${account}/${peer}`;
       const value = JSON.stringify({ stage, round, nodeStore, ...report } satisfies Confirmation);
       const before = readJson<Confirmation>(await store.get(NAMESPACES.erasures, key));
@@ -117,11 +126,12 @@ export class Erasures {
   }
 
   /**
-   * Null while a member may have a colleague's copy that the repository does not know. A member that has confirmed can
-   * make no further copy. An older member counts by its ordinary report, as after a purge.
+   * Lists the erased account's files that no other account uses. Returns null while a member may have another user's
+   * copy that the repository does not know of. A member that has confirmed the erasure can create no more copies; for
+   * older members, the regular replication report is used.
    */
   async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
-    const { stage, orderedAt } = this.required(account);
+    const { stage, orderedAt } = this.requireErasure(account);
     if (stage === 'ordered') return null;
     const confirmations = await this.confirmations(account);
     const reports = this.deps.reports.list((peer) => {
@@ -132,10 +142,10 @@ export class Erasures {
     return isReported ? this.deps.files.unshared(account, after) : null;
   }
 
-  /** Every member is listed, because any of them may have fetched the log or a file. */
+  /** Returns the erasure status of every member, since any of them may have fetched the log or a file. */
   async holders(account: string): Promise<HolderStatus[]> {
     const { registry, signer, untouched } = this.deps;
-    const { stage, round } = this.required(account);
+    const { stage, round } = this.requireErasure(account);
     const confirmations = await this.confirmations(account);
     const nodes = registry.list().map(({ record, presence }): HolderStatus => {
       const { peerId, name, last } = record;
@@ -157,14 +167,20 @@ export class Erasures {
     return [{ peerId: signer.peerId, name: REPOSITORY_DOMAIN, state, untouched: untouched() }, ...nodes];
   }
 
-  /** A restored or upgraded node may have sent the account's files to holders that had finished, so they look again. */
+  /**
+   * Starts another erasure round if any holder has finished, because a restored or upgraded node may have sent it the
+   * files again.
+   */
   private async reopenIfSwept(account: string): Promise<void> {
-    const erasure = this.required(account);
+    const erasure = this.requireErasure(account);
     const isSwept = [erasure, ...(await this.confirmations(account)).values()].some(({ stage }) => stage === 'erased');
     if (isSwept && erasure.token !== undefined) await this.accept([nextRoundOf(this.deps.signer, erasure.token)]);
   }
 
-  /** Errors: `erasure/unknown-account`, `erasure/other-institution`, `erasure/older-home`. */
+  /**
+   * Checks that the peer may order the account's erasure.
+   * @throws `erasure/unknown-account`, `erasure/other-institution`, `erasure/older-home`
+   */
   private async authorize(peer: string, account: string): Promise<void> {
     const { directory, registry, members } = this.deps;
     const own = await this.ownInstitution(account);
@@ -201,7 +217,7 @@ export class Erasures {
     return found;
   }
 
-  private required(account: string): Erasure {
+  private requireErasure(account: string): Erasure {
     const erasure = this.deps.tombstones.get(account);
     if (erasure === undefined) throw erasureErrors('unknown-account', { account });
     return erasure;

@@ -1,10 +1,9 @@
 /**
- * Entries that the repository has and an account's home may lack are forwarded to that home. Their writer usually gives them
- * to it (node/network/homes/tails.ts), but it may be drained or lost before the two meet.
- *
- * A home can fall behind the repository in two ways: entries arrive that it did not write under its present lease, or the
- * account gets a new lease. The batch that stores either also marks the account, so no crash comes between. The mark goes when
- * the home has everything. An account without a mark costs nothing. See docs/decisions/030.
+ * Forwards log entries from the repository to an account's home node. Their writer normally delivers them itself, but
+ * may be drained or lost first.
+ * A home can fall behind when entries arrive that it did not write under its current lease, or when the account gets a
+ * new lease. The batch that stores either also marks the account, atomically. The mark is cleared once the home has all
+ * entries; unmarked accounts cost nothing. See docs/decisions/030.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -17,15 +16,15 @@ import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import { NAMESPACES } from '../namespaces.js';
 
-/** Entries come in bursts, which are forwarded together. A new home first gets time to fetch the log by itself. */
+/** Delay before forwarding: short to batch a burst of entries, and longer to let a new home fetch the log itself. */
 const DELAY_MS = { entries: 1000, lease: 30_000 };
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
-/** What has arrived by then stays, and the next try goes on from there. */
+/** Timeout of one attempt. The next attempt resumes after the entries already delivered. */
 const OFFER_MS = 60_000;
-const HOMES_AT_ONCE = 16;
-/** A row in `meta`, which a store lacks that was written without marks. */
+const HOME_CONCURRENCY = 16;
+/** Key of a `meta` row that is absent if the store was written without forwarding marks. */
 const KEEPS_MARKS = 'forwarding';
-/** After this write, the next start marks every account. */
+/** Store operation that makes the next start mark every account for forwarding. */
 export const FORWARD_ALL: StoreOp = { ns: NAMESPACES.meta, key: KEEPS_MARKS, delete: true };
 const MARKS_PER_BATCH = 1000;
 
@@ -36,14 +35,16 @@ export interface ForwardingDeps {
   homeOf: (account: string) => Promise<string | undefined>;
   isReachable: (peer: string) => boolean;
   onPeerChange: (listener: (peer: string) => void) => () => void;
-  /** Gives the peer what it lacks of the account; resolves with the number of entries. */
+  /** Sends the peer the account's entries that it lacks, and returns their number. */
   offer: (peer: string, account: string, signal: AbortSignal) => Promise<number>;
   clock: Clock;
   log: Logger;
 }
 
 interface Mark {
-  /** When the next try is due, monotonic. Undefined: the try under way covers everything, or the home is waited for. */
+  /**
+   * Monotonic time of the next attempt. Undefined if the running attempt covers everything, or the home is unreachable.
+   */
   dueAt: number | undefined;
   cancel?: Cancel;
   isUnderWay: boolean;
@@ -54,9 +55,9 @@ export class Forwarding implements Part {
   private readonly marks = new Map<string, Mark>();
   /** Accounts that wait for a home to be reachable, by its PeerId. */
   private readonly parked = new Map<string, Set<string>>();
-  /** One account at a time for each home, so that a home which hangs takes one place only. */
-  private readonly turns = new Turns();
-  private readonly places = new Limit(HOMES_AT_ONCE);
+  /** Allows one transfer per home node, so that a hanging node occupies only one slot. */
+  private readonly homeLocks = new Turns();
+  private readonly transferLimit = new Limit(HOME_CONCURRENCY);
   private readonly background: Background;
   private release: (() => void) | undefined;
 
@@ -77,7 +78,10 @@ export class Forwarding implements Part {
     await this.background.stop();
   }
 
-  /** The caller commits what this returns without a wait in between, in the batch that stores the cause. */
+  /**
+   * Marks an account for forwarding. The caller must commit the result in the batch that stores the cause, with no
+   * await in between.
+   */
   mark(account: string, cause: keyof typeof DELAY_MS): StoreOp[] {
     this.schedule(account, DELAY_MS[cause]);
     return [markOp(account)];
@@ -115,9 +119,9 @@ export class Forwarding implements Part {
     mark.dueAt = undefined;
     mark.isUnderWay = true;
     try {
-      // Batches are saved in order: behind this one, whatever set the mark can be read.
+      // Write barrier: batches are saved in order, so the change that set the mark is readable after this commit.
       await store.commit([markOp(account)]);
-      // An account that the directory does not know is marked again when the directory is reminded of it.
+      // An account missing from the directory is marked again when it is restored there.
       const home = await homeOf(account);
       const isDone = home === undefined || (await this.forward(account, home, signal));
       mark.failures = 0;
@@ -127,7 +131,10 @@ export class Forwarding implements Part {
     } catch (error) {
       if (signal.aborted) return;
       const level = mark.failures === 0 ? 'info' : 'debug';
-      log[level]({ account, reason: describeError(error) }, 'entries could not be forwarded to their home yet');
+      log[level](
+        { account, reason: describeError(error) },
+        'failed to forward log entries to the home node; will retry',
+      );
       this.schedule(account, pauseAfter(mark.failures++, RETRY));
     } finally {
       mark.isUnderWay = false;
@@ -135,19 +142,22 @@ export class Forwarding implements Part {
     }
   }
 
-  /** False when the home is out of reach: the account waits for it, or for its next lease. */
+  /**
+   * Forwards an account's entries. Returns false if the home is unreachable; the account then waits for it or for a new
+   * lease.
+   */
   private forward(account: string, home: string, signal: AbortSignal): Promise<boolean> {
     const { clock, offer, isReachable, log } = this.deps;
-    return this.turns.take(home, async () => {
+    return this.homeLocks.take(home, async () => {
       signal.throwIfAborted();
       if (!isReachable(home)) {
         this.parked.set(home, (this.parked.get(home) ?? new Set<string>()).add(account));
         return false;
       }
-      const entries = await this.places.run(() =>
+      const entries = await this.transferLimit.run(() =>
         within(clock, OFFER_MS, signal, (limit) => offer(home, account, limit)),
       );
-      if (entries > 0) log.info({ account, home, entries }, 'entries were forwarded to their home');
+      if (entries > 0) log.info({ account, home, entries }, 'forwarded log entries to the home node');
       return true;
     });
   }

@@ -1,7 +1,7 @@
 /**
- * How far each node says it wrote each account. Beside what the repository has, it tells what is missing and where: after
- * a crash the user is told "2 datasets and 1 history wait at Uppsala" instead of nothing. Memory only: a coordinator that
- * restarts hears of later changes, and of earlier ones when their node comes back and brings them.
+ * Tracks the log position that each node reports for each account. Compared with the repository, this shows which
+ * changes are stranded on a crashed node, so that users can be told. It is held only in memory: after a restart,
+ * earlier changes are unknown until their node delivers them.
  */
 
 import { type SegmentKey, segmentKeyText } from '../../protocol/account/entry.js';
@@ -10,27 +10,27 @@ import type { AccountHead } from '../../protocol/calls/register.js';
 import type { Vector } from '../../protocol/log/segment.js';
 
 const ACCOUNTS_MAX = 100_000;
-/** A node that restarts often has many segments; the last ones count. */
+/** Maximum segments tracked per account. Frequent restarts create many; the latest are retained. */
 const SEGMENTS_PER_ACCOUNT_MAX = 64;
 
-/** The ones changed last: what is older has usually been copied. */
-const THINGS_PER_SEGMENT_MAX = 200;
+/** Maximum changed items tracked per segment. The latest are retained, since older ones are usually replicated. */
+const ITEMS_PER_SEGMENT_MAX = 200;
 
 interface Head {
   peer: string;
   seq: number;
-  /** Undefined: the node does not say. */
+  /** The items changed in this segment, or undefined if the node does not report them. */
   things: Map<string, Thing & { seq: number }> | undefined;
 }
 
 export interface Missing {
-  /** Things, or entries when the node did not say what they are. */
+  /** Number of changed items, or of log entries if the node did not report items. */
   changes: number;
   things: ThingCounts;
 }
 
 export class Heads {
-  /** account → segment → head; the account heard of last is the last one. */
+  /** Account → segment → head, ordered from least to most recently reported. */
   private readonly accounts = new Map<string, Map<string, Head>>();
 
   observe(peer: string, heads: readonly AccountHead[]): void {
@@ -41,7 +41,7 @@ export class Heads {
       const name = segmentKeyText(key);
       const known = segments.get(name);
       if (known === undefined || known.seq < seq) {
-        segments.set(name, { peer, seq, things: things && merged(known?.things, things) });
+        segments.set(name, { peer, seq, things: things && mergeItems(known?.things, things) });
       }
       const oldest = segments.keys().next().value;
       if (segments.size > SEGMENTS_PER_ACCOUNT_MAX && oldest !== undefined) segments.delete(oldest);
@@ -49,7 +49,7 @@ export class Heads {
     while (this.accounts.size > ACCOUNTS_MAX) this.accounts.delete(this.accounts.keys().next().value as string);
   }
 
-  /** Whether the process that is registered as that peer has said that it writes the segment. */
+  /** Whether the registered process of this peer has reported writing the segment. */
   isToldBy(peer: string, key: SegmentKey): boolean {
     return this.accounts.get(key.account)?.get(segmentKeyText(key))?.peer === peer;
   }
@@ -60,7 +60,7 @@ export class Heads {
     return Object.fromEntries(own.map(([segment, { seq }]) => [segment, seq]));
   }
 
-  /** PeerId → what `vector` lacks of it, where that is anything a person would miss. */
+  /** Returns, by PeerId, the user-visible changes that nodes have reported and that `vector` lacks. */
   missing(account: string, vector: Vector): Map<string, Missing> {
     const lacking = new Map<string, { unnamed: number; things: Thing[] }>();
     for (const [segment, { peer, seq, things }] of this.accounts.get(account) ?? []) {
@@ -81,16 +81,16 @@ export class Heads {
   }
 }
 
-function merged(
+function mergeItems(
   known: Head['things'],
-  news: readonly (Thing & { seq: number })[],
+  updates: readonly (Thing & { seq: number })[],
 ): Map<string, Thing & { seq: number }> {
   const things = known ?? new Map<string, Thing & { seq: number }>();
-  for (const thing of news) {
+  for (const thing of updates) {
     const name = `${thing.kind}/${thing.id}`;
     things.delete(name);
     things.set(name, thing);
   }
-  while (things.size > THINGS_PER_SEGMENT_MAX) things.delete(things.keys().next().value as string);
+  while (things.size > ITEMS_PER_SEGMENT_MAX) things.delete(things.keys().next().value as string);
   return things;
 }

@@ -12,7 +12,10 @@ export interface LogGapsDeps {
 
 const WAITING_MAX = 64;
 
-/** Nothing was heard of a home that has not registered since this process started. */
+/**
+ * Counts the account's changes that exist only on unreachable nodes. Undefined if its home is away or has not
+ * registered since startup.
+ */
 export async function missingOf(
   { heads, registry, repository }: LogGapsDeps,
   { account, home }: Account,
@@ -26,7 +29,7 @@ export async function logEntries({ repository }: Pick<LogGapsDeps, 'repository'>
   return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
 }
 
-/** The nodes, but for `except`, that have changes of the account which the repository lacks. */
+/** Lists the nodes, other than `except`, that have changes to the account that the repository lacks. */
 export async function waitingFor({ heads, registry, repository }: LogGapsDeps, account: string, except: string) {
   const missing = heads.missing(account, await repository.accounts.vector(account));
   missing.delete(except);

@@ -1,9 +1,8 @@
 /**
- * Files that the repository had confirmed and has not any more. Each loss makes it another store, once: which files that was done
- * for is on the disk until they are back. A count would not do, because some come back while others go.
- *
- * Losses are looked for at the start, and when a comparison with the bucket has found some. A single file that rots meanwhile is
- * fetched by the scrub, which is cheaper than having every confirmation of the network lapse.
+ * Tracks files that the repository confirmed and then lost. Each new loss changes the store id once. The ids of the
+ * lost files are persisted until they are recovered; a count would not work, because some return while others are lost.
+ * Losses are detected at startup and by comparison with the bucket. A single file that is corrupted later is repaired
+ * by the scrub, which is cheaper than invalidating every confirmation.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -15,15 +14,15 @@ export interface LossesDeps {
   store: Pick<Store, 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
   terms: Pick<Terms, 'renewStore'>;
-  /** Members that are connected know the store by its former name. */
+  /** Called after the store id changes, so that connected members can be notified. */
   onRenewed?: () => void;
   log: Logger;
 }
 
-const WRITTEN_AT_ONCE = 4096;
+const WRITE_BATCH_SIZE = 4096;
 
 export class Losses {
-  /** No more than the repository had files. */
+  /** Ids of the lost files for which the store id has already been changed. */
   private readonly known = new Set<string>();
   private seen = 0;
 
@@ -37,11 +36,11 @@ export class Losses {
   async look(): Promise<void> {
     const { blobs } = this.deps.repository;
     const { isUnderWay = false, missing = 0 } = blobs.comparison?.() ?? {};
-    // Until the bucket was compared, a lost file passes for one that is there.
+    // Wait for the bucket comparison to finish; until then, lost files appear to be present.
     if (isUnderWay) return;
-    const back = [...this.known].filter((blob) => blobs.has(blob));
-    await this.write(back.map((key) => ({ ns: NAMESPACES.lost, key, delete: true })));
-    for (const blob of back) this.known.delete(blob);
+    const recovered = [...this.known].filter((blob) => blobs.has(blob));
+    await this.write(recovered.map((key) => ({ ns: NAMESPACES.lost, key, delete: true })));
+    for (const blob of recovered) this.known.delete(blob);
     if (missing > this.seen) await this.renewForNew();
     this.seen = missing;
   }
@@ -50,8 +49,8 @@ export class Losses {
     const { repository, terms, onRenewed, log } = this.deps;
     const lost = repository.blobs.damaged().filter(({ id }) => !this.known.has(id));
     if (lost.length === 0) return;
-    log.warn({ files: lost.length }, 'files of the repository are missing or damaged; they are fetched from the nodes');
-    // In this order a crash renews twice, which is harmless.
+    log.warn({ files: lost.length }, 'repository files are missing or damaged; fetching them from the nodes');
+    // Change the store id before recording the losses, so that a crash at worst changes it twice.
     await terms.renewStore();
     onRenewed?.();
     await this.write(lost.map(({ id }) => ({ ns: NAMESPACES.lost, key: id, value: '' })));
@@ -59,8 +58,8 @@ export class Losses {
   }
 
   private async write(ops: readonly StoreOp[]): Promise<void> {
-    for (let at = 0; at < ops.length; at += WRITTEN_AT_ONCE) {
-      await this.deps.store.commit(ops.slice(at, at + WRITTEN_AT_ONCE));
+    for (let at = 0; at < ops.length; at += WRITE_BATCH_SIZE) {
+      await this.deps.store.commit(ops.slice(at, at + WRITE_BATCH_SIZE));
     }
   }
 }

@@ -1,12 +1,10 @@
 /**
- * A repository that has lost what it had, all of it or files, gets it back from the members. It begins as another store, so that what
- * it had confirmed lapses everywhere, and homes bring their accounts again by themselves. What no home brings is fetched here:
- *
- * - logs of accounts whose home does not serve: each member is asked whose logs it has until it has answered, however late it comes;
- * - accounts that the directory does not know either, from those logs (reminders.ts);
- * - bytes that only such accounts need, and files that were here: every chunk is verified before it is written.
- *
- * At rest this is one comparison every few seconds. Homes come first: nobody waits for what is fetched here, so it is paced.
+ * Rebuilds the repository from the members after it has lost data. Its new store id invalidates all its confirmations,
+ * so home nodes push their accounts again. This service fetches the rest:
+ * - logs of accounts whose home is down, by asking every member, however late it reconnects;
+ * - directory entries for such accounts, derived from their logs;
+ * - files that only such accounts need, and damaged files. Each chunk is verified before it is written.
+ * When idle, it does one cheap check every few seconds. Fetches are rate-limited to give home nodes priority.
  */
 import { z } from 'zod';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -26,14 +24,14 @@ import { NAMESPACES } from '../namespaces.js';
 import { Losses, type LossesDeps } from './losses.js';
 import type { Reminders } from './reminders.js';
 
-/** Members, as those who have what the repository lacks. */
+/** Access to the members' copies of the data that the repository lacks. */
 export interface Sources {
-  /** Whose logs it has. */
+  /** Lists the accounts whose logs the peer has. */
   accounts(peer: string, signal: AbortSignal): AsyncIterable<string>;
-  /** Brings what it has of an account's log and the repository lacks; resolves with the number of entries. */
+  /** Fetches the account's log entries that the repository lacks, and returns their number. */
   pull(peer: string, account: string, signal: AbortSignal): Promise<number>;
   held(peer: string, blobs: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>>;
-  /** Resolves with its size when it is here. */
+  /** Fetches a blob from the given peers and returns its size. */
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
@@ -50,47 +48,50 @@ export interface RebuildDeps extends Pick<LossesDeps, 'onRenewed'> {
 }
 
 export interface RebuildOptions {
-  /** After its start the coordinator waits so long for homes to come back. */
+  /** How long to wait after startup for home nodes to reconnect. */
   startGraceMs: number;
   bytesPerSecond: number;
 }
 
-/** For operators: what was brought back since `since`, and how many files are still to be fetched. */
+/** Rebuild progress for operators: what has been recovered since `since`, and how many files remain. */
 export interface RebuildStatus {
   since: number;
   logs: number;
   files: number;
   bytes: number;
   filesLeft: number;
-  /** Of these, such as no member that is there has. */
+  /** Number of remaining files that no connected member has. */
   filesNowhere: number;
-  /** The cause is a recent takeover, so nothing need have been lost. */
+  /** Set if a recent takeover caused the rebuild, in which case data was not necessarily lost. */
   isTakeover?: true;
 }
 
 const KEY = 'rebuild';
-const LOOK_MS = 2000;
-/** What failed is tried again. */
-const AGAIN_MS = 60_000;
-const ASKED_AT_ONCE = 4096;
-const MEMBERS_ASKED_AT_ONCE = 32;
+const POLL_INTERVAL_MS = 2000;
+/** Delay before retrying after a failure. */
+const RETRY_MS = 60_000;
+const QUERY_BATCH_SIZE = 4096;
+const QUERY_CONCURRENCY = 32;
 
 const stored = z.object({
   storeId: z.string(),
   since: z.number(),
-  /** Members that have given their logs. A rebuild is not over without one, so over with none means that nothing was ever lost. */
+  /**
+   * Members that have supplied their logs. A rebuild needs at least one, so `isOver` with none means that nothing was
+   * ever lost.
+   */
   asked: z.array(z.string()),
-  /** Files that were missing or bad at the start. Older versions go by it; see losses.ts. */
+  /** Number of files that were missing or corrupt at startup. Used by older versions; see losses.ts. */
   damaged: z.number().int(),
   isOver: z.boolean(),
 });
 type Stored = z.output<typeof stored>;
 
-/** What the last search for files came to. */
+/** The result of the last search for missing files. */
 interface Search {
-  /** Members that were not there, and may have what nobody else had. */
+  /** Members that were disconnected, and may have files that no other member had. */
   absent: string[];
-  /** When it is repeated because something failed; undefined: nothing did. */
+  /** When to repeat the search after a failure. Undefined if nothing failed. */
   againAtMs: number | undefined;
 }
 
@@ -101,10 +102,10 @@ export class Rebuild implements Part {
   private readonly failed = new Map<string, number>();
   private readonly background: Background;
   private state: Stored | undefined;
-  private readonly brought = { logs: 0, files: 0, bytes: 0 };
+  private readonly recovered = { logs: 0, files: 0, bytes: 0 };
   private left = 0;
   private nowhere = 0;
-  /** The fetches that run side by side share one rate. */
+  /** Time until which fetches pause. Shared, so that concurrent fetches obey one rate limit. */
   private pacedUntilMs = 0;
 
   constructor(
@@ -115,18 +116,18 @@ export class Rebuild implements Part {
     this.losses = new Losses(deps);
   }
 
-  /** Before the first member comes: it is told of the store that this one is from now on. */
+  /** Detects losses and starts the rebuild. Must run before members register, since they are told the store id. */
   async start(): Promise<void> {
     const { store, repository, terms, clock } = this.deps;
     const before = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
     const damaged = repository.blobs.damaged().length;
-    // A folder without this note is new, or of a version that did not write it: then nothing was lost until now.
+    // Without saved state, the data folder is new or from an older version, so assume that nothing was lost.
     const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: true };
     await this.save({ ...state, damaged });
     await this.losses.start();
     await this.noticeNewStore();
-    this.background.run('rebuild the repository', (signal) => this.again(signal, () => this.step(signal)));
-    this.background.run('look for lost files', (signal) => this.again(signal, () => this.losses.look()));
+    this.background.run('rebuild the repository', (signal) => this.repeat(signal, () => this.step(signal)));
+    this.background.run('look for lost files', (signal) => this.repeat(signal, () => this.losses.look()));
   }
 
   stop(): Promise<void> {
@@ -140,39 +141,39 @@ export class Rebuild implements Part {
     return (!state.isOver || state.asked.length > 0) && !state.asked.includes(peer);
   }
 
-  /** Not while it only waits for members that are away. */
+  /** Whether a rebuild is actively running, rather than only waiting for absent members. */
   get isBusy(): boolean {
     return this.state?.isOver === false && (this.search === undefined || this.search.againAtMs !== undefined);
   }
 
-  /** Null: there is nothing to bring back. */
+  /** Returns the rebuild's progress, or null if there is nothing to recover. */
   status(): RebuildStatus | null {
     if (this.state === undefined || this.state.isOver) return null;
     const cause = this.deps.terms.notice?.()?.isTakeover ? ({ isTakeover: true } as const) : {};
-    return { since: this.state.since, ...cause, ...this.brought, filesLeft: this.left, filesNowhere: this.nowhere };
+    return { since: this.state.since, ...cause, ...this.recovered, filesLeft: this.left, filesNowhere: this.nowhere };
   }
 
-  /** One file, found damaged while everything else is here. */
+  /** Fetches a single damaged file from the members. */
   async bring(blob: string, signal: AbortSignal): Promise<void> {
     const { holders } = await this.holdersOf([blob], signal);
     await this.deps.sources.fetch(blob, holders.get(blob) ?? [], signal);
   }
 
-  /** Whether a member says now that it has the blob. */
+  /** Whether any connected member reports having the blob. */
   async isElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
     return (await this.holdersOf([blob], signal)).holders.has(blob);
   }
 
-  private async again(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  private async repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.deps;
     while (!signal.aborted) {
-      let pauseMs = LOOK_MS;
+      let pauseMs = POLL_INTERVAL_MS;
       try {
         await work();
       } catch (error) {
         if (signal.aborted) return;
-        log.warn({ reason: describeError(error) }, 'the repository could not be brought forward; tried again');
-        pauseMs = AGAIN_MS;
+        log.warn({ reason: describeError(error) }, 'repository rebuild step failed; will retry');
+        pauseMs = RETRY_MS;
       }
       await sleep(clock, pauseMs, signal).catch(() => {});
     }
@@ -188,24 +189,26 @@ export class Rebuild implements Part {
     if (state === undefined || state.isOver) return;
     if (this.search === undefined || this.isOutdated(this.search)) {
       this.search = undefined;
-      this.search = await this.bringFiles(signal);
+      this.search = await this.fetchFiles(signal);
     }
     const { absent, againAtMs } = this.search;
     const isAsked = state.asked.length > 0 && !this.members().some((peer) => this.awaitsLogsOf(peer));
     if (!isAsked || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
     await this.save({ ...state, damaged: this.deps.repository.blobs.damaged().length, isOver: true });
-    if (this.left > 0) log.error({ files: this.left }, 'no member has these files of the repository');
-    log.info(this.brought, 'the repository has everything again that its members could give');
+    if (this.left > 0) log.error({ files: this.left }, 'some lost repository files were not found on any member');
+    log.info(this.recovered, 'repository rebuild finished');
   }
 
-  /** A search walks through all that is needed, so it is repeated only when it can end otherwise. */
+  /**
+   * Whether repeating the search could give a different result. A search scans all needed files, so it is expensive.
+   */
   private isOutdated({ absent, againAtMs }: Search): boolean {
     if (againAtMs !== undefined && this.deps.clock.monotonic() >= againAtMs) return true;
     const stillAbsent = new Set(this.absent());
     return this.left > 0 && absent.some((peer) => !stillAbsent.has(peer));
   }
 
-  /** The coordinator began a new term, or files were lost: its repository is not what it was. */
+  /** Starts a rebuild if the store id has changed, because of a new term or lost files. */
   private async noticeNewStore(): Promise<void> {
     const { terms, clock } = this.deps;
     const { storeId } = terms;
@@ -219,20 +222,20 @@ export class Rebuild implements Part {
     this.state = state;
   }
 
-  /** One that fails keeps nobody else waiting. */
+  /** Fetches logs from each member that has not supplied them yet. A failing member does not block the others. */
   private async askMembers(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
     const asked = new Set(this.state?.asked);
     for (const peer of this.members()) {
       if (asked.has(peer) || clock.monotonic() < (this.failed.get(peer) ?? 0)) continue;
       try {
-        await this.bringLogs(peer, signal);
+        await this.fetchLogs(peer, signal);
       } catch (error) {
         signal.throwIfAborted();
-        log.warn({ peer, reason: describeError(error) }, 'a member does not give the logs that it has');
-        // An older version does not know the question, and another may not want to answer it: neither is asked again.
+        log.warn({ peer, reason: describeError(error) }, 'failed to fetch account logs from a member');
+        // Do not retry members that do not support the call or that reject it.
         if (!isDomainError(error, 'wire/unknown-method') && !isDomainError(error, 'exchange/not-allowed')) {
-          this.failed.set(peer, clock.monotonic() + AGAIN_MS);
+          this.failed.set(peer, clock.monotonic() + RETRY_MS);
           continue;
         }
       }
@@ -242,70 +245,67 @@ export class Rebuild implements Part {
     }
   }
 
-  /** Rejects when another try may bring more, after the logs that could be brought. */
-  private async bringLogs(peer: string, signal: AbortSignal): Promise<void> {
+  /** Fetches as many logs as possible from a member, and then rejects if any failure was transient. */
+  private async fetchLogs(peer: string, signal: AbortSignal): Promise<void> {
     const { sources, registry, log } = this.deps;
     let failure: unknown;
     for await (const account of sources.accounts(peer, signal)) {
       if (this.hasHome(account)) continue;
-      // A latecomer's logs may need files. Noted first, so that a crash does not lose the search for them.
+      // A late member's logs may reference more files. Reopen the rebuild first, so that the search survives a crash.
       if (this.state?.isOver) await this.save({ ...this.state, isOver: false });
       try {
-        await this.bringLog(peer, account, signal);
+        await this.fetchLog(peer, account, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (registry.get(peer)?.presence !== 'alive') throw error;
-        if (mayPass(error)) failure ??= error;
-        log.warn(
-          { peer, account, reason: describeError(error) },
-          'the log of an account could not be brought back whole',
-        );
+        if (isTransient(error)) failure ??= error;
+        log.warn({ peer, account, reason: describeError(error) }, 'failed to recover a complete account log');
       }
     }
     if (failure !== undefined) throw failure;
   }
 
-  private async bringLog(peer: string, account: string, signal: AbortSignal): Promise<void> {
+  private async fetchLog(peer: string, account: string, signal: AbortSignal): Promise<void> {
     const { sources, reminders } = this.deps;
     try {
       if ((await sources.pull(peer, account, signal)) > 0) {
-        this.brought.logs += 1;
+        this.recovered.logs += 1;
         this.search = undefined;
       }
     } catch (error) {
-      // A segment that is refused for good does not keep the others from counting.
-      if (!mayPass(error)) await reminders.fromLog(account);
+      // If one segment is permanently rejected, still restore the account from the others.
+      if (!isTransient(error)) await reminders.fromLog(account);
       throw error;
     }
     await reminders.fromLog(account);
   }
 
-  private async bringFiles(signal: AbortSignal): Promise<Search> {
+  private async fetchFiles(signal: AbortSignal): Promise<Search> {
     const absent = this.absent();
     const wanted = await this.wanted();
     let isAnswered = true;
     this.left = wanted.length;
     this.nowhere = 0;
-    for (let at = 0; at < wanted.length; at += ASKED_AT_ONCE) {
-      const some = wanted.slice(at, at + ASKED_AT_ONCE);
-      const there = this.members();
+    for (let at = 0; at < wanted.length; at += QUERY_BATCH_SIZE) {
+      const some = wanted.slice(at, at + QUERY_BATCH_SIZE);
+      const available = this.members();
       const { holders, answers } = await this.holdersOf(some, signal);
-      isAnswered &&= answers === there.length;
+      isAnswered &&= answers === available.length;
       const files = some.map((blob) => ({ blob }));
       await fetchMany(files, signal, async ({ blob }, stop) => {
         const peers = holders.get(blob);
         if (peers === undefined) this.nowhere += 1;
-        else if (await this.bringFile(blob, peers, stop)) this.left -= 1;
+        else if (await this.fetchFile(blob, peers, stop)) this.left -= 1;
       });
     }
     const hasFailed = !isAnswered || this.left > this.nowhere;
     return {
       absent: [...new Set([...absent, ...this.absent()])],
-      againAtMs: hasFailed ? this.deps.clock.monotonic() + AGAIN_MS : undefined,
+      againAtMs: hasFailed ? this.deps.clock.monotonic() + RETRY_MS : undefined,
     };
   }
 
-  /** What was here, and what no home brings. */
+  /** Lists the files to fetch: damaged ones, and missing ones that no live home node will push. */
   private async wanted(): Promise<string[]> {
     const { blobs, accounts } = this.deps.repository;
     const wanted = new Set(blobs.damaged().map(({ id }) => id));
@@ -321,7 +321,7 @@ export class Rebuild implements Part {
   ): Promise<{ holders: Map<string, string[]>; answers: number }> {
     const holders = new Map<string, string[]>();
     let answers = 0;
-    const places = new Limit(MEMBERS_ASKED_AT_ONCE);
+    const limit = new Limit(QUERY_CONCURRENCY);
     const ask = async (peer: string) => {
       if (signal.aborted) return;
       try {
@@ -331,31 +331,31 @@ export class Rebuild implements Part {
         answers += 1;
       } catch (error) {
         if (signal.aborted) return;
-        this.deps.log.warn({ peer, reason: describeError(error) }, 'a member does not say which files it has');
+        this.deps.log.warn({ peer, reason: describeError(error) }, 'failed to query which files a member holds');
       }
     };
-    // Together, so that the waits for slow members do not add up, and the quickest stands first among a file's sources.
-    await Promise.all(this.members().map((peer) => places.run(() => ask(peer))));
+    // Query concurrently, so that slow members do not add up and the fastest becomes a file's first source.
+    await Promise.all(this.members().map((peer) => limit.run(() => ask(peer))));
     signal.throwIfAborted();
     return { holders, answers };
   }
 
-  private async bringFile(blob: string, peers: readonly string[], signal: AbortSignal): Promise<boolean> {
+  private async fetchFile(blob: string, peers: readonly string[], signal: AbortSignal): Promise<boolean> {
     const { repository, sources, clock, log } = this.deps;
-    // Its home was faster.
+    // The home node has already pushed the file.
     if (repository.blobs.has(blob)) return true;
     const begun = clock.monotonic();
     try {
       const bytes = await sources.fetch(blob, peers, signal);
-      this.brought.files += 1;
-      this.brought.bytes += bytes;
+      this.recovered.files += 1;
+      this.recovered.bytes += bytes;
       this.pacedUntilMs = Math.max(this.pacedUntilMs, begun) + (bytes * 1000) / this.options.bytesPerSecond;
       const pauseMs = this.pacedUntilMs - clock.monotonic();
       if (pauseMs > 0) await sleep(clock, pauseMs, signal);
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      log.warn({ blob, reason: describeError(error) }, 'a file could not be brought back; tried again');
+      log.warn({ blob, reason: describeError(error) }, 'failed to recover a file; will retry');
       return false;
     }
   }
@@ -368,24 +368,24 @@ export class Rebuild implements Part {
   private members(): string[] {
     return this.deps.registry
       .list()
-      .filter(isThere)
+      .filter(isAvailable)
       .map(({ record }) => record.peerId);
   }
 
   private absent(): string[] {
     return this.deps.registry
       .list()
-      .filter((peer) => !isThere(peer) && peer.record.state !== 'revoked' && peer.record.state !== 'drained')
+      .filter((peer) => !isAvailable(peer) && peer.record.state !== 'revoked' && peer.record.state !== 'drained')
       .map(({ record }) => record.peerId);
   }
 }
 
-function isThere({ presence, record }: Peer): boolean {
+function isAvailable({ presence, record }: Peer): boolean {
   return presence === 'alive' && (record.state === 'serving' || record.state === 'draining');
 }
 
-/** Whether the failure is one of the line or of the moment, and not of the log. */
-function mayPass(error: unknown): boolean {
+/** Whether an error is transient, such as a connection failure, rather than a fault in the log. */
+function isTransient(error: unknown): boolean {
   if (!isDomainError(error) || error.code.startsWith('host/')) return true;
   return ['unavailable', 'timeout', 'too-many', 'internal'].includes(error.kind);
 }

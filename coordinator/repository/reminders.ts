@@ -1,7 +1,7 @@
 /**
- * What a directory that was restored from a backup has forgotten, told by the nodes that it had told: a home shows its lease,
- * a former home says where an account went. A home that everybody knows better is not changed by it: the higher epoch counts.
- * An account whose home is gone is known by its log, which others have.
+ * Recovers directory entries lost in a restore. A home node presents its lease, and a former home reports where an
+ * account moved; the higher epoch always wins. An account whose home is gone is recovered from other nodes' copies of
+ * its log.
  */
 import { keyHashesOf } from '../../protocol/account/records.js';
 import { erasureErrors } from '../../protocol/calls/erasure.js';
@@ -28,12 +28,15 @@ export interface RemindersDeps {
 export class Reminders {
   constructor(private readonly deps: RemindersDeps) {}
 
-  /** Errors: those of `checkLeaseFor`, `directory/email-taken`, `directory/username-taken`. */
+  /**
+   * Restores an account from the lease that its home node holds.
+   * @throws `directory/email-taken`, `directory/username-taken`, and the errors of `checkLeaseFor`
+   */
   async held(peer: string, claim: Claim, lease: string): Promise<Account> {
     const { directory, terms, coordinator } = this.deps;
     const { epoch, origin, preferred } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
     await terms.hearEpoch(epoch, this.nameOf(peer));
-    const told = {
+    const reported = {
       ...claim,
       home: peer,
       epoch,
@@ -41,18 +44,18 @@ export class Reminders {
       ...(preferred && { preferred }),
     };
     const known = terms.isTakeover ? await directory.byId(claim.account) : undefined;
-    if (!terms.isTakeover || known?.isFromLog) return directory.restore(told);
-    // The home's names and password may be older than the directory's, so they carry no revision.
+    if (!terms.isTakeover || known?.isFromLog) return directory.restore(reported);
+    // Merge without revisions, because the home's names and password may be older than the directory's.
     const createdAt = known?.createdAt ?? this.deps.clock?.now() ?? 0;
-    await directory.merge({ ...told, createdAt, sessionsAfter: 0 }, true);
+    await directory.merge({ ...reported, createdAt, sessionsAfter: 0 }, true);
     const merged = await directory.byId(claim.account);
     if (merged === undefined) throw erasureErrors('erased', { account: claim.account });
     return merged;
   }
 
   /**
-   * Only by the home that the directory has, which may give its accounts away, and only under an epoch of a former term: so
-   * no word of a member can use up epochs that are still to be given.
+   * Records that an account moved. Accepted only from its recorded home, and only for an epoch of an earlier term, so
+   * that a member cannot use up future epochs.
    */
   async gone(peer: string, account: string, { epoch, home }: { epoch: number; home: string }): Promise<void> {
     const { directory, terms, members } = this.deps;
@@ -61,8 +64,8 @@ export class Reminders {
   }
 
   /**
-   * For an account that the directory does not know, or only from a log, which may have grown since. What a home has told stands.
-   * Errors: as `held`.
+   * Restores or refreshes an account from its log. Never overrides data that a home node reported.
+   * @throws The same errors as `held`.
    */
   async fromLog(account: string): Promise<void> {
     const { directory, repository, terms } = this.deps;
@@ -73,13 +76,13 @@ export class Reminders {
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
     await terms.hearEpoch(lease.epoch, this.nameOf(lease.node));
-    // It may have been given a home since, which the log does not show yet.
+    // The account may have a newer home than its log shows.
     const { epoch, home, origin, preferred } =
       known !== undefined && known.epoch >= lease.epoch ? known : { ...lease, home: lease.node };
     const { email, username, passwordHash } = record;
-    const places = { home, ...(origin && { origin }), ...(preferred && { preferred }) };
-    const told = { account, email, username, passwordHash, epoch, ...places, isFromLog: true };
-    if (!(await directory.restore(told)).isFromLog) return;
+    const nodes = { home, ...(origin && { origin }), ...(preferred && { preferred }) };
+    const reported = { account, email, username, passwordHash, epoch, ...nodes, isFromLog: true };
+    if (!(await directory.restore(reported)).isFromLog) return;
     for (const { hash, revoked } of keyHashesOf(view)) {
       if (!(await directory.isKeyRevoked(hash))) await directory.putKey({ account, hash, revoked });
     }

@@ -1,6 +1,7 @@
 /**
- * Up to when each member has reported its log: no blob is deleted before everybody has who may refer to it. Memory only:
- * after a start of the coordinator a member counts as late until it is heard.
+ * Tracks the time up to which each member has delivered its log entries. A blob is deleted only after all members that
+ * could reference it have reported. Held only in memory, so after a restart each member counts as late until its first
+ * heartbeat.
  */
 import { inOrder, type Report } from '../../protocol/deletion/verdict.js';
 import type { Registry } from '../members/registry.js';
@@ -11,13 +12,16 @@ export class Reports {
   constructor(
     private readonly deps: {
       registry: Pick<Registry, 'rows'>;
-      /** The repository's store: what was written into another one is not known here. */
+      /** Returns the repository's current store id. Reports about any other store do not count. */
       storeId: () => string;
-      /** What a coordinator that lost its data cannot know. Without it nothing was lost. */
+      /** Checks for gaps in the coordinator's knowledge after data loss. If omitted, no loss is assumed. */
       doubts?: {
-        /** It was made from its key, and does not even know its members; or its standby may have taken over. */
+        /**
+         * Whether the coordinator may not know all members: it was recreated from its key, or its standby may have
+         * taken over.
+         */
         isUnheard(): boolean;
-        /** The member is from before a restore, so it may have registered with the coordinator that was. */
+        /** Whether the member joined before a restore, so that its registration may have been lost. */
         isFromBefore(peer: string): boolean;
         awaitsLogsOf(peer: string): boolean;
       };
@@ -30,9 +34,9 @@ export class Reports {
   }
 
   /**
-   * Who was revoked has no say any more. Who has its receipt left nothing behind, and who never registered has seen nothing
-   * of this network. A report speaks only of a member's own accounts: after a loss it counts once the logs that the member holds
-   * for others are back too. `instead` may give a report that replaces a member's ordinary one.
+   * Lists the reports that deletion must wait for, skipping revoked, drained and never-registered members. After data
+   * loss, a report counts only once the logs that the member holds for others are recovered too. `instead` can override
+   * a member's report.
    */
   list(instead?: (peer: string) => { until: number; storeId: string } | undefined): Report[] {
     const storeId = this.deps.storeId();

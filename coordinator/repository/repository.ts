@@ -1,6 +1,7 @@
 /**
- * The main repository: a blob store and an account log without users of its own. It takes every account's entries and
- * blobs from their homes, and is one holder in a failure domain of its own: preferred, never required.
+ * This folder is the main repository, with its rebuild, deletion and erasure.
+ * This file is the repository itself: a blob store and account log that receive every account's data from the home
+ * nodes. It serves no users, and is a preferred but optional holder in its own failure domain.
  */
 
 import type { BlobAccess } from '../../protocol/blobs/access.js';
@@ -42,7 +43,7 @@ export interface RepositoryDeps {
   host: Pick<Host, 'handle'>;
   fastLane?: Pick<FastLane, 'serve'>;
   openBlobs: typeof openBlobStore;
-  /** Undefined: the files are in the folder. */
+  /** The S3 bucket for files. If undefined, they are stored in the local folder. */
   bucket?: Bucket | undefined;
   members: Pick<MemberList, 'admits'>;
   directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
@@ -55,14 +56,14 @@ export interface RepositoryDeps {
 }
 
 export interface RepositoryOptions {
-  /** Where the blobs are. */
+  /** The folder of the blob store. */
   folder: string;
-  /** With a bucket: how much stays in the folder. */
+  /** Size of the local file cache when a bucket is used. */
   cacheBytes: number;
   storeFolder: string;
-  /** For the accounts that are in memory. */
+  /** Memory budget for cached accounts. */
   memoryBytes?: number;
-  /** Another one after a restore. */
+  /** Returns the current store id, which changes after a restore. */
   storeId: () => string;
   capacityBytes: number | null;
   minFreeBytes: number;
@@ -94,13 +95,14 @@ export class Repository implements Part {
         clock,
         random,
         log,
-        // Home of nobody: it writes no entry of its own.
+        // The repository holds no leases, because it never writes entries itself.
         leases: { current: () => undefined },
-        // Only a node that went back to 0.2.0 sends its standalone log, which nobody else needs.
+        // Also drop standalone logs: only a node downgraded to 0.2.0 sends one, and no other node needs it.
         isErased: (account) => isStandaloneLog(account) || this.deps.isErased?.(account) === true,
         trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
-          // A copy of the home's folder writes under the home's lease as well, and the home has none of that.
+          // A clone of the home's data folder writes under the same lease, so check that the registered process wrote
+          // the segment.
           const isAtHome = directory.holds(node, key) && (heads?.isToldBy(node, key) ?? true);
           return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
         },
@@ -111,7 +113,7 @@ export class Repository implements Part {
     await accounts.start?.();
     this.opened = { blobs, accounts };
     const { options } = this;
-    // Asked for with each answer.
+    // A getter, so that each response carries the current store id.
     const named = {
       get storeId(): string {
         return options.storeId();
@@ -137,13 +139,13 @@ export class Repository implements Part {
     this.opened = undefined;
   }
 
-  /** `problem`: why nothing new is taken now; null: it is. */
+  /** Returns the storage usage. `problem` is the reason why new data is not accepted, or null. */
   usage(): { blobs: number; bytes: number; freeBytes: number; problem: string | null } {
     const usage = this.opened?.blobs.usage() ?? { blobs: 0, bytes: 0, freeBytes: 0 };
     return { ...usage, problem: this.opened?.blobs.problem?.() ?? null };
   }
 
-  /** The newest of the coordinator's leases under which anybody wrote to the account, as far as it is here. */
+  /** Returns the newest coordinator-issued lease in the repository's copy of the account log. */
   async newestLease(account: string): Promise<Lease | undefined> {
     const [newest] = Object.keys(await this.accounts.vector(account))
       .sort()
@@ -155,64 +157,69 @@ export class Repository implements Part {
   }
 
   /**
-   * Of entries of epoch 0 that another member than `node` has. Who made an account that the directory does not know is in the
-   * leases of its log.
+   * Returns why epoch 0 entries written by `node` and relayed by another member must be rejected. If the directory
+   * lacks the account, its origin is read from the log's leases.
    */
   async whyNotStored({ account, node }: { account: string; node: string }): Promise<string | undefined> {
     const known = (await this.deps.directory.byId(account)) ?? (await this.newestLease(account));
     return whyNotOrigin({ node, pusher: '' }, known);
   }
 
-  /** An account's log goes to its home and to those who follow that home. Entries come from any member: they are signed. */
+  /**
+   * The access policy for logs: mainly the home node and its log partners may read. Any member may push, since entries
+   * are signed.
+   */
   private logPolicy(): LogExchangePolicy {
     const { directory, registry } = this.deps;
     return {
       requirePlace: async (peer, account) => this.deps.blobRules?.policy.require(account, peer),
-      mayList: (peer) => (this.deps.isStandby?.(peer) ? undefined : 'only the standby asks for it'),
+      mayList: (peer) => (this.deps.isStandby?.(peer) ? undefined : 'only the standby may list accounts'),
       mayRead: (peer, account) => {
         if (this.deps.isStandby?.(peer)) return undefined;
-        // Any member may host the institution's users, or have a user who reads their data.
-        if (isInstitutionLog(account)) return this.refusal(peer);
+        // Every member may read an institution's log, since it may host that institution's users or read their data.
+        if (isInstitutionLog(account)) return this.getRejection(peer);
         // Any node of its institution may have to fetch the log of a local-only account before it is erased here.
         const policy = this.deps.blobRules?.policy;
         if (policy?.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
         // Members read shared items from the home, so the repository takes its place while it is down.
-        if (home !== undefined && registry.get(home)?.routable === false) return this.refusal(peer);
+        if (home !== undefined && registry.get(home)?.routable === false) return this.getRejection(peer);
         const partners = home === undefined ? [] : (registry.get(home)?.logPartners ?? []);
-        return partners.includes(peer) ? undefined : "it is neither the account's home nor follows it";
+        return partners.includes(peer)
+          ? undefined
+          : "it is neither the account's home node nor a log partner of that node";
       },
-      // A leaver brings its accounts' logs here, and to do so asks how far they are; it gets no entry.
+      // A draining node compares version vectors in order to push its logs. This reveals no entries.
       mayCompare: (peer) =>
-        registry.get(peer)?.record.state === 'draining' ? this.refusal(peer) : 'it is not leaving the network',
-      mayPush: (peer) => this.refusal(peer),
-      // The log drops the entries of an erased account, whoever wrote them.
+        registry.get(peer)?.record.state === 'draining' ? this.getRejection(peer) : 'it is not leaving the network',
+      mayPush: (peer) => this.getRejection(peer),
+      // Skip the origin check for an erased account, whose entries the log drops anyway.
       mayStore: async (peer, { account, node }) =>
         this.deps.isErased?.(account) ? undefined : whyNotOrigin({ node, pusher: peer }, await directory.byId(account)),
     };
   }
 
-  /** A member gets every blob whose id it knows, unless placement rules forbid it. */
+  /** The access policy for blobs: a member may fetch any blob whose id it knows, unless placement rules forbid it. */
   private blobAccess(): BlobAccess {
-    const verdict = (peer: string) => {
-      const reason = this.refusal(peer);
+    const decide = (peer: string) => {
+      const reason = this.getRejection(peer);
       return reason === undefined ? ({ allowed: true } as const) : ({ allowed: false, reason } as const);
     };
     return {
-      mayServe: verdict,
-      mayHold: verdict,
+      mayServe: decide,
+      mayHold: decide,
       whyNotGiven: async (peer, id) => this.deps.blobRules?.whyNotGiven(id, peer),
     };
   }
 
-  private refusal(peer: string): string | undefined {
+  private getRejection(peer: string): string | undefined {
     if (this.deps.isStandby?.(peer)) return undefined;
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'it is not a member';
   }
 
   private get parts(): { blobs: BlobStore; accounts: AccountLog } {
-    if (this.opened === undefined) throw new Error('the repository is not started');
+    if (this.opened === undefined) throw new Error('the repository has not been started');
     return this.opened;
   }
 }

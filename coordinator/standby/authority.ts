@@ -1,6 +1,6 @@
 /**
- * Whether the active coordinator may decide what cannot be merged afterwards: new names, invitations, receipts and deletions.
- * See docs/decisions/082-election.md.
+ * Decides whether the active coordinator may make changes that cannot be merged after a split: new names, invitations,
+ * receipts and deletions. See docs/decisions/082-election.md.
  */
 
 import { standbyErrors } from '../../protocol/calls/standby.js';
@@ -12,11 +12,11 @@ import type { Peer, PeerRecord } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 
 const FRESH_MS = 5000;
-/** Members need a moment to register after a start or a takeover. */
+/** How long to wait for a majority, since members need time to register after a start or takeover. */
 const WAIT_MS = 3000;
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-/** A node that has never registered, or has left, counts for no majority. */
+/** Whether a node counts towards the majority. Nodes that never registered or have left do not. */
 export function isVoter({ state }: Pick<PeerRecord, 'state'>): boolean {
   return state === 'joining' || state === 'serving' || state === 'draining';
 }
@@ -29,7 +29,7 @@ export interface AuthorityDeps {
   seat: Seat;
   registry: Pick<Registry, 'list'>;
   holdsLease(): boolean;
-  /** Whether the standby confirms changes at present. */
+  /** Whether the standby is currently confirming changes. */
   isFollowed(): boolean;
   clock: Clock;
 }
@@ -41,7 +41,10 @@ export class Authority {
     return this.allows('decision');
   }
 
-  /** The lease alone does not do for a name, because a successor would not learn that it was given. */
+  /**
+   * Whether this kind of change is allowed now. For a new name the etcd lease is not enough, because a successor must
+   * also learn of the name.
+   */
   allows(what: 'decision' | 'name'): boolean {
     const { seat } = this.deps;
     if (!seat.isActive) return false;
@@ -59,16 +62,22 @@ export class Authority {
     return this.deps.registry.list().filter(({ record }) => isVoter(record));
   }
 
-  /** Errors: `standby/no-authority`, `standby/superseded`. */
+  /**
+   * Waits briefly until this kind of change is allowed.
+   * @throws `standby/no-authority`, `standby/superseded`
+   */
   async require(what: 'decision' | 'name' = 'decision'): Promise<void> {
-    for (let waitedMs = 0; !this.allows(what); waitedMs += LOOK_MS) {
+    for (let waitedMs = 0; !this.allows(what); waitedMs += POLL_INTERVAL_MS) {
       this.deps.seat.requireActive();
       if (waitedMs >= WAIT_MS) throw standbyErrors('no-authority', this.contact());
-      await sleep(this.deps.clock, LOOK_MS);
+      await sleep(this.deps.clock, POLL_INTERVAL_MS);
     }
   }
 
-  /** Presence alone would not do, because a coordinator that was paused gives its members the benefit of the doubt. */
+  /**
+   * Counts the voters with a recent heartbeat. Presence is not enough, because it stays `alive` after the coordinator
+   * was paused.
+   */
   private contact(): { heard: number; members: number } {
     const voters = this.voters();
     const since = this.deps.clock.now() - FRESH_MS;
@@ -77,7 +86,10 @@ export class Authority {
   }
 }
 
-/** Older members neither store terms nor hold deposits. Error: `standby/older-members`. */
+/**
+ * Checks that all members are new enough to store terms and hold changes for the standby.
+ * @throws `standby/older-members`
+ */
 export function requireUpgraded(members: readonly PeerRecord[]): void {
   const older = members.filter((record) => !allowsUpgrade(record)).map(({ name }) => name);
   if (older.length > 0) throw standbyErrors('older-members', { names: older.join(', ') });

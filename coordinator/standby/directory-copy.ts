@@ -22,25 +22,25 @@ export interface DirectoryCopyDeps extends SignedRowDeps {
   clock: Clock;
 }
 
-/** A page of changes may need longer on a slow line than a heartbeat. */
-const ANSWER_MS = 10_000;
+/** Timeout of one poll. On a slow link, a page of changes can take longer than a heartbeat interval. */
+const POLL_TIMEOUT_MS = 10_000;
 
 export class DirectoryCopy {
-  /** What the active coordinator said last. */
+  /** The status in the active coordinator's latest response. */
   heard: { atMs: number; hasAuthority: boolean; repositoryLag: FeedLag } | undefined;
-  /** When the copy last had everything. */
+  /** When the replica was last fully up to date. */
   caughtUpAtMs: number | undefined;
   private cursor: FeedCursor | undefined;
 
   constructor(private readonly deps: DirectoryCopyDeps) {}
 
-  /** Confirms what is stored, waits briefly for changes, and saves them. */
+  /** Acknowledges the stored changes, long-polls for new ones and saves them. */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key, seat, clock } = this.deps;
     let pending: DirectoryRow[] = [];
     let poll: FeedPoll = { after: this.cursor, isStored: true };
     for (let more = true; more; ) {
-      const page = await within(clock, ANSWER_MS, signal, (limit) =>
+      const page = await within(clock, POLL_TIMEOUT_MS, signal, (limit) =>
         call(host, key.peerId, followCalls.directory, poll, limit),
       );
       await seat.hear(page.roster);
@@ -57,7 +57,9 @@ export class DirectoryCopy {
     this.caughtUpAtMs = clock.monotonic();
   }
 
-  /** Returns the rows that differ. What changes during the comparison follows in the feed, including what was merged. */
+  /**
+   * Compares all rows and returns those that differ. Changes made meanwhile, including merges, arrive through the feed.
+   */
   private async compareAll(signal: AbortSignal): Promise<DirectoryRow[]> {
     const { host, key, seat, clock } = this.deps;
     const pending: DirectoryRow[] = [];
@@ -74,7 +76,7 @@ export class DirectoryCopy {
         if (this.heard) this.heard.atMs = clock.monotonic();
         const last: string | undefined = rows.at(-1)?.key;
         for (const row of await this.compare(ns, { gt: after, lte: last }, rows, signal)) pending.push(row);
-        // A first copy cannot be promoted before it is whole, so it need not be kept in memory.
+        // An initial copy cannot be promoted until it is complete, so it can be saved page by page.
         if (!seat.hasCopy) await this.save(pending.splice(0));
         after = last;
       }
@@ -82,7 +84,10 @@ export class DirectoryCopy {
     return pending;
   }
 
-  /** Offers this machine's version of each row that is about to be replaced, because it may be the only one. */
+  /**
+   * Returns the differing rows in a range. Local rows about to be replaced are first sent for merging, as they may be
+   * the only copy.
+   */
   private async compare(
     ns: string,
     range: Range,

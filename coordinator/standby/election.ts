@@ -14,7 +14,10 @@ export interface LeaderRecord {
   revision: string;
 }
 
-/** Both methods have a deadline of their own. Error: `standby/etcd`. */
+/**
+ * The key used for leader election. Both methods have their own timeout.
+ * @throws `standby/etcd`
+ */
 export interface LeaderKey {
   read(signal: AbortSignal): Promise<LeaderRecord | undefined>;
   /** Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was `seen`. */
@@ -29,7 +32,7 @@ export interface ElectionStatus {
 export interface ElectionDeps {
   seat: Seat;
   leaderKey: LeaderKey;
-  /** Asked at the standby while nobody holds the key. */
+  /** Decides whether the standby should take over. Called while no machine holds the leader key. */
   shouldTakeOver(signal: AbortSignal): Promise<boolean>;
   takeOver(): Promise<void>;
   clock: Clock;
@@ -37,7 +40,7 @@ export interface ElectionDeps {
 }
 
 const ROUND_MS = 1000;
-/** The lease ends here earlier than in etcd, whose clock may run faster. */
+/** How much earlier the lease expires locally than in etcd, whose clock may run faster. */
 const MARGIN_MS = 1000;
 /** A coordinator that the members have not accepted in this time lets the key expire, so the other machine can try. */
 const ACCEPTANCE_MS = 30_000;
@@ -62,7 +65,7 @@ export class Election implements Part {
     this.background.run('take part in the election', async (signal) => {
       while (!signal.aborted) {
         try {
-          // The key stays held after a removal, which the removed standby may not know of.
+          // Keep holding the key after a standby is removed, because that standby may not know of its removal.
           if (!seat.isSole) await this.round(signal);
           this.problem = null;
         } catch (error) {
@@ -94,7 +97,7 @@ export class Election implements Part {
       seat.isActive && !seat.isTermAccepted ? (this.unacceptedSinceMs ?? clock.monotonic()) : undefined;
     if (!seat.isActive) {
       if (seen !== undefined || !(await this.deps.shouldTakeOver(signal)) || !(await this.hold(seen, signal))) return;
-      // The rounds go on meanwhile, because a start may take longer than the lease lasts.
+      // Take over in the background, so that the lease is still renewed if startup is slow.
       return this.background.run('take over', () => this.deps.takeOver());
     }
     // A coordinator that was promoted by hand takes the key from its predecessor.

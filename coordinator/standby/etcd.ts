@@ -12,16 +12,16 @@ import type { CoordinatorOptions } from '../options.js';
 import type { LeaderKey, LeaderRecord } from './election.js';
 
 const REQUEST_MS = 2000;
-const ANSWER_CHARS_MAX = 256 * 1024;
+const RESPONSE_CHARS_MAX = 256 * 1024;
 
-const rangeAnswer = z.object({
+const rangeResponse = z.object({
   header: z.object({}),
   kvs: z.array(z.object({ value: z.string(), mod_revision: z.string() })).default([]),
 });
-const tokenAnswer = z.object({ token: z.string() });
-const grantAnswer = z.object({ ID: z.string() });
-const keepAliveAnswer = z.object({ result: z.object({ TTL: z.string().default('0') }) });
-const txnAnswer = z.object({ header: z.object({ revision: z.string() }), succeeded: z.boolean().default(false) });
+const tokenResponse = z.object({ token: z.string() });
+const grantResponse = z.object({ ID: z.string() });
+const keepAliveResponse = z.object({ result: z.object({ TTL: z.string().default('0') }) });
+const txnResponse = z.object({ header: z.object({ revision: z.string() }), succeeded: z.boolean().default(false) });
 
 export type EtcdOptions = Pick<CoordinatorOptions, Extract<keyof CoordinatorOptions, `etcd.${string}`>>;
 
@@ -41,35 +41,37 @@ export class EtcdLeaderKey implements LeaderKey {
   }
 
   async read(signal: AbortSignal): Promise<LeaderRecord | undefined> {
-    const [found] = (await this.ask('kv/range', { key: this.key }, rangeAnswer, signal)).kvs;
+    const [found] = (await this.request('kv/range', { key: this.key }, rangeResponse, signal)).kvs;
     return found && { value: Buffer.from(found.value, 'base64').toString('utf8'), revision: found.mod_revision };
   }
 
   async hold(value: string, seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean> {
     await this.renewLease(signal);
-    // Each write would add to etcd's history.
+    // Skip an unchanged value, because each write grows etcd's history.
     if (seen?.value === value && seen.revision === this.written) return true;
     const { key, lease } = this;
     const transaction = {
       compare: [{ key, target: 'MOD', result: 'EQUAL', mod_revision: seen?.revision ?? '0' }],
       success: [{ request_put: { key, value: base64(value), lease } }],
     };
-    const { succeeded, header } = await this.ask('kv/txn', transaction, txnAnswer, signal);
+    const { succeeded, header } = await this.request('kv/txn', transaction, txnResponse, signal);
     this.written = succeeded ? header.revision : undefined;
     return succeeded;
   }
 
   private async renewLease(signal: AbortSignal): Promise<void> {
     if (this.lease !== undefined) {
-      const { result } = await this.ask('lease/keepalive', { ID: this.lease }, keepAliveAnswer, signal);
+      const { result } = await this.request('lease/keepalive', { ID: this.lease }, keepAliveResponse, signal);
       if (Number(result.TTL) > 0) return;
     }
     this.written = undefined;
-    this.lease = (await this.ask('lease/grant', { TTL: this.options['etcd.leaseSeconds'] }, grantAnswer, signal)).ID;
+    this.lease = (
+      await this.request('lease/grant', { TTL: this.options['etcd.leaseSeconds'] }, grantResponse, signal)
+    ).ID;
   }
 
-  /** Tries each endpoint, beginning with the one that answered last. */
-  private async ask<S extends z.ZodType>(
+  /** Sends a request to each etcd endpoint in turn, starting with the last one that worked. */
+  private async request<S extends z.ZodType>(
     path: string,
     body: object,
     schema: S,
@@ -84,7 +86,7 @@ export class EtcdLeaderKey implements LeaderKey {
           orAborted(this.postAsUser(url, body, limit), limit),
         );
         const { data, problem } = check(schema, JSON.parse(text));
-        if (problem !== undefined) throw new Error(`unexpected answer (${sentenceOf(problem)})`);
+        if (problem !== undefined) throw new Error(`unexpected response from etcd (${sentenceOf(problem)})`);
         return data;
       } catch (error) {
         signal.throwIfAborted();
@@ -103,14 +105,14 @@ export class EtcdLeaderKey implements LeaderKey {
       try {
         return await this.post(url, body, signal, this.session.token);
       } catch {
-        // Tokens expire, and etcd's versions report that in different ways.
+        // Authenticate again after any error: tokens expire, and etcd versions report that differently.
         signal.throwIfAborted();
         this.session = undefined;
       }
     }
     const password = (await readFile(file, 'utf8')).replace(/\r?\n$/, '');
-    const answer = await this.post(new URL('/v3/auth/authenticate', url), { name, password }, signal);
-    this.session = { name, ...tokenAnswer.parse(JSON.parse(answer)) };
+    const response = await this.post(new URL('/v3/auth/authenticate', url), { name, password }, signal);
+    this.session = { name, ...tokenResponse.parse(JSON.parse(response)) };
     return this.post(url, body, signal, this.session.token);
   }
 
@@ -128,7 +130,7 @@ export class EtcdLeaderKey implements LeaderKey {
     let text = '';
     for await (const part of response.setEncoding('utf8')) {
       text += part;
-      if (text.length > ANSWER_CHARS_MAX) throw new Error('the answer is too large');
+      if (text.length > RESPONSE_CHARS_MAX) throw new Error('the response from etcd is too large');
     }
     if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}, ${text.slice(0, 200)}`);
     return text;

@@ -1,6 +1,6 @@
 /**
- * The changes that the standby has not confirmed. They are kept in memory only: after a restart or an overflow the feed begins
- * anew under another name, and the standby compares everything.
+ * An in-memory queue of changes that the standby has not confirmed. After a restart or overflow the feed gets a new id,
+ * and the standby does a full comparison.
  */
 
 import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll, RepositoryChange } from '../../protocol/calls/standby.js';
@@ -16,15 +16,15 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { directoryRow, isCopiedRow } from './rows.js';
 
 const ITEMS_MAX = 100_000;
-/** An idle poll is answered after this time, which makes it the heartbeat of both machines. */
+/** Long-poll timeout. The empty response doubles as the heartbeat between the two machines. */
 const POLL_MS = 2000;
-/** A machine that was silent for this long counts as away. */
+/** The other coordinator machine counts as disconnected after this long without contact. */
 export const PARTNER_SILENT_MS = 5000;
 
 export class ChangeFeed<T> {
   private name: string | undefined;
   private items: { item: T; atMs: number }[] = [];
-  /** Positions keep rising when the feed begins anew. `base` is the one before the first item. */
+  /** The position just before the first item. Positions keep increasing across resets. */
   private base = 1;
   private confirmed = 0;
   private polledAtMs: number | undefined;
@@ -32,7 +32,7 @@ export class ChangeFeed<T> {
 
   constructor(private readonly deps: { clock: Clock; random: Random }) {}
 
-  /** Changes need to be recorded only once a standby has asked. */
+  /** Whether a standby has polled this feed. Changes are recorded only from then on. */
   get isOpen(): boolean {
     return this.name !== undefined;
   }
@@ -84,7 +84,7 @@ export class ChangeFeed<T> {
     return { items, next: { feed: after.feed, position }, more: position < this.head };
   }
 
-  /** Whether the standby confirms, within the time, everything that has happened until now. */
+  /** Whether the standby confirms all changes so far within `ms`. */
   isConfirmedWithin(ms: number, signal?: AbortSignal): Promise<boolean> {
     const { head } = this;
     return this.until(() => this.confirmed >= head, ms, signal);
@@ -108,7 +108,7 @@ export class ChangeFeed<T> {
   }
 }
 
-/** The directory has a feed of its own, so that a large file never delays a sign-up. */
+/** The change feeds for the standby. The directory has its own, so that a large file never delays a sign-up. */
 export class StandbyFeeds {
   readonly directory: ChangeFeed<DirectoryRow>;
   readonly repository: ChangeFeed<RepositoryChange>;
@@ -123,7 +123,7 @@ export class StandbyFeeds {
     this.repository.reset();
   }
 
-  /** Called with each saved batch of the store. */
+  /** Adds the relevant changes of a committed store batch to the feeds. */
   record(ops: readonly StoreOp[]): void {
     if (!this.directory.isOpen && !this.repository.isOpen) return;
     for (const op of ops) {
@@ -131,7 +131,7 @@ export class StandbyFeeds {
       if (isCopiedRow(op)) this.directory.add(directoryRow(ns, key, 'value' in op ? op.value : undefined));
       if (ns === EVICTED_NAMESPACE) this.repository.add({ kind: 'log', id: key });
       if (ns !== RULES_NAMESPACE) continue;
-      // A node's rule may concern any account.
+      // A node-level rule can affect any account, so it forces a full comparison.
       const [, account] = key.split('/');
       if (account) this.repository.add({ kind: 'log', id: account });
       else this.repository.reset();

@@ -1,4 +1,7 @@
-/** The standby's work: it finds the active coordinator, keeps both copies current, and reports its erasures. */
+/**
+ * The standby's main loop: connects to the active coordinator, replicates the directory and repository, and confirms
+ * erasures.
+ */
 
 import type { UntouchedCopies } from '../../protocol/calls/erasure.js';
 import { confirmedStage, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
@@ -25,7 +28,7 @@ import { exchangeRosters, storedVoters, surveyRosters } from './survey.js';
 const RETRY = { firstMs: 250, mostMs: 5000 };
 const REPOSITORY_RETRY = { firstMs: 500, mostMs: 60_000 };
 const ATTACH_MS = 10_000;
-/** The members are asked where the coordinator is after this many failures in a row, and again after as many. */
+/** The standby asks the members for the coordinator's address after every this many consecutive failures. */
 const SURVEY_EVERY = 4;
 
 export interface FollowerDeps extends SurveyDeps {
@@ -34,7 +37,7 @@ export interface FollowerDeps extends SurveyDeps {
   directory: DirectoryCopy;
   repository: RepositoryCopy;
   tombstones: Tombstones;
-  /** Where the lobby would be after a promotion. */
+  /** Returns the lobby addresses that this machine would have after promotion. */
   lobby(): string[];
   untouched(): UntouchedCopies;
 }
@@ -45,7 +48,7 @@ export class Follower implements Part {
   private readonly caughtUp = new Listeners();
   private isAttached = false;
   private reported = new WeakSet<Erasure>();
-  private hasErasureNews = true;
+  private hasErasureUpdates = true;
   private release: Cancel | undefined;
 
   constructor(private readonly deps: FollowerDeps) {
@@ -58,7 +61,7 @@ export class Follower implements Part {
 
   async start(): Promise<void> {
     this.release = this.deps.tombstones.onChange(() => {
-      this.hasErasureNews = true;
+      this.hasErasureUpdates = true;
     });
     this.repeat('directory', RETRY, (signal, failures) => this.followDirectory(signal, failures));
     this.repeat('repository', REPOSITORY_RETRY, async (signal) => {
@@ -88,7 +91,7 @@ export class Follower implements Part {
         } catch (error) {
           if (signal.aborted) return;
           const reason = describeError(error);
-          if (reason !== this.problems[copy]) log.warn({ copy, reason }, 'the standby cannot follow the coordinator');
+          if (reason !== this.problems[copy]) log.warn({ copy, reason }, 'standby replication failed');
           this.problems[copy] = reason;
           await sleep(clock, pauseAfter(failures++, retry), signal);
         }
@@ -105,10 +108,10 @@ export class Follower implements Part {
       await directory.advance(signal);
       this.isAttached = true;
       this.caughtUp.tell();
-      if (this.hasErasureNews) await this.reportErasures(signal);
+      if (this.hasErasureUpdates) await this.reportErasures(signal);
     } catch (error) {
       this.isAttached = false;
-      // A connection that was cut looks open for a long time.
+      // Disconnect explicitly, because a cut connection looks open for a long time.
       await host.disconnect(key.peerId);
       throw error;
     }
@@ -122,12 +125,12 @@ export class Follower implements Part {
     const where = { addresses: rosterAddresses(host.addresses()), lobby: rosterAddresses(this.deps.lobby()) };
     await call(host, key.peerId, followCalls.attach, { machine: seat.machine, ...where }, signal);
     this.reported = new WeakSet();
-    this.hasErasureNews = true;
+    this.hasErasureUpdates = true;
   }
 
   private async reportErasures(signal: AbortSignal): Promise<void> {
     const { host, key, tombstones, untouched } = this.deps;
-    this.hasErasureNews = false;
+    this.hasErasureUpdates = false;
     for (const stage of confirmedStage.options) {
       const due = tombstones.at(stage).filter((erasure) => !this.reported.has(erasure));
       while (due.length > 0) {

@@ -1,6 +1,6 @@
 /**
- * Keeps the standby's logs and files in line with the repository's, in both directions: a former coordinator may have entries
- * and files that nobody else has. Only files that a log here needs are fetched, so files follow the rules of their logs.
+ * Synchronises the standby's logs and files with the repository in both directions, since a former coordinator may have
+ * the only copy of some. Only files referenced by a local log are fetched, so they follow the same placement rules.
  */
 import { hash } from 'node:crypto';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
@@ -22,7 +22,7 @@ import { call } from '../../protocol/wire/rpc.js';
 import type { Sources } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 
-const TRANSFERS_AT_ONCE = 16;
+const TRANSFER_CONCURRENCY = 16;
 
 export async function logDigest(log: Pick<AccountLog, 'vector'>, account: string): Promise<string> {
   const segments = Object.entries(await log.vector(account)).map(([name, { seq }]) => `${name} ${seq}`);
@@ -44,12 +44,15 @@ export interface RepositoryCopyDeps {
 
 export class RepositoryCopy {
   private cursor: FeedCursor | undefined;
-  /** The files of the present page of changes. They stay here if it fails, because its entries will not arrive again. */
+  /**
+   * Files to copy for the current page of changes. Retained after a failure, because the page's entries will not arrive
+   * again.
+   */
   private readonly files = new Set<string>();
 
   constructor(private readonly deps: RepositoryCopyDeps) {}
 
-  /** Confirms what is stored, waits briefly for changes, and copies them. */
+  /** Acknowledges the stored changes, long-polls for new ones and copies them. */
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key } = this.deps;
     const { items, next } = await call(
@@ -101,7 +104,9 @@ export class RepositoryCopy {
     }
   }
 
-  /** A segment that is refused permanently must not hold up all other accounts. */
+  /**
+   * Awaits a log transfer, but only logs a permanent rejection, so that one bad segment does not block other accounts.
+   */
   private async unlessRefused(account: string, transfer: Promise<unknown>): Promise<void> {
     try {
       await transfer;
@@ -126,12 +131,12 @@ export class RepositoryCopy {
       if (isHere) onlyHere.push(blob);
       else await sources.fetch(blob, [key.peerId], signal);
     });
-    let refusal: Error | undefined;
+    let rejection: Error | undefined;
     const onOutcome = (outcome: PushOutcome) => {
-      if (!outcome.held) refusal ??= new Error(`the repository did not take a file: ${outcome.reason}`);
+      if (!outcome.held) rejection ??= new Error(`the repository rejected a file: ${outcome.reason}`);
     };
     await pushBlobs({ ...this.deps, blobs: repository.blobs }, { peer: key.peerId, ids: onlyHere, onOutcome }, signal);
-    if (refusal !== undefined) throw refusal;
+    if (rejection !== undefined) throw rejection;
   }
 
   private mayCopy(account: string): boolean {
@@ -139,10 +144,12 @@ export class RepositoryCopy {
   }
 }
 
-/** Rejects only after all work has ended, so that nothing runs beside the next attempt. */
+/**
+ * Runs `work` on the items concurrently. Rejects only after all have settled, so that none overlaps the next attempt.
+ */
 async function forEach<T>(items: readonly T[], work: (item: T, index: number) => Promise<void>): Promise<void> {
-  const places = new Limit(TRANSFERS_AT_ONCE);
-  for (const result of await Promise.allSettled(items.map((item, index) => places.run(() => work(item, index))))) {
+  const limit = new Limit(TRANSFER_CONCURRENCY);
+  for (const result of await Promise.allSettled(items.map((item, index) => limit.run(() => work(item, index))))) {
     if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -1,16 +1,16 @@
-/** One role's use of the process's store. */
+/** A wrapper that scopes the shared store to one coordinator role (active or standby). */
 
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
 import { storeErrors } from '../../protocol/runtime/store/store-errors.js';
 
 /**
- * `onSaved` is called with each batch before its writer continues. `close` leaves the store open, but drops the role's listeners
- * and refuses its further writes, which would damage the next role's data.
+ * Wraps the store for one role. `onSaved` runs after each commit, before the writer continues. `close` leaves the store
+ * open, but removes the role's listeners and rejects its later writes, which could corrupt the next role's data.
  */
 export function storeForRole(store: Store, folder: string, onSaved: (ops: readonly StoreOp[]) => void): Store {
   const releases: Cancel[] = [];
-  const kept = (release: Cancel) => {
+  const track = (release: Cancel) => {
     releases.push(release);
     return release;
   };
@@ -25,8 +25,8 @@ export function storeForRole(store: Store, folder: string, onSaved: (ops: readon
       await store.commit(ops);
       onSaved(ops);
     },
-    onFailure: (listener) => kept(store.onFailure(listener)),
-    onBatch: onBatch && ((listener) => kept(onBatch(listener))),
+    onFailure: (listener) => track(store.onFailure(listener)),
+    onBatch: onBatch && ((listener) => track(onBatch(listener))),
     snapshot: store.snapshot?.bind(store),
     compact: store.compact?.bind(store),
     async close() {

@@ -1,6 +1,8 @@
 /**
- * Runs the role that the seat names, active or standby, and changes it. A role is a complete set of parts on the one open store.
- * The old set stops before the new one is built, so a change is a restart inside the process, and a crash in between is harmless.
+ * This folder implements the standby coordinator: replication, quorum, election and takeover.
+ * This file runs the machine's role, active or standby, and switches between them. Each role is a full set of services
+ * on the same open store. The old set stops before the new one is built, so a switch is an in-process restart, and a
+ * crash in between is harmless.
  */
 
 import { standbyErrors } from '../../protocol/calls/standby.js';
@@ -23,16 +25,16 @@ import { storedVoters, surveyRosters } from './survey.js';
 
 const RETRY_MS = 5000;
 /** A standby that has just started, or has just decided against a takeover, does not consider one for this long. */
-const PATIENCE_MS = 5000;
+const TAKEOVER_DELAY_MS = 5000;
 
 export interface RunningRole {
   lifecycle: Lifecycle;
-  /** Undefined for the active role. */
+  /** Returns the standby's status. Undefined for the active role. */
   standbyStatus: (() => StandbyStatus) | undefined;
 }
 
 export interface Promotion {
-  /** False if this machine was active already. */
+  /** Whether the machine was promoted. False if it was already active. */
   promoted: boolean;
   term: number;
 }
@@ -45,8 +47,8 @@ export interface RolesDeps<R> extends SurveyDeps {
 export class CoordinatorRoles<R extends RunningRole> implements Part {
   private role: R | undefined;
   private isRunning = false;
-  private patientUntilMs = 0;
-  private readonly turn = new Limit(1);
+  private noTakeoverUntilMs = 0;
+  private readonly mutex = new Limit(1);
   private readonly background: Background;
   private release: Cancel | undefined;
 
@@ -55,7 +57,7 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
   }
 
   get current(): R {
-    if (this.role === undefined) throw new Error('the coordinator was not opened');
+    if (this.role === undefined) throw new Error('the coordinator has not been opened');
     return this.role;
   }
 
@@ -75,52 +77,60 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
   async stop(): Promise<void> {
     this.release?.();
     await this.background.stop();
-    await this.turn.run(() => this.halt());
+    await this.mutex.run(() => this.halt());
   }
 
-  /** Resolves when no change of role is under way. */
+  /** Resolves when no role switch is in progress. */
   settled(): Promise<void> {
-    return this.turn.run(async () => {});
+    return this.mutex.run(async () => {});
   }
 
-  /** Errors: `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`, `standby/superseded`. */
+  /**
+   * Promotes this machine to active coordinator.
+   * @throws `standby/not-enrolled`, `standby/no-copy`, `standby/older-members`, `standby/superseded`
+   */
   async promote(): Promise<Promotion> {
     const { seat } = this.deps;
-    // An active machine asks too, because it may not know yet that it was replaced.
+    // An active machine also queries the members, because it may have been replaced without knowing.
     const survey = seat.isActive && seat.partner === undefined ? undefined : await this.survey(this.background.signal);
     const promoted = !seat.isActive;
-    if (promoted) this.requireFit(survey?.silent ?? []);
+    if (promoted) this.requirePromotable(survey?.silent ?? []);
     await this.takeOver();
     seat.requireActive();
     return { promoted, term: seat.term };
   }
 
-  /** Whether the standby should take the vacant leader key. Errors: as `promote`. */
+  /**
+   * Whether the standby should acquire the vacant leader key.
+   * @throws The same errors as `promote`.
+   */
   async shouldTakeOver(signal: AbortSignal): Promise<boolean> {
     const { clock } = this.deps;
     const status = this.isRunning ? this.current.standbyStatus : undefined;
     if (status === undefined || status().hasAuthority) return false;
-    await sleep(clock, Math.max(0, this.patientUntilMs - clock.monotonic()), signal);
+    await sleep(clock, Math.max(0, this.noTakeoverUntilMs - clock.monotonic()), signal);
     const { members, silent, hasPartner } = await this.survey(signal);
-    this.patientUntilMs = clock.monotonic() + PATIENCE_MS;
+    this.noTakeoverUntilMs = clock.monotonic() + TAKEOVER_DELAY_MS;
     const { hasAuthority, isConnected } = status();
     if (hasAuthority) return false;
-    this.requireFit(silent);
-    // A coordinator that runs is replaced only if it says that it cannot decide, and this machine could.
+    this.requirePromotable(silent);
+    // Replace a running coordinator only if it reports having no quorum and this machine reaches at least half of the
+    // members.
     return hasPartner ? isConnected && 2 * silent.length <= members : true;
   }
 
   async takeOver(): Promise<void> {
     const { seat, store } = this.deps;
     try {
-      await this.turn.run(async () => {
+      await this.mutex.run(async () => {
         this.background.signal.throwIfAborted();
         if (seat.isActive) return;
         await this.halt();
-        // A drain announces itself again, and which homes lack entries is not known here.
+        // Discard drain state, which nodes announce again. All accounts are then marked for forwarding, since their
+        // state is unknown.
         for (const ns of [NAMESPACES.drains, NAMESPACES.inventories, NAMESPACES.comparisons])
           await deleteRows(store, ns, {});
-        // Operators' sessions from an earlier term may have been ended at the other machine since.
+        // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
         await deleteRows(store, NAMESPACES.operators, {});
         await store.commit([FORWARD_ALL]);
         const counters = new Counters({ store });
@@ -140,8 +150,11 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
     return { members: voters.length, silent, hasPartner: answered.has(this.deps.key.peerId) };
   }
 
-  /** A member that has answered the survey runs a current version, whatever its record says. */
-  private requireFit(silent: readonly PeerRecord[]): void {
+  /**
+   * Checks that this standby can be promoted. Only `silent` members need a version check, since any that responded are
+   * new enough.
+   */
+  private requirePromotable(silent: readonly PeerRecord[]): void {
     if (this.deps.seat.own === undefined) throw standbyErrors('not-enrolled');
     if (!this.deps.seat.hasCopy) throw standbyErrors('no-copy');
     requireUpgraded(silent);
@@ -157,12 +170,9 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
     this.background.run('change the role', async (signal) => {
       while (!signal.aborted && !this.isInRole) {
         try {
-          await this.turn.run(async () => (this.isInRole || signal.aborted ? undefined : this.restart()));
+          await this.mutex.run(async () => (this.isInRole || signal.aborted ? undefined : this.restart()));
         } catch (error) {
-          log.error(
-            { reason: describeError(error) },
-            'the coordinator could not start in its new role, and tries again',
-          );
+          log.error({ reason: describeError(error) }, 'failed to start the coordinator in its new role; will retry');
           await sleep(clock, RETRY_MS, signal);
         }
       }
@@ -174,16 +184,13 @@ export class CoordinatorRoles<R extends RunningRole> implements Part {
     await this.halt();
     this.role = await this.deps.build();
     await this.run();
-    log.warn(
-      { term: seat.term, role: this.role.standbyStatus ? 'standby' : 'active' },
-      'the coordinator changed its role',
-    );
+    log.warn({ term: seat.term, role: this.role.standbyStatus ? 'standby' : 'active' }, 'coordinator role changed');
   }
 
   private async run(): Promise<void> {
     await this.current.lifecycle.start();
     this.isRunning = true;
-    this.patientUntilMs = this.deps.clock.monotonic() + PATIENCE_MS;
+    this.noTakeoverUntilMs = this.deps.clock.monotonic() + TAKEOVER_DELAY_MS;
   }
 
   private async halt(): Promise<void> {

@@ -20,7 +20,10 @@ import type { Registry } from '../members/registry.js';
 import { NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
 
-/** Rows that may exist only at the other machine. Tombstones come first, so that no erased account returns. */
+/**
+ * Namespaces whose rows may exist only on the other machine and must be merged. Tombstones come first, so that no
+ * erased account returns.
+ */
 export const MERGED_NAMESPACES: readonly string[] = [
   TOMBSTONES_NAMESPACE,
   ERASED_FILES_NAMESPACE,
@@ -45,7 +48,10 @@ export const COPIED_NAMESPACES: readonly string[] = [
   NAMESPACES.meta,
 ];
 
-/** The other rows of `meta` describe one machine. `rebuild` names the former store, so a takeover starts a rebuild. */
+/**
+ * The `meta` rows that are replicated; the rest are machine-specific. `rebuild` holds the old store id, so a takeover
+ * triggers a rebuild.
+ */
 const COPIED_META = ['counters', 'networkKey', 'rebuild'];
 
 export type RowName = Pick<DirectoryRow, 'ns' | 'key'>;
@@ -73,7 +79,7 @@ export interface SignedRowDeps {
   key: Pick<Signer, 'peerId'>;
 }
 
-/** Tombstones and rules are merged at both machines, because each acts on them itself. False for any other row. */
+/** Merges a tombstone or placement rule, which each machine enforces itself. Returns false for any other row. */
 export async function mergeSignedRow(deps: SignedRowDeps, { ns, value }: DirectoryRow): Promise<boolean> {
   if (ns !== TOMBSTONES_NAMESPACE && ns !== RULES_NAMESPACE) return false;
   if (value === null) return true;
@@ -93,13 +99,13 @@ export interface RowMergeDeps extends SignedRowDeps {
   counters: Counters;
 }
 
-/** Merging is idempotent, and an outdated row changes nothing. */
+/** Merges rows written by the other coordinator machine. Idempotent; outdated rows are ignored. */
 export async function mergeRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
   for (const row of rows) {
     const { ns, key, value } = row;
     if (value === null) continue;
     if (await mergeSignedRow(deps, row)) {
-      // The next row may be a new account with the erased one's name, so this cannot wait for the eraser.
+      // Erase the account immediately, because the next row may be a new account with the same name.
       const isErased = ns === TOMBSTONES_NAMESPACE && deps.tombstones.has(key);
       if (isErased && deps.directory.homeOf(key) !== undefined) await deps.directory.erase(key);
     } else if (ns === NAMESPACES.accounts) await deps.directory.merge(storedAccount.parse(JSON.parse(value)));
@@ -119,7 +125,7 @@ async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, v
   });
 }
 
-/** Without its receipt, a node that has left would count as a missing member for ever. */
+/** Merges a drain receipt and marks its node drained, so that the node does not count as a missing member for ever. */
 async function mergeReceipt({ store, registry, counters, key: signer }: RowMergeDeps, value: string): Promise<void> {
   const { number, node, boot } = verifyReceipt(value, signer.peerId).receipt;
   const key = String(number);

@@ -1,6 +1,6 @@
 /**
- * Puts a change of the directory on a second machine before it is acknowledged. That is the standby or, while the standby is away,
- * the members. They keep the change as an encrypted deposit until the standby has it.
+ * Replicates a directory change to a second machine before it is acknowledged. That is the standby or, while it is
+ * down, the members, which store the change as an encrypted deposit until the standby has it.
  */
 
 import type { Deposit } from '../../protocol/calls/standby.js';
@@ -26,7 +26,7 @@ import type { StandbyFeeds } from './feed.js';
 import type { RowMergeDeps, RowName } from './rows.js';
 import { directoryRow, mergeRows } from './rows.js';
 
-/** The waits of one request must fit the deadline of a directory call. */
+/** How long to wait for the standby. Together with `DEPOSIT_MS`, this must fit within a directory call's deadline. */
 const STANDBY_MS = 1500;
 const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
@@ -43,11 +43,11 @@ export interface SecondMachineDeps extends RowMergeDeps {
 }
 
 export class SecondMachine implements Part {
-  /** The members that have stored this term, and whose deposits are merged. */
+  /** Members that have stored this term, and whose deposited changes have been merged. */
   private readonly collected = new Set<string>();
-  /** For each member, the highest deposit that it holds. This coordinator has merged all up to that one. */
+  /** Member → number of the latest deposited change that it holds. All changes up to it are merged. */
   private readonly holders = new Map<string, number>();
-  /** Most members hold the same deposits, which need merging once. */
+  /** Numbers of the deposited changes already merged, since most members hold the same ones. */
   private readonly merged = new Set<number>();
   private readonly background: Background;
   private readonly wakeup: Wakeup;
@@ -74,8 +74,9 @@ export class SecondMachine implements Part {
   }
 
   /**
-   * Resolves when a second machine has the rows as they are now. An `exclusive` change needs the standby or a majority,
-   * so that the next coordinator is sure to learn of it. Errors: `standby/no-second-machine`, `standby/superseded`.
+   * Resolves when a second machine has the current value of these rows. An `exclusive` change needs the standby or a
+   * majority of members, so that any successor learns of it.
+   * @throws `standby/no-second-machine`, `standby/superseded`
    */
   async secure(names: readonly RowName[], kind: 'exclusive' | 'mergeable'): Promise<void> {
     const { seat, feeds, authority } = this.deps;
@@ -83,7 +84,7 @@ export class SecondMachine implements Part {
     const waitMs = STANDBY_MS - (feeds.directory.lag?.ms ?? STANDBY_MS);
     if (waitMs > 0 && (await feeds.directory.isConfirmedWithin(waitMs, this.background.signal))) return;
     seat.requireActive();
-    // Older members cannot hold deposits, and nobody is promoted while there are any.
+    // Skip older members: they cannot store deposited changes, and promotion is blocked while any exist.
     const voters = authority.voters().filter(({ record }) => allowsUpgrade(record));
     const majority = Math.max(1, majorityOf(voters.length));
     const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
@@ -91,7 +92,7 @@ export class SecondMachine implements Part {
     if (holding < (kind === 'exclusive' ? majority : 1)) throw standbyErrors('no-second-machine');
   }
 
-  /** Tells the member this term, and merges its deposits. An interrupted collection continues where it stopped. */
+  /** Sends the current term to a member and merges the changes deposited with it. Resumes after an interruption. */
   async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
     const { seat } = this.deps;
     for (let after = this.holders.get(peer) ?? 0; ; ) {
@@ -106,7 +107,7 @@ export class SecondMachine implements Part {
     await this.checkAcceptance();
   }
 
-  /** A successor that did not know of a new member would count too small a majority, and would not dial it. */
+  /** Replicates each new voter. A successor unaware of it would miscalculate the majority and not dial it. */
   private watchVoters(): Cancel {
     const { registry, authority, seat } = this.deps;
     const voters = new Set(authority.voters().map(({ record }) => record.peerId));
@@ -115,19 +116,19 @@ export class SecondMachine implements Part {
       if (isVoter(record) === voters.has(peerId)) return;
       const hasLeft = voters.delete(peerId);
       if (!hasLeft) voters.add(peerId);
-      // A new member that is not present was merged from the other machine's rows.
+      // A new member that is not connected came from the other machine's rows, so it needs no replication.
       if (seat.partner === undefined || (!hasLeft && presence !== 'alive')) return;
       const rows = [
         { ns: NAMESPACES.members, key: memberKey(peerId) },
         { ns: NAMESPACES.peers, key: peerId },
       ];
-      this.background.run('note a change of the members', () =>
+      this.background.run('replicate a membership change', () =>
         hasLeft
           ? this.checkAcceptance()
           : this.secure(rows, 'mergeable').catch((error: unknown) => {
               this.deps.log.warn(
                 { peer: peerId, reason: describeError(error) },
-                'no second machine knows of a new member yet',
+                'failed to replicate a new member to a second machine',
               );
             }),
       );
@@ -145,7 +146,7 @@ export class SecondMachine implements Part {
   private async seal(names: readonly RowName[]): Promise<Deposit> {
     const { store, counters, key: signer } = this.deps;
     const rows = await Promise.all(names.map(async ({ ns, key }) => directoryRow(ns, key, await store.get(ns, key))));
-    // Epochs rise across restarts and takeovers, which puts all deposits in one order.
+    // Number the deposit with an epoch, because epochs increase across restarts and takeovers.
     const { number, op } = counters.nextEpoch();
     await store.commit([op]);
     return { number, sealed: sealFor(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
@@ -154,13 +155,17 @@ export class SecondMachine implements Part {
   private async merge({ number, sealed }: Deposit, peer: string): Promise<void> {
     if (this.merged.has(number)) return;
     const plain = openSealed(this.deps.key, purposeOf(number), sealed);
-    if (plain === undefined) return this.deps.log.warn({ peer, number }, 'a member returned a damaged deposit');
+    if (plain === undefined)
+      return this.deps.log.warn(
+        { peer, number },
+        'member returned a corrupt directory change that it held for the standby',
+      );
     await mergeRows(this.deps, directoryRows.parse(readJson(plain)));
     if (this.merged.size >= MERGED_MAX) this.merged.clear();
     this.merged.add(number);
   }
 
-  /** Resolves with the number of holders, as soon as there are `enough` or all have answered. */
+  /** Sends a deposit to the peers. Returns how many stored it, as soon as `enough` have or all calls have finished. */
   private deposit(deposit: Deposit, peers: readonly string[], enough: number): Promise<number> {
     const { host, seat, clock, log } = this.deps;
     const request = { ...deposit, roster: seat.activeToken() };
@@ -173,9 +178,12 @@ export class SecondMachine implements Part {
           );
           if (++holding >= enough) resolve(holding);
         } catch (error) {
-          log.warn({ peer, reason: describeError(error) }, 'a member did not take a change for the standby');
+          log.warn(
+            { peer, reason: describeError(error) },
+            'failed to store a directory change on a member for the standby',
+          );
         }
-        // A call that failed may have arrived.
+        // Record the peer even after a failure, because the request may still have arrived.
         this.noteHolder(peer, deposit.number);
       });
       void Promise.all(sent).then(() => resolve(holding));
@@ -197,7 +205,10 @@ export class SecondMachine implements Part {
         await call(host, peer, depositCalls.release, { roster: seat.activeToken(), through }, signal);
         if (this.holders.get(peer) === through) this.holders.delete(peer);
       } catch (error) {
-        log.debug({ peer, reason: describeError(error) }, 'deposits could not be released yet');
+        log.debug(
+          { peer, reason: describeError(error) },
+          'failed to release the directory changes held by a member; will retry',
+        );
       }
     });
     await Promise.all(releasing);

@@ -1,27 +1,27 @@
-/** What both machines report about the standby, and the sentences that `status`, `doctor` and the operator's page make of it. */
+/** The standby status that both machines report, and its text for `status`, `doctor` and the dashboard. */
 
 import { inTime } from '../../protocol/runtime/text/amounts.js';
 import type { ElectionStatus } from './election.js';
 
 export interface StandbyStatus {
-  /** The role of the machine that answers. */
+  /** The role of the reporting machine. */
   role: 'active' | 'standby';
   term: number;
-  /** Null if the standby is the machine that was the first coordinator. */
+  /** The institution that hosts the standby. Null if the standby is the original coordinator's machine. */
   institution: string | null;
   isConnected: boolean;
-  /** The age of the oldest change that the standby lacks. Null until it has compared everything. */
+  /** Age of the oldest directory change that the standby lacks. Null until the full comparison has finished. */
   directoryLagMs: number | null;
   repositoryLagMs: number | null;
   /** Whether the active coordinator may decide on new names, invitations, receipts and deletions. */
   hasAuthority: boolean;
-  /** Null without etcd. */
+  /** The leader election status, or null if etcd is not configured. */
   etcd: ElectionStatus | null;
   /** Members whose version prevents a promotion. Only the active coordinator lists them. */
   olderMembers: string[];
   /** Institutions whose `replication.maySendTo` excludes the standby's. Only the active coordinator lists them. */
   withheldBy: string[];
-  /** Why the standby cannot follow. Only the standby knows. */
+  /** The reason why replication is failing. Reported only by the standby. */
   problem: string | null;
 }
 
@@ -45,7 +45,7 @@ export function standbyText(status: StandbyStatus): string {
   return `${role === 'active' ? 'The' : 'This is the'} ${standbyName(status)}: ${state}. Term ${term}, ${failover} failover.`;
 }
 
-/** The most urgent one comes first. */
+/** Returns the warnings for a standby status, most urgent first. */
 export function standbyWarnings(status: StandbyStatus): { problem: string; remedy: string }[] {
   const { role, isConnected, hasAuthority, directoryLagMs, repositoryLagMs, etcd, olderMembers, withheldBy, problem } =
     status;
@@ -54,31 +54,39 @@ export function standbyWarnings(status: StandbyStatus): { problem: string; remed
   const warnings: [applies: boolean, problem: string, remedy: string][] = [
     [
       !hasAuthority && (isActive || isConnected),
-      'The active coordinator hears too few members, so it refuses sign-ups, invitations, receipts and deletions.',
+      'The active coordinator is in contact with too few members, so it is rejecting sign-ups, invitations, drain receipts and deletions.',
       'Bring more than half of the members back, or revoke those that are lost.',
     ],
     [
       isActive && !isConnected,
-      'The standby does not answer.',
-      'Start it. If it is lost, run `galaxy-coordinator standby remove`. Until then sign-ups need more than half of the members.',
+      'The standby is not responding.',
+      'Start the standby. If it is permanently lost, run `galaxy-coordinator standby remove`. Until then, sign-ups need more than half of the members to be online.',
     ],
     [
       !isActive && !isConnected,
-      'The active coordinator does not answer.',
-      'If it is lost, run `galaxy-coordinator promote` here.',
+      'The active coordinator is not responding.',
+      'If the active coordinator is lost, run `galaxy-coordinator promote` on this machine.',
     ],
-    [problem !== null, `The standby cannot follow: ${problem}`, 'It keeps trying.'],
-    [Boolean(etcd?.problem), `Automatic failover is not available: ${etcd?.problem}`, 'The coordinator keeps trying.'],
+    [
+      problem !== null,
+      `The standby cannot replicate from the active coordinator: ${problem}`,
+      'The standby retries automatically.',
+    ],
+    [
+      Boolean(etcd?.problem),
+      `Automatic failover is not available: ${etcd?.problem}`,
+      'The coordinator retries automatically.',
+    ],
     [
       olderMembers.length > 0,
-      `No promotion is possible, because of the older version of ${olderMembers.join(', ')}.`,
-      'Upgrade or revoke them.',
+      `The standby cannot be promoted while these members run an older version: ${olderMembers.join(', ')}.`,
+      'Upgrade or revoke these members.',
     ],
-    [isConnected && isBehind, 'The standby is far behind.', 'Check its disk and its line.'],
+    [isConnected && isBehind, 'The standby is far behind.', "Check the standby's disk and network connection."],
     [
       withheldBy.length > 0,
-      `The standby gets no data of ${withheldBy.join(', ')} now, but will as the main repository after a takeover.`,
-      'Ask them to allow its institution in replication.maySendTo, or move the standby.',
+      `The standby receives no data from ${withheldBy.join(', ')} now, but will receive it as the main repository after a takeover.`,
+      "Ask these institutions to add the standby's institution to replication.maySendTo, or move the standby.",
     ],
   ];
   return warnings.filter(([applies]) => applies).map(([, problem, remedy]) => ({ problem, remedy }));

@@ -1,6 +1,6 @@
 /**
- * Compares rosters with the other machine and with members. It runs under the seat's own PeerId, so a machine that wrongly
- * believes that it is active finds out without disturbing anybody's connection to the real coordinator.
+ * Exchanges coordinator lists with the other machine and with members. It uses the machine's own PeerId, so a machine
+ * that wrongly believes it is active finds out without disturbing connections to the real coordinator.
  */
 
 import { rosterCall } from '../../protocol/calls/standby.js';
@@ -22,9 +22,9 @@ import { storedPeer } from '../members/peer.js';
 import { NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
 
-/** A connection and a call take about twelve round trips. */
+/** Timeout of the whole exchange. A connection and a call take about twelve round trips. */
 const SURVEY_MS = 3000;
-const DIALS_AT_ONCE = 64;
+const DIAL_CONCURRENCY = 64;
 
 export interface SurveyDeps {
   seat: Seat;
@@ -40,7 +40,10 @@ export async function storedVoters(store: Pick<Store, 'iterate'>): Promise<PeerR
   return records.filter(isVoter);
 }
 
-/** Returns who answered. The other machine answers only while it is active, and then under the coordinator's PeerId. */
+/**
+ * Exchanges coordinator lists with all given peers and returns the PeerIds that responded. The other machine responds
+ * only while active, under the coordinator's PeerId.
+ */
 export async function surveyRosters(
   { seat, key, createHost, clock, log }: SurveyDeps,
   members: readonly Pick<PeerRecord, 'peerId' | 'addresses'>[],
@@ -49,7 +52,7 @@ export async function surveyRosters(
 ): Promise<Set<string>> {
   const targets = [{ peerId: key.peerId, addresses: seat.partner?.addresses ?? [] }, ...members];
   const answered = new Set<string>();
-  const places = new Limit(DIALS_AT_ONCE);
+  const dialLimit = new Limit(DIAL_CONCURRENCY);
   const host = await createHost(
     { key: await seat.key(), gate: openGate, log, clock },
     { listen: [], announce: [], gossip: false, dht: false },
@@ -62,13 +65,13 @@ export async function surveyRosters(
       answered.add(peer);
       if (peer !== key.peerId) await visitMember?.(host, peer, limit);
     } catch (error) {
-      log.debug({ peer, reason: describeError(error) }, 'a machine could not be asked for its roster');
+      log.debug({ peer, reason: describeError(error) }, 'failed to get the coordinator list from a peer');
     }
   };
   try {
     await host.start();
     await within(clock, SURVEY_MS, signal, (limit) =>
-      Promise.all(targets.map((one) => places.run(() => ask(one, limit)))),
+      Promise.all(targets.map((one) => dialLimit.run(() => ask(one, limit)))),
     );
   } finally {
     await host.stop();

@@ -1,6 +1,6 @@
 /**
- * What a game day asks the holders. Before the fault it notes some accounts of the node and some files that the node holds, with
- * what others have of them. Afterwards it asks again. Nothing here takes a node's word that it is well.
+ * Verifies data during a game day (a failure drill). Before the fault it samples the node's accounts and files and
+ * records their copies; afterwards it queries the holders again. It never relies on a node's own health report.
  */
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
@@ -11,7 +11,7 @@ import type { Registry } from '../members/registry.js';
 
 const ACCOUNTS_MAX = 100;
 const FILES_MAX = 2000;
-const QUESTIONS_AT_ONCE = 8;
+const QUERY_CONCURRENCY = 8;
 
 export interface AuditDeps {
   registry: Pick<Registry, 'list' | 'get'>;
@@ -19,18 +19,18 @@ export interface AuditDeps {
   queries: Pick<HolderQueries, 'held' | 'vector'>;
   /** The files that accounts need, as the repository knows them. */
   needed: () => AsyncIterable<{ blob: string; neededBy: ReadonlySet<string> }>;
-  /** The PeerId under which the repository answers. */
+  /** The PeerId of the repository. */
   repository: string;
 }
 
 type Vector = Readonly<Record<string, number>>;
 
 export class Audit {
-  /** Account → its log as far as the repository had it. */
+  /** Account → the repository's version vector before the fault. */
   readonly accounts = new Map<string, Vector>();
-  /** File → an account that needs it, and how many copies it had beside that account's home. */
+  /** File → an account that needs it, and its number of copies outside that account's home before the fault. */
   readonly files = new Map<string, { account: string; copies: number }>();
-  private readonly limit = new Limit(QUESTIONS_AT_ONCE);
+  private readonly limit = new Limit(QUERY_CONCURRENCY);
 
   constructor(
     private readonly deps: AuditDeps,
@@ -49,15 +49,18 @@ export class Audit {
       owners.set(blob, [...neededBy][0] ?? '');
       if (owners.size >= FILES_MAX) break;
     }
-    const there = [...(await queries.held(node, [...owners.keys()], signal))];
-    for (const [id, holders] of await this.holdersOf(there, signal)) {
+    const onNode = [...(await queries.held(node, [...owners.keys()], signal))];
+    for (const [id, holders] of await this.holdersOf(onNode, signal)) {
       const account = owners.get(id) ?? '';
       if (holders.some(({ peerId }) => peerId !== node))
         this.files.set(id, { account, copies: this.copiesAt(holders, account) });
     }
   }
 
-  /** `lost`: files that nobody but the node has. `short`: files with fewer copies than they had and the network can hold. */
+  /**
+   * Counts the sampled files that no other holder has (`lost`), and those with fewer copies than before that could have
+   * more (`short`).
+   */
   async lookAtFiles(signal: AbortSignal): Promise<{ lost: number; short: number }> {
     const { node, copies } = this.options;
     const all = this.holders();
@@ -70,35 +73,35 @@ export class Audit {
     return counts;
   }
 
-  /** How many accounts have no other home that has their log as it was noted. */
+  /** Counts the sampled accounts that do not yet have a new home with the full log recorded before the fault. */
   lackingLogs(signal: AbortSignal): Promise<number> {
     return this.countFailing(async (account, home, noted) => {
       return home !== this.options.node && covers(await this.deps.queries.vector(home, account, signal), noted);
     });
   }
 
-  /** How many accounts have entries at the node that their home lacks. */
+  /** Counts the sampled accounts whose home lacks entries that the failed node has. */
   unmerged(signal: AbortSignal): Promise<number> {
     const { queries } = this.deps;
     return this.countFailing(async (account, home) => {
-      const there = await queries.vector(this.options.node, account, signal);
-      return covers(await queries.vector(home, account, signal), there);
+      const onNode = await queries.vector(this.options.node, account, signal);
+      return covers(await queries.vector(home, account, signal), onNode);
     });
   }
 
-  /** An account about which nobody answers counts as failing. */
+  /** Counts the sampled accounts that fail a check. A failed query counts as a failure. */
   private async countFailing(
-    isWell: (account: string, home: string, noted: Vector) => Promise<boolean>,
+    passes: (account: string, home: string, noted: Vector) => Promise<boolean>,
   ): Promise<number> {
-    const answers = await Promise.all(
+    const results = await Promise.all(
       [...this.accounts].map(([account, noted]) =>
-        this.limit.run(() => isWell(account, this.deps.directory.homeOf(account) ?? '', noted)).catch(() => false),
+        this.limit.run(() => passes(account, this.deps.directory.homeOf(account) ?? '', noted)).catch(() => false),
       ),
     );
-    return answers.filter((answer) => !answer).length;
+    return results.filter((passed) => !passed).length;
   }
 
-  /** Nodes count their copies so: one for each institution, and none for the home. */
+  /** Counts copies as nodes do: one per failure domain, excluding that of the account's home. */
   private copiesAt(holders: readonly Holder[], account: string): number {
     const home = this.deps.registry.get(this.deps.directory.homeOf(account) ?? '')?.record.name;
     return new Set(holders.map(({ domain }) => domain).filter((domain) => domain !== home)).size;
@@ -112,7 +115,7 @@ export class Audit {
     ];
   }
 
-  /** A holder that does not answer holds nothing. */
+  /** Returns the holders of each file. Unresponsive holders are left out. */
   private async holdersOf(ids: readonly string[], signal: AbortSignal): Promise<Map<string, Holder[]>> {
     const found = new Map(ids.map((id): [string, Holder[]] => [id, []]));
     await Promise.all(

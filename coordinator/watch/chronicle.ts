@@ -1,4 +1,4 @@
-/** Turns changes of nodes, homes and invitations into events with their reasons. No event names a user. */
+/** Records changes to nodes, account homes and invitations as dashboard events. No event names a user. */
 
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -11,48 +11,49 @@ import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import type { EventLog, Happening } from './event-log.js';
 
-/** Moves between the same two nodes within this time are one event. */
+/** Account moves between the same two nodes within this time are reported as one event. */
 const MOVES_MS = 2000;
 
-type Said = Pick<Happening, 'tone' | 'text' | 'reason'>;
+type EventText = Pick<Happening, 'tone' | 'text' | 'reason'>;
 
-/** The registry counts in milliseconds, which nobody reads after a minute. */
+/** Replaces a long millisecond count in a reason with a readable duration. */
 export function plainReason(reason: string): string {
   return reason.replace(/\b(\d{4,}) ms\b/, (_, ms: string) => inTime(Number(ms)));
 }
 
-/** What an operator would say has happened between two looks at a node. Pure. */
-export function changesOf(before: Peer | undefined, after: Peer, revokedBecause?: string): Said[] {
+/** Returns the events that describe the difference between two snapshots of a node. */
+export function changesOf(before: Peer | undefined, after: Peer, revokedBecause?: string): EventText[] {
   const { name, state, version, receipt, last } = after.record;
   if (before === undefined) return [{ tone: 'good', text: `${name} joined the network` }];
-  const said: Said[] = [];
-  const say = (tone: Said['tone'], text: string, reason?: string) =>
-    said.push({ tone, text: `${name} ${text}`, reason });
+  const described: EventText[] = [];
+  const add = (tone: EventText['tone'], text: string, reason?: string) =>
+    described.push({ tone, text: `${name} ${text}`, reason });
   const was = before.record;
   const isNewStart = last?.bootNonce !== was.last?.bootNonce;
-  if (isNewStart && was.last !== undefined) say('plain', 'started again');
-  if (version !== was.version && was.version !== '') say('plain', `runs version ${version}`, `it ran ${was.version}`);
+  if (isNewStart && was.last !== undefined) add('plain', 'restarted');
+  if (version !== was.version && was.version !== '')
+    add('plain', `now runs version ${version}`, `the previous version was ${was.version}`);
   if (state !== was.state) {
     if (state === 'serving')
-      say('good', 'serves users', was.state === 'draining' ? 'the drain was called off' : undefined);
-    if (state === 'draining') say('warn', 'began to drain', 'it hands its users and data to other nodes');
-    if (state === 'drained') say('good', 'is drained', `others hold all that it held (receipt ${receipt})`);
-    if (state === 'revoked') say('bad', 'was revoked', revokedBecause);
+      add('good', 'is serving users', was.state === 'draining' ? 'the drain was cancelled' : undefined);
+    if (state === 'draining') add('warn', 'started draining', 'it is handing its users and data to other nodes');
+    if (state === 'drained') add('good', 'is drained', `all its data is stored elsewhere (receipt ${receipt})`);
+    if (state === 'revoked') add('bad', 'was revoked', revokedBecause);
   }
-  if (state === 'revoked') return said;
+  if (state === 'revoked') return described;
   if (after.awayUntil !== undefined && before.awayUntil === undefined) {
-    say('warn', 'goes away for a while', `it expects to be back by ${inDate(after.awayUntil)}`);
+    add('warn', 'is going away temporarily', `it expects to be back by ${inDate(after.awayUntil)}`);
   }
   if (after.presence !== before.presence) {
     const reason = plainReason(after.presenceReason);
-    // After a start of the coordinator every node registers, and a thousand such events would say nothing.
-    if (after.presence === 'alive' && before.presence !== 'away' && !isNewStart) say('good', 'answers again');
-    if (after.presence === 'unroutable') say('warn', 'does not answer and gets no users', reason);
-    if (after.presence === 'dead') say('bad', 'is taken for dead', reason);
-    if (after.presence === 'left') say('plain', 'has left', reason);
+    // Skip the first registration after a coordinator start, which would add one useless event per node.
+    if (after.presence === 'alive' && before.presence !== 'away' && !isNewStart) add('good', 'is responding again');
+    if (after.presence === 'unroutable') add('warn', 'is not responding and receives no new users', reason);
+    if (after.presence === 'dead') add('bad', 'is considered dead', reason);
+    if (after.presence === 'left') add('plain', 'has left', reason);
   }
-  if (before.url.verified && !after.url.verified) say('warn', 'is not reached at its public URL', after.url.reason);
-  return said;
+  if (before.url.verified && !after.url.verified) add('warn', 'is unreachable at its public URL', after.url.reason);
+  return described;
 }
 
 export interface ChronicleDeps {
@@ -65,7 +66,7 @@ export interface ChronicleDeps {
 }
 
 export class Chronicle implements Part {
-  /** No more than there are members. */
+  /** The last snapshot of each member, by PeerId. */
   private readonly seen = new Map<string, Peer>();
   private readonly moves = new Map<string, { from: string; to: string; count: number; reason: string }>();
   private readonly releases: Cancel[] = [];
@@ -82,7 +83,12 @@ export class Chronicle implements Part {
       registry.onChange((peer) => this.changed(peer)),
       directory.onRehomed(({ from, to }) => this.moved(from, to)),
       invitations.onChange(({ name, what }) =>
-        events.add({ kind: 'operator', tone: 'plain', text: `An invitation for ${name} was ${what}`, nodes: [] }),
+        events.add({
+          kind: 'operator',
+          tone: 'plain',
+          text: `An invitation for ${name} was ${what === 'made' ? 'created' : what}`,
+          nodes: [],
+        }),
       ),
     );
   }
@@ -90,15 +96,15 @@ export class Chronicle implements Part {
   async stop(): Promise<void> {
     if (this.releases.length === 0) return;
     for (const release of this.releases.splice(0)) release();
-    this.tellMoves();
+    this.flushMoves();
     this.deps.events.add({ kind: 'coordinator', tone: 'plain', text: 'The coordinator stopped', nodes: [] });
   }
 
   private changed(peer: Peer): void {
     const { peerId, state } = peer.record;
     const because = state === 'revoked' ? this.deps.members.revocationOf(peerId)?.reason : undefined;
-    for (const said of changesOf(this.seen.get(peerId), peer, because)) {
-      this.deps.events.add({ ...said, kind: 'node', nodes: [peerId] });
+    for (const described of changesOf(this.seen.get(peerId), peer, because)) {
+      this.deps.events.add({ ...described, kind: 'node', nodes: [peerId] });
     }
     this.seen.set(peerId, peer);
   }
@@ -109,10 +115,10 @@ export class Chronicle implements Part {
     const move = this.moves.get(key) ?? { from, to, count: 0, reason: whyMoved(this.deps.registry.get(from)) };
     move.count += 1;
     this.moves.set(key, move);
-    this.cancelMoves ??= this.deps.clock.after(MOVES_MS, () => this.tellMoves());
+    this.cancelMoves ??= this.deps.clock.after(MOVES_MS, () => this.flushMoves());
   }
 
-  private tellMoves(): void {
+  private flushMoves(): void {
     this.cancelMoves?.();
     this.cancelMoves = undefined;
     const nameOf = (peer: string) => this.deps.registry.get(peer)?.record.name ?? 'a former member';
@@ -125,8 +131,10 @@ export class Chronicle implements Part {
 }
 
 function whyMoved(home: Peer | undefined): string {
-  if (home === undefined) return 'the former home is no member';
-  if (home.record.state !== 'serving') return `the former home is ${home.record.state}`;
-  if (home.awayUntil !== undefined) return 'the former home is away for a while';
-  return home.routable ? 'the user or an operator prefers the new home' : 'the former home does not answer';
+  if (home === undefined) return 'the previous home node is no longer a member';
+  if (home.record.state !== 'serving') return `the previous home node is ${home.record.state}`;
+  if (home.awayUntil !== undefined) return 'the previous home node is temporarily away';
+  return home.routable
+    ? 'the user or an operator prefers the new home node'
+    : 'the previous home node is not responding';
 }

@@ -1,6 +1,6 @@
 /**
- * How far each drain is and how long it will take, from what the coordinator sees itself: accounts that are still at home there,
- * the node's digests, and its own comparison. The estimate is what is left, divided by the pace of the last minute.
+ * Estimates each drain's progress from the node's remaining accounts, its heartbeats and the inventory comparison. The
+ * time estimate is the remaining work divided by the rate over the last minute.
  */
 
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -13,8 +13,8 @@ import type { Drains } from '../drains/drains.js';
 import type { Registry } from '../members/registry.js';
 import type { DrainStep, DrainView } from './views.js';
 
-const LOOK_MS = 2000;
-const LOOKS_KEPT = 30;
+const SAMPLE_INTERVAL_MS = 2000;
+const SAMPLES_MAX = 30;
 
 const STEPS = [
   { figure: 'accounts', what: 'Hand accounts over', unit: 'count' },
@@ -24,7 +24,7 @@ const STEPS = [
 ] as const;
 type Figure = (typeof STEPS)[number]['figure'];
 
-/** What is left. `unchecked` is missing until the node has sent its inventory. */
+/** One sample of a drain's remaining work. `unchecked` is absent until the node has sent its inventory. */
 export type DrainLook = Partial<Record<Figure, number>> & { atMs: number };
 
 export interface Watched {
@@ -33,7 +33,7 @@ export interface Watched {
   looks: DrainLook[];
 }
 
-/** Pure. The steps overlap, so the slowest one decides. */
+/** Computes a drain's progress and remaining time. The steps overlap, so the slowest one determines the estimate. */
 export function drainViewOf({ since, most, looks }: Watched): DrainView {
   const last = looks.at(-1);
   let leftMs = 0;
@@ -43,7 +43,7 @@ export function drainViewOf({ since, most, looks }: Watched): DrainView {
     const total = most[figure] ?? 0;
     if (last === undefined || left === undefined) return { what, unit, left: 0, total, state: 'waiting' };
     if (left === 0) return { what, unit, left, total, state: 'done' };
-    // What is left may grow at first, so the pace is measured from its peak.
+    // The remaining work may grow at first, so measure the rate from its peak.
     const peak = looks.reduce((a, b) => ((b[figure] ?? 0) > (a[figure] ?? 0) ? b : a));
     const done = (peak[figure] ?? 0) - left;
     if (done > 0) leftMs = Math.max(leftMs, (left * (last.atMs - peak.atMs)) / done);
@@ -51,10 +51,11 @@ export function drainViewOf({ since, most, looks }: Watched): DrainView {
     return { what, unit, left, total, state: 'going' };
   });
   if (stuck.length > 0) {
-    return { since, steps, leftMs: null, say: `There is no estimate yet: nothing has moved in "${stuck[0]}".` };
+    return { since, steps, leftMs: null, say: `No estimate yet: the step "${stuck[0]}" has made no progress.` };
   }
-  const check = last?.unchecked === undefined ? ' The check of the copies follows.' : '';
-  const say = leftMs === 0 ? 'It is almost done.' : `About ${inTime(leftMs)} are left at the present pace.${check}`;
+  const check = last?.unchecked === undefined ? ' The copies are verified after that.' : '';
+  const say =
+    leftMs === 0 ? 'The drain is almost finished.' : `About ${inTime(leftMs)} remaining at the current rate.${check}`;
   return { since, steps, leftMs: Math.round(leftMs), say };
 }
 
@@ -78,8 +79,10 @@ export class DrainWatch implements Part {
     const { clock, log } = this.deps;
     this.background.run('watch drains', async (signal) => {
       for (;;) {
-        await sleep(clock, LOOK_MS, signal);
-        await this.look().catch((error) => log.debug({ reason: describeError(error) }, 'a look at the drains failed'));
+        await sleep(clock, SAMPLE_INTERVAL_MS, signal);
+        await this.sample().catch((error) =>
+          log.debug({ reason: describeError(error) }, 'failed to sample drain progress'),
+        );
       }
     });
   }
@@ -93,7 +96,7 @@ export class DrainWatch implements Part {
     return watched === undefined ? null : drainViewOf(watched);
   }
 
-  private async look(): Promise<void> {
+  private async sample(): Promise<void> {
     const { registry, directory, drains, clock } = this.deps;
     const next = new Map<string, Watched>();
     for (const { record, load } of registry.list()) {
@@ -108,7 +111,7 @@ export class DrainWatch implements Part {
         unchecked: compared && compared.total.objects - compared.checked.objects + compared.missing.objects,
       };
       for (const { figure } of STEPS) most[figure] = Math.max(most[figure] ?? 0, look[figure] ?? 0);
-      next.set(record.peerId, { since, most, looks: [...looks, look].slice(-LOOKS_KEPT) });
+      next.set(record.peerId, { since, most, looks: [...looks, look].slice(-SAMPLES_MAX) });
     }
     this.watched = next;
   }

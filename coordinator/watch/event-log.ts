@@ -1,6 +1,8 @@
 /**
- * What happened in the network, for the operator: the newest events, in memory and in the store. Nobody waits for an event to
- * be written, so a crash may lose the last moment. Rejected: reading the process's log, which may go anywhere at any level.
+ * This folder collects what the operator dashboard shows: events, load history, drain progress and game days (failure
+ * drills).
+ * This file holds the most recent events, in memory and in the store. Writes are not awaited, so a crash may lose the
+ * last few. The process log is not used, because its destination and level are configurable.
  */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -34,7 +36,7 @@ export interface EventQuestion {
 }
 
 export class EventLog implements Part {
-  /** By id, oldest first. */
+  /** The events by id, oldest first. */
   private readonly events = new Map<number, NetworkEvent>();
   private readonly background: Background;
   lastId = 0;
@@ -49,7 +51,7 @@ export class EventLog implements Part {
   async start(): Promise<void> {
     for await (const [key, value] of this.deps.store.iterate(NAMESPACES.events)) {
       this.lastId = Number(key);
-      // A newer version may have written a kind that this one does not know.
+      // Skip events that do not parse, since a newer version may have written an unknown kind.
       const { data } = stored.safeParse(readJson(value));
       if (data !== undefined) this.events.set(data.id, data);
     }
@@ -78,7 +80,7 @@ export class EventLog implements Part {
     this.background.run('save an event', () => this.deps.store.commit(ops));
   }
 
-  /** Newest first. */
+  /** Returns a page of matching events, newest first. */
   find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: EventQuestion): EventPage {
     const words = text?.toLowerCase();
     const found = [...this.events.values()].filter(

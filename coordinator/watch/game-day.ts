@@ -1,8 +1,7 @@
 /**
- * A game day: one node is killed or cut off for real, and the coordinator watches whether the promises hold (grades.ts). Homes
- * move only when somebody asks, so it asks in the users' place, by the same way as their requests do.
- *
- *   none → beginning (holders are asked) → running → over (all is graded, the operator ends it, or its time is up)
+ * Runs a game day: a failure drill that really kills or disconnects one node, and checks that the network's guarantees
+ * hold (grades.ts). Failover is triggered by requests, so the drill resolves homes as users' requests would.
+ * States: none → starting (holders are sampled) → running → over (fully graded, stopped by the operator, or timed out).
  */
 
 import { FAULT_DELAY_MS, type Fault } from '../../protocol/calls/fault.js';
@@ -21,18 +20,18 @@ import type { EventLog, Happening } from './event-log.js';
 import { gradesOf, type Limits, type Seen } from './grades.js';
 import type { GameView } from './views.js';
 
-const LOOK_MS = 200;
-/** Holders are asked less often the longer a game day lasts. */
+const POLL_INTERVAL_MS = 200;
+/** Range of the interval between holder checks, which grows as the game day goes on. */
 const AUDIT_PAUSE_MS = { least: 500, most: 15_000 };
 const AUDIT_MS = 20_000;
-/** A killed node is waited for so long after the last promise was due. */
+/** How long to wait for a killed node to be restarted, after the last check's deadline. */
 const OVERTIME_MS = 30 * 60_000;
 
 export interface GameDayDeps extends AuditDeps {
   registry: Pick<Registry, 'list' | 'get' | 'find' | 'startedAtMs'>;
   directory: Pick<Directory, 'homedAt' | 'homeOf' | 'byId'>;
   homes: Pick<Homes, 'resolve'>;
-  /** Resolves with whether the node has agreed. */
+  /** Asks a node to inject the fault, and returns whether it agreed. */
   inflict: (node: string, fault: Fault, signal: AbortSignal) => Promise<boolean>;
   events: Pick<EventLog, 'add'>;
   clock: Clock;
@@ -48,11 +47,11 @@ export interface GameDayOptions {
 
 interface Game {
   about: Omit<GameView, 'isOver' | 'grades'>;
-  /** Monotonic. */
+  /** Monotonic time at which the fault takes effect. */
   faultAtMs: number;
   seen: Seen;
   audit: Audit;
-  /** As they were at the beginning, so that a changed option changes no grade afterwards. */
+  /** The time limits at the start, so that later option changes do not affect the grades. */
   limits: Limits;
 }
 
@@ -73,19 +72,22 @@ export class GameDay implements Part {
     await this.background.stop();
   }
 
-  /** The one that runs, or the last one. */
+  /** Returns the running game day, or else the last one. */
   view(): GameView | null {
     if (this.game === undefined) return null;
     const { about, seen, limits } = this.game;
     return { ...about, isOver: seen.isOver, grades: gradesOf(seen, limits) };
   }
 
-  /** Errors: `dashboard/no-game-day`, `dashboard/no-game-now`, `dashboard/fault-refused`, `coordinator/no-such-peer`. */
-  async begin(who: string, fault: Fault): Promise<void> {
+  /**
+   * Starts a game day on the node with this name or PeerId.
+   * @throws `dashboard/no-game-day`, `dashboard/no-game-now`, `dashboard/fault-refused`, `coordinator/no-such-peer`
+   */
+  async begin(nameOrPeerId: string, fault: Fault): Promise<void> {
     const { registry, clock } = this.deps;
     if (!this.options.isAllowed) throw dashboardErrors('no-game-day');
-    const peer = registry.find(who);
-    const reason = this.whyNotNow(peer);
+    const peer = registry.find(nameOrPeerId);
+    const reason = this.getStartBlocker(peer);
     if (reason !== undefined) throw dashboardErrors('no-game-now', { reason });
     const { peerId: node, name } = peer.record;
     const audit = new Audit(this.deps, { node, copies: this.options.copies });
@@ -112,40 +114,47 @@ export class GameDay implements Part {
       limits: this.options.limits,
     };
     this.game = game;
-    this.tell(game, 'warn', fault.kind === 'kill' ? `${name} is killed` : `${name} is cut off for ${seconds} s`);
+    this.recordEvent(
+      game,
+      'warn',
+      fault.kind === 'kill' ? `${name} was killed` : `${name} was disconnected for ${seconds} s`,
+    );
     this.repeat(
       game,
-      () => LOOK_MS,
-      () => this.look(game),
+      () => POLL_INTERVAL_MS,
+      () => this.poll(game),
     );
     const { least, most } = AUDIT_PAUSE_MS;
     this.repeat(
       game,
       () => Math.min(most, Math.max(least, game.seen.nowMs / 20)),
-      (stopping) => within(clock, AUDIT_MS, stopping, (signal) => this.ask(game, signal)),
+      (stopping) => within(clock, AUDIT_MS, stopping, (signal) => this.auditHolders(game, signal)),
     );
   }
 
-  /** Stops watching. A cut still ends by itself, and a killed node stays down. */
+  /**
+   * Ends the game day and records its grades. A disconnected node still reconnects on schedule; a killed node stays
+   * down.
+   */
   end(): void {
     const { game } = this;
     if (game === undefined || game.seen.isOver) return;
-    this.notice(game);
+    this.observeNode(game);
     game.seen.isOver = true;
     for (const { promise, verdict, seen } of gradesOf(game.seen, game.limits)) {
       const tone = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'plain';
-      this.tell(game, tone, `"${promise}" was ${verdict}`, seen);
+      this.recordEvent(game, tone, `"${promise}" was ${verdict}`, seen);
     }
   }
 
-  private whyNotNow({ record, routable }: Peer): string | undefined {
+  private getStartBlocker({ record, routable }: Peer): string | undefined {
     const { registry, clock } = this.deps;
-    if (this.isBeginning || this.game?.seen.isOver === false) return 'another one is running';
+    if (this.isBeginning || this.game?.seen.isOver === false) return 'another game day is running';
     if (clock.monotonic() - registry.startedAtMs < this.options.startGraceMs) return 'the coordinator has just started';
-    if (!routable || record.state !== 'serving') return `${record.name} does not serve`;
+    if (!routable || record.state !== 'serving') return `${record.name} is not serving`;
     const isOther = (peer: Peer) =>
       peer.routable && peer.record.state === 'serving' && peer.record.peerId !== record.peerId;
-    return registry.list().some(isOther) ? undefined : 'no other node serves';
+    return registry.list().some(isOther) ? undefined : 'no other node is serving';
   }
 
   private repeat(game: Game, pauseMs: () => number, step: (signal: AbortSignal) => Promise<void>): void {
@@ -154,24 +163,22 @@ export class GameDay implements Part {
       for (;;) {
         await sleep(clock, pauseMs(), signal);
         if (game.seen.isOver) return;
-        await step(signal).catch((error) =>
-          log.warn({ reason: describeError(error) }, 'a look of the game day failed'),
-        );
+        await step(signal).catch((error) => log.warn({ reason: describeError(error) }, 'game day check failed'));
       }
     });
   }
 
-  /** What the coordinator knows without asking anybody. */
-  private async look(game: Game): Promise<void> {
+  /** Updates the observations from the coordinator's own state, and ends the game day when all checks are graded. */
+  private async poll(game: Game): Promise<void> {
     const { seen, limits } = game;
-    this.notice(game);
+    this.observeNode(game);
     const isOut = seen.noticedMs !== undefined && seen.backMs === undefined;
-    if (isOut && seen.rehomedMs === undefined) await this.askForHomes(game);
+    if (isOut && seen.rehomedMs === undefined) await this.resolveHomes(game);
     const isGraded = gradesOf(seen, limits).every(({ verdict }) => verdict !== 'waiting');
     if (!seen.isOver && (isGraded || seen.nowMs > limits.repairMs + OVERTIME_MS)) this.end();
   }
 
-  private notice(game: Game): void {
+  private observeNode(game: Game): void {
     const { seen, about } = game;
     const peer = this.deps.registry.get(about.node);
     seen.nowMs = this.elapsedMs(game);
@@ -179,26 +186,26 @@ export class GameDay implements Part {
     else if (seen.noticedMs !== undefined) seen.backMs ??= seen.nowMs;
   }
 
-  private async askForHomes(game: Game): Promise<void> {
+  private async resolveHomes(game: Game): Promise<void> {
     const { directory, homes, registry } = this.deps;
     const peer = registry.get(game.about.node);
-    const answers = await Promise.all(
+    const results = await Promise.all(
       [...game.audit.accounts.keys()].map(async (id) => {
         const account = await directory.byId(id);
         const home = account && (await homes.resolve(account, peer?.location)).home;
         return home !== undefined && home.record.peerId !== game.about.node;
       }),
     );
-    game.seen.moved = answers.filter(Boolean).length;
+    game.seen.moved = results.filter(Boolean).length;
     if (game.seen.moved === game.seen.accounts) game.seen.rehomedMs = this.elapsedMs(game);
   }
 
-  /** What only the holders know. */
-  private async ask(game: Game, signal: AbortSignal): Promise<void> {
+  /** Updates the observations by querying the holders. */
+  private async auditHolders(game: Game, signal: AbortSignal): Promise<void> {
     const { seen, audit } = game;
     if (seen.noticedMs === undefined) return;
     const isOut = seen.backMs === undefined;
-    // A holder that becomes the home is no copy any more, so copies count only once the homes have moved.
+    // A holder that becomes the home no longer counts as a copy, so count copies only after the accounts have moved.
     const isSettled = !isOut || seen.rehomedMs !== undefined;
     if (seen.repairedMs === undefined || (isOut && seen.intactMs === undefined)) {
       const { lost, short } = await audit.lookAtFiles(signal);
@@ -217,7 +224,7 @@ export class GameDay implements Part {
     return Math.max(0, this.deps.clock.monotonic() - faultAtMs);
   }
 
-  private tell({ about }: Game, tone: Happening['tone'], text: string, reason?: string): void {
+  private recordEvent({ about }: Game, tone: Happening['tone'], text: string, reason?: string): void {
     this.deps.events.add({ kind: 'game day', tone, text: `Game day: ${text}`, reason, nodes: [about.node] });
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Who is signed in as the operator. Whoever can use the control socket gets a link that works once; the link is exchanged for a
- * session of two secrets, a cookie and a key that the page sends in a header. The cookie alone is not enough, because a page of a
- * node can make the browser send it (docs/decisions/044-operator-page.md). The store holds a hash of each.
+ * Operator sign-in. Access to the control socket yields a single-use link, which is exchanged for a session with two
+ * secrets: a cookie, and a key sent in a header. The cookie alone is not enough, because a node's page can make the
+ * browser send it (docs/decisions/044-operator-page.md). Only hashes are stored.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -18,7 +18,7 @@ export const SESSIONS_MAX = 32;
 const LINKS_MAX = 16;
 
 export class OperatorSessions implements Part {
-  /** Hash → when it expires, oldest first. A restart forgets the links. */
+  /** Hash of each sign-in link → expiry time, oldest first. Links do not survive a restart. */
   private readonly links = new Map<string, number>();
   private readonly sessions = new Map<string, number>();
 
@@ -41,8 +41,9 @@ export class OperatorSessions implements Part {
   }
 
   /**
-   * A browser keeps a cookie of a valid session among `cookies`, or its other tabs would be signed out. When there are too many
-   * sessions, the oldest ends. Error: `dashboard/bad-link`.
+   * Exchanges a link's secret for a session. A valid cookie among `cookies` is reused, so that the browser's other tabs
+   * stay signed in. Beyond the limit, the oldest session is closed.
+   * @throws `dashboard/bad-link`
    */
   async signIn(secret: string, cookies: readonly string[] = []): Promise<{ cookie: string; key: string }> {
     const { clock, random, store } = this.deps;
@@ -61,13 +62,13 @@ export class OperatorSessions implements Part {
     return { cookie, key };
   }
 
-  /** The id of the session that has both secrets. */
+  /** Returns the id of the valid session with this cookie and key. */
   find(cookie: string, key: string): string | undefined {
     const id = idOf(cookie, key);
     return this.isValid(id) ? id : undefined;
   }
 
-  /** The valid sessions of one browser. */
+  /** Returns the ids of the valid sessions that use this cookie. */
   withCookie(cookie: string): string[] {
     const hash = hashOf(cookie);
     return [...this.sessions.keys()].filter((id) => id.startsWith(hash) && this.isValid(id));
@@ -82,7 +83,7 @@ export class OperatorSessions implements Part {
     for (const id of ids) this.sessions.delete(id);
   }
 
-  /** Ends every session and every link, and says how many sessions there were. */
+  /** Invalidates all sessions and links, and returns the number of sessions that were valid. */
   async endAll(): Promise<number> {
     const ids = [...this.sessions.keys()];
     const valid = ids.filter((id) => this.isValid(id)).length;

@@ -1,17 +1,17 @@
-/** The receipts that this coordinator has issued (drains.ts writes them), as the operator looks at them. */
+/** Reads and verifies the drain receipts that this coordinator has issued, for the dashboard. */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { verifyReceipt } from '../drains/receipts.js';
 import { NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 import type { ReceiptView } from './views.js';
 
-/** Each one that is listed has its signature checked. */
+/** Maximum number of receipts listed, since each needs a signature check. */
 const LISTED_MAX = 200;
 
 export class ReceiptBook {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; coordinator: string }) {}
 
-  /** Newest first. */
+  /** Lists the receipts, newest first. */
   async list(): Promise<ReceiptView[]> {
     const numbers: number[] = [];
     for await (const [key] of this.deps.store.iterate(NAMESPACES.receipts)) numbers.push(Number(key));
@@ -21,14 +21,20 @@ export class ReceiptBook {
     return listed;
   }
 
-  /** Error: `dashboard/no-such-receipt`. */
+  /**
+   * Returns the signed text of a receipt.
+   * @throws `dashboard/no-such-receipt`
+   */
   async text(number: number): Promise<string> {
     const bytes = await this.deps.store.get(NAMESPACES.receipts, String(number));
     if (bytes === undefined) throw dashboardErrors('no-such-receipt', { number });
     return Buffer.from(bytes).toString('utf8');
   }
 
-  /** Error: `handover/receipt-invalid`. */
+  /**
+   * Verifies that this coordinator signed a receipt, and returns its summary.
+   * @throws `handover/receipt-invalid`
+   */
   verify(text: string): ReceiptView {
     const { receipt } = verifyReceipt(text, this.deps.coordinator);
     const { number, node, name, issuedAt, accounts, blobs, bytes, copiesLeast } = receipt;

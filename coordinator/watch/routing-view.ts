@@ -1,4 +1,4 @@
-/** Where a visitor would be sent now, by the functions that the gateway uses. Asking changes nothing. */
+/** Explains where the gateway would route an anonymous user now. It has no side effects. */
 import { parseAddress } from '../../protocol/runtime/addresses.js';
 import type { Homes } from '../homes/homes.js';
 import { type Located, parseLocation } from '../members/location.js';
@@ -8,21 +8,24 @@ import type { RoutingView } from './views.js';
 const RANKED_MAX = 10;
 const REASONS_MAX = 30;
 
-/** `text` is an IP address or LAT,LON. Errors: `dashboard/bad-address`, `coordinator/bad-location`. */
+/**
+ * Ranks the nodes for a user at `text`, an IP address or LAT,LON.
+ * @throws `dashboard/bad-address`, `coordinator/bad-location`
+ */
 export function explainRouting(
   deps: { homes: Pick<Homes, 'nearest'>; locate: (address: string) => Located },
   text: string,
 ): RoutingView {
   const isPlace = text.includes(',');
   if (!isPlace && parseAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
-  const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'you typed it' } : deps.locate(text);
+  const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'as entered' } : deps.locate(text);
   const { node, ranked, reasons } = deps.homes.nearest(location);
   return {
     location: location ?? null,
     locationReason: reason,
     node: node ?? null,
     ranked: ranked.slice(0, RANKED_MAX),
-    // The first reason of a choice repeats the first line of the ranking.
+    // Skip the first reason if a node was chosen, because it repeats the top of the ranking.
     reasons: reasons.slice(node === undefined ? 0 : 1, REASONS_MAX),
     others: Math.max(0, ranked.length - RANKED_MAX),
   };

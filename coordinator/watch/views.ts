@@ -1,4 +1,7 @@
-/** What the coordinator tells the operator's page. The page is compiled against this file, so it imports nothing. */
+/**
+ * Types of the data that the coordinator sends to the dashboard. The browser app compiles against this file, so it
+ * imports nothing.
+ */
 
 export interface Place {
   lat: number;
@@ -16,7 +19,7 @@ export interface NodeRow {
   publicUrl: string | null;
   urlVerified: boolean;
   urlReason: string;
-  /** The feed says null while the node answers, so that a quiet network sends nothing. */
+  /** Time of the last heartbeat. The feed sends null while the node is responding, to avoid constant updates. */
   lastHeardMs: number | null;
   receipt: string | null;
   awayUntilMs: number | null;
@@ -35,7 +38,7 @@ export interface NetworkSummary {
   network: string;
   version: string;
   repository: { bytes: number; freeBytes: number };
-  /** Sentences about the coordinator itself that the operator has to read. */
+  /** Notices about the coordinator itself, to show to the operator. */
   notices: string[];
   /** The standby and its lag, as a sentence. Absent in a network without a standby. */
   standby?: string | undefined;
@@ -48,14 +51,14 @@ export interface NetworkSummary {
   lastEvent: number;
 }
 
-/** Visitors from one cell of the map who were sent to one node. */
+/** A traffic flow: the number of users routed from one map cell to one node. */
 export interface Way {
   from: Place;
   to: string;
   visitors: number;
 }
 
-/** One message of the feed. The first one has everything, and later ones have what changed. */
+/** One message of the dashboard feed: a full snapshot at first, and then only changes. */
 export interface Update {
   now: number;
   isWhole: boolean;
@@ -74,7 +77,7 @@ export interface NetworkEvent {
   tone: 'good' | 'plain' | 'warn' | 'bad';
   text: string;
   reason?: string | undefined;
-  /** The PeerIds of the nodes on whose timelines it stands. */
+  /** PeerIds of the nodes that the event concerns. */
   nodes: string[];
 }
 
@@ -83,7 +86,7 @@ export interface EventPage {
   hasMore: boolean;
 }
 
-/** The highest value in each step; null where the node was not heard. */
+/** A node's load over time: the peak in each interval, or null if there was no heartbeat. */
 export interface LoadSeries {
   from: number;
   stepMs: number;
@@ -96,7 +99,7 @@ export interface DrainStep {
   what: string;
   unit: 'count' | 'bytes';
   left: number;
-  /** The most that was left in this drain. */
+  /** The highest remaining amount seen during this drain. */
   total: number;
   state: 'waiting' | 'going' | 'done';
 }
@@ -104,7 +107,7 @@ export interface DrainStep {
 export interface DrainView {
   since: number;
   steps: DrainStep[];
-  /** It is null when nothing has moved lately. */
+  /** Estimated remaining time, or null if there has been no recent progress. */
   leftMs: number | null;
   say: string;
 }
@@ -120,7 +123,7 @@ export interface RoutingView {
   node: string | null;
   ranked: { peerId: string; name: string; costMs: number; why: string }[];
   reasons: string[];
-  /** Nodes that could take the visitor and are not in `ranked`. */
+  /** Number of eligible nodes omitted from `ranked`. */
   others: number;
 }
 
@@ -160,8 +163,8 @@ export interface GameView {
 }
 
 export interface SignedIn {
-  /** The page sends it with every request, beside the cookie. */
+  /** The session key, which the dashboard sends with every request in addition to the cookie. */
   key: string;
-  /** No page of a node shares this origin, so all tabs may share the key. */
+  /** Whether the dashboard has its own origin, in which case all tabs may share the session key. */
   isOwnOrigin: boolean;
 }

@@ -1,68 +1,70 @@
 /**
- * From where visitors were sent to which node lately. A place is rounded to a cell of five degrees. An address sets one of 1024
- * bits and is forgotten; the number of bits that are set tells about how many addresses there were (linear counting).
+ * Counts recent traffic flows from map cells (five degrees wide) to nodes. IP addresses are not stored: each sets one
+ * of 1024 bits, from which the number of distinct addresses is estimated (linear counting).
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Place, Way } from './views.js';
 
 const CELL_DEGREES = 5;
-/** A visitor counts for the rest of her period and all of the next. */
+/** Length of a counting period. A user counts for the rest of the current period and all of the next. */
 const PERIOD_MS = 30 * 60_000;
 const BITS = 1024;
-const WAYS_MAX = 5000;
+const FLOWS_MAX = 5000;
 const SHOWN_MAX = 150;
 
-interface Counted {
+interface FlowBitmaps {
   from: Place;
   to: string;
-  /** The bits of this period, and of the one before. */
+  /** Bitmap of the addresses seen in the current period; `former` covers the previous one. */
   current: bigint;
   former: bigint;
 }
 
 export class Ways {
-  private readonly ways = new Map<string, Counted>();
+  private readonly flows = new Map<string, FlowBitmaps>();
   private period = 0;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
   add(address: string, place: Place | undefined, to: string): void {
     if (place === undefined) return;
-    this.turn();
+    this.rotate();
     const from = { lat: cellOf(place.lat, 90), lon: cellOf(place.lon, 180) };
     const key = `${from.lat} ${from.lon} ${to}`;
-    const way = this.ways.get(key) ?? { from, to, current: 0n, former: 0n };
-    way.current |= 1n << BigInt(bitOf(address));
-    if (this.ways.size < WAYS_MAX) this.ways.set(key, way);
+    const flow = this.flows.get(key) ?? { from, to, current: 0n, former: 0n };
+    flow.current |= 1n << BigInt(bitOf(address));
+    if (this.flows.size < FLOWS_MAX) this.flows.set(key, flow);
   }
 
-  /** The busiest ones. */
+  /** Returns the busiest traffic flows. */
   list(): Way[] {
-    this.turn();
-    return [...this.ways.values()]
+    this.rotate();
+    return [...this.flows.values()]
       .map(({ from, to, current, former }) => ({ from, to, visitors: visitorsOf(current | former) }))
       .sort((a, b) => b.visitors - a.visitors)
       .slice(0, SHOWN_MAX);
   }
 
-  private turn(): void {
+  private rotate(): void {
     const period = Math.floor(this.clock.monotonic() / PERIOD_MS);
     if (period === this.period) return;
-    for (const [key, way] of this.ways) {
-      way.former = period === this.period + 1 ? way.current : 0n;
-      way.current = 0n;
-      if (way.former === 0n) this.ways.delete(key);
+    for (const [key, flow] of this.flows) {
+      flow.former = period === this.period + 1 ? flow.current : 0n;
+      flow.current = 0n;
+      if (flow.former === 0n) this.flows.delete(key);
     }
     this.period = period;
   }
 }
 
-/** The middle of the cell. */
+/** Returns the centre of the map cell that contains a coordinate. */
 function cellOf(degrees: number, limit: number): number {
   return Math.min(limit - CELL_DEGREES, Math.floor(degrees / CELL_DEGREES) * CELL_DEGREES) + CELL_DEGREES / 2;
 }
 
-/** Every request at the gateway pays for this, so it is a cheap mix and no cryptographic hash. */
+/**
+ * Hashes an address to a bit index. It runs on every gateway request, so the hash is fast rather than cryptographic.
+ */
 function bitOf(address: string): number {
   let hash = 0;
   for (let at = 0; at < address.length; at++) {

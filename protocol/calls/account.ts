@@ -1,6 +1,6 @@
 /**
- * `/galaxy/account/1`, between nodes: what only an account's home may do, asked by the node where its owner is before she
- * has signed in. See docs/protocol/account.md.
+ * `/galaxy/account/1`, between nodes: operations that only an account's home node may perform, requested by the node
+ * that the user is visiting before sign-in. See docs/protocol/account.md.
  */
 import { z } from 'zod';
 import { roles } from '../account/kind.js';
@@ -8,29 +8,35 @@ import { landingContent } from '../account/kinds/landing.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, token } from './shapes.js';
 
-/** What lets her browser in: a hand-off of the network's, as after a sign-in with a password. */
-const letIn = z.object({ home: peerId, handOff: token.optional() });
+/** A sign-in result: the home node, and a token that signs the user's browser in to the network. */
+const signInResponse = z.object({ home: peerId, handOff: token.optional() });
 
 const restrictionChange = z.object({ dataset: entityId, access: roles });
 export type RestrictionChange = z.output<typeof restrictionChange>;
 export const RESTRICTIONS_PER_CALL = 100;
 
 export const accountCalls = {
-  /** Sends its owner a link to choose a new password, if the home can send e-mail. */
+  /** E-mails the account's owner a password reset link, if the home node can send e-mail. */
   sendLink: defineCall({
     protocol: 'account',
     name: 'send-link',
     request: z.object({ account: entityId }),
     response: z.object({}),
   }),
-  /** Errors: `accounts/bad-link`, `accounts/invalid`. */
+  /**
+   * Sets a new password using a reset link, and signs the user in.
+   * @throws `accounts/bad-link`, `accounts/invalid`
+   */
   choosePassword: defineCall({
     protocol: 'account',
     name: 'choose-password',
     request: z.object({ account: entityId, link: z.string().max(8192), password: z.string().min(1).max(1024) }),
-    response: letIn,
+    response: signInResponse,
   }),
-  /** An OpenID Connect provider has said who she is; the home makes sure of it. Errors: `openid/refused`, `openid/no-provider`. */
+  /**
+   * Signs a user in with an OpenID Connect ID token, which the home node verifies.
+   * @throws `openid/refused`, `openid/no-provider`
+   */
   enter: defineCall({
     protocol: 'account',
     name: 'enter',
@@ -40,11 +46,12 @@ export const accountCalls = {
       idToken: z.string().max(32_768),
       nonce: z.string().max(255),
     }),
-    response: letIn,
+    response: signInResponse,
   }),
   /**
-   * She has signed in at the calling node, where she had worked as a visitor: the home brings that log and writes what is in it
-   * into her account, once. Errors: `accounts/not-found`.
+   * Asks the home node to fetch the work that a user did anonymously on the calling node, and to copy it into the
+   * account once.
+   * @throws `accounts/not-found`
    */
   takeVisitor: defineCall({
     protocol: 'account',
@@ -53,8 +60,9 @@ export const accountCalls = {
     response: z.object({}),
   }),
   /**
-   * What a web site has left at the called node, for the home of the account that opens or claims it. Left out: there is no
-   * such request. Errors: `landings/…`.
+   * Reads or claims a landing request that an external site created on the called node. `content` is absent if there is
+   * no such request.
+   * @throws `landings/…`
    */
   landing: defineCall({
     protocol: 'account',
@@ -67,7 +75,10 @@ export const accountCalls = {
     }),
     response: z.object({ content: landingContent.optional() }),
   }),
-  /** An owner changed the restrictions of her datasets. The home of `account` updates their copies in its libraries. */
+  /**
+   * Tells the home of `account` that the access restrictions of some datasets changed, so that it updates their copies
+   * in its libraries.
+   */
   restrictCopies: defineCall({
     protocol: 'account',
     name: 'restrict-copies',

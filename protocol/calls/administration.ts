@@ -1,4 +1,4 @@
-/** The calls with which an institution administers users who are at home at other nodes. See docs/protocol/account.md. */
+/** Calls with which an institution administers its users whose home is another node. See docs/protocol/account.md. */
 import { z } from 'zod';
 import { time } from '../account/kind.js';
 import { defineCall } from '../wire/rpc.js';
@@ -24,7 +24,7 @@ const userAction = z.discriminatedUnion('type', [
   z.object({ type: z.literal('create-key'), replaces: z.boolean() }),
   z.object({ type: z.literal('revoke-keys') }),
   z.object({ type: z.literal('revoke-access'), identities: z.boolean() }),
-  /** Without `session`, all sessions end. */
+  /** Signs out one session, or all of them if `session` is omitted. */
   z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
   z.object({ type: z.literal('notify'), notification }),
 ]);
@@ -46,7 +46,10 @@ export const userActionResults = {
 };
 export type UserActionResult<A extends UserAction> = z.output<(typeof userActionResults)[A['type']]>;
 
-/** The home acts only for a node of the user's institution. Errors: `accounts/elsewhere`, `accounts/other-institution`. */
+/**
+ * Performs an administrative action on a user. The caller must be a node of the user's institution.
+ * @throws `accounts/elsewhere`, `accounts/other-institution`
+ */
 export const administerCall = defineCall({
   protocol: 'account',
   name: 'administer',

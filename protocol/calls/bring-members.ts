@@ -1,4 +1,4 @@
-/** Two members that meet bring their lists in line: one asks for what the other has; each item carries its own proof. */
+/** Fetches a peer's member list and merges it into the local one. Each item is verified by its own signature. */
 import { describeError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Host } from '../runtime/p2p/host.js';
@@ -6,7 +6,7 @@ import type { MemberList } from '../trust/members.js';
 import { call } from '../wire/rpc.js';
 import { membersCall } from './members.js';
 
-/** A full list has some fifteen. */
+/** Maximum number of pages to fetch. A full member list has about fifteen. */
 const PAGES_MAX = 100;
 
 export async function bringMembers(
@@ -16,17 +16,17 @@ export async function bringMembers(
 ): Promise<void> {
   const { host, members, log } = deps;
   try {
-    // The version of the list as it was: what is merged on the way must not make the next page look needless.
+    // Send the initial version with every request, so that merged pages do not make the lists look equal too early.
     const version = members.version();
     let after: string | undefined;
     for (let pages = 0; pages < PAGES_MAX; pages++) {
       const page = await call(host, peer, membersCall, { version, ...(after === undefined ? {} : { after }) }, signal);
       await members.merge(page.tokens);
-      // Pages go on in order; one that does not is no list.
+      // Stop at the last page, or if the peer's cursor does not advance.
       if (page.next === undefined || (after !== undefined && page.next <= after)) return;
       after = page.next;
     }
   } catch (error) {
-    log.debug({ peer, reason: describeError(error) }, 'the member list could not be compared');
+    log.debug({ peer, reason: describeError(error) }, 'failed to sync the member list with a peer');
   }
 }

@@ -1,4 +1,6 @@
-/** `/galaxy/bundles/1`, between nodes: which bundles a node has, and which it takes. See docs/protocol/bundles.md. */
+/**
+ * `/galaxy/bundles/1`, between nodes: lists a node's bundles and offers bundles to it. See docs/protocol/bundles.md.
+ */
 import { z } from 'zod';
 import { bundleId, signedBundle } from '../trust/bundle.js';
 import { nameSchema } from '../trust/credential.js';
@@ -16,16 +18,19 @@ export const bundleListCall = defineCall({
   response: z.object({ bundles, next: cursor.optional() }),
 });
 
-/** `preview` changes nothing. `offer` makes a subscriber consider each bundle anew. `poll` repeats an offer. */
+/**
+ * How bundles are offered: `preview` changes nothing, `offer` makes a subscriber re-evaluate each, and `poll` repeats
+ * an offer.
+ */
 const offerMode = z.enum(['preview', 'offer', 'poll']);
 export type OfferMode = z.output<typeof offerMode>;
 
 const offerResponse = z.object({
-  /** A bundle that the node neither has nor subscribes to is left out. */
+  /** The state of each offered bundle. Bundles that the node neither has nor subscribes to are omitted. */
   bundles: z
     .array(z.object({ id: bundleId, state: z.enum(['held', 'wanted', 'refused']), reason: words.optional() }))
     .max(BUNDLES_PER_MESSAGE),
-  /** The bytes that the node has of the bundle that it is fetching now. A drain waits only while this changes. */
+  /** Bytes received so far of the bundle being fetched. A drain waits only while this changes. */
   receivedBytes: z.number().int().nonnegative(),
 });
 export type OfferResponse = z.output<typeof offerResponse>;

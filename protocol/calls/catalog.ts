@@ -1,4 +1,7 @@
-/** `/galaxy/catalog/1`: which tools and reference data nodes have, and which accounts need. See docs/protocol/catalog.md. */
+/**
+ * `/galaxy/catalog/1`: the tools and reference data that nodes have and that accounts require. See
+ * docs/protocol/catalog.md.
+ */
 import { z } from 'zod';
 import { FINGERPRINT_BYTES } from '../account/catalog.js';
 import { needSchema } from '../account/needs.js';
@@ -9,7 +12,7 @@ import { entityId, peerId } from './shapes.js';
 const protocol = 'catalog';
 
 export const CATALOG_ENTRIES_MAX = 90_000;
-/** The bound for each list of an account's needs. */
+/** Maximum length of each list of an account's required tools and reference data. */
 export const ACCOUNT_NEEDS_MAX = 128;
 export const NEEDS_PER_CALL_MAX = 256;
 export const ACCOUNTS_PER_CALL_MAX = 50;
@@ -20,15 +23,15 @@ const accounts = z.array(entityId).max(ACCOUNTS_PER_CALL_MAX);
 
 const demandReport = z.object({
   account: entityId,
-  /** The needs of the account's unfinished jobs and invocations. */
+  /** Requirements of the account's unfinished jobs and workflow invocations. */
   open: fingerprints(ACCOUNT_NEEDS_MAX),
-  /** The needs of one job or step whose inputs are ready. Empty unless the caller lacks something of `open`. */
+  /** Requirements of one job or step whose inputs are ready. Empty unless the caller lacks something in `open`. */
   next: fingerprints(ACCOUNT_NEEDS_MAX),
-  /** The needs of the work that was submitted since the last report. */
+  /** Requirements of the work submitted since the last report. */
   used: fingerprints(ACCOUNT_NEEDS_MAX),
-  /** Whether open work has fixed versions or digests that a 0.2.0 node would ignore. */
+  /** Whether unfinished work has pinned versions or digests that a 0.2.0 node would ignore. */
   isPinned: z.boolean(),
-  /** Whether open work reads reference data, for which a 0.2.0 node would take whatever it has under the key. */
+  /** Whether unfinished work reads reference data, for which a 0.2.0 node would use any data with the same key. */
   readsReferences: z.boolean(),
 });
 export type DemandReport = z.output<typeof demandReport>;
@@ -41,35 +44,38 @@ export const catalogCalls = {
     request: z.object({ catalog: z.string().max((CATALOG_ENTRIES_MAX * FINGERPRINT_BYTES * 4) / 3) }),
     response: z.object({}),
   }),
-  /** The serving nodes, other than the caller, that have all of `needs`. A node answers for itself only. */
+  /** Lists the other serving nodes that meet all of `needs`. When sent to a node, it reports only on itself. */
   nodesWith: defineCall({
     protocol,
     name: 'nodes-with',
     request: z.object({ needs }),
     response: z.object({ nodes: z.array(peerId).max(PEERS_MAX) }),
   }),
-  /** A home to the node that accepted some work: the digest that replaces that of each need, or null. */
+  /** Sent by a home to the node that accepted some work. Returns each requirement's replacement digest, or null. */
   newerDigests: defineCall({
     protocol,
     name: 'newer-digests',
     request: z.object({ needs: z.array(needSchema).max(NEEDS_PER_CALL_MAX) }),
     response: z.object({ digests: z.array(z.string().max(64).nullable()).max(NEEDS_PER_CALL_MAX) }),
   }),
-  /** Reports for accounts that are not at home on the caller are ignored. */
+  /** Reports accounts' requirements to the coordinator. Accounts whose home is not the caller are ignored. */
   report: defineCall({
     protocol,
     name: 'report',
     request: z.object({ reports: z.array(demandReport).max(ACCOUNTS_PER_CALL_MAX) }),
     response: z.object({}),
   }),
-  /** A user asked the caller for tools that it lacks. `moves`: her preferred node has one, and she can return now. */
+  /**
+   * Reports that a user requested tools that the caller lacks. `moves` is true if the account can now return to a
+   * preferred node that has one.
+   */
   requested: defineCall({
     protocol,
     name: 'requested',
     request: z.object({ account: entityId, needs: fingerprints(ACCOUNT_NEEDS_MAX) }),
     response: z.object({ moves: z.boolean() }),
   }),
-  /** Which accounts should leave the caller because it lacks something: `now`, or perhaps `later`. */
+  /** Returns the accounts that should move because the caller lacks a requirement: `now`, or possibly `later`. */
   moves: defineCall({
     protocol,
     name: 'moves',
@@ -83,7 +89,9 @@ export const catalogCalls = {
     request: z.object({ needs }),
     response: z.object({ needs, unknown: z.number().int().nonnegative() }),
   }),
-  /** The accounts that no other allowed node can serve as the caller does, with what the best of those nodes lacks. */
+  /**
+   * Lists the accounts that would lose tools or reference data if the caller left, with what the best other node lacks.
+   */
   unserved: defineCall({
     protocol,
     name: 'unserved',

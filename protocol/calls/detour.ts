@@ -1,31 +1,37 @@
-/** `/galaxy/detour/1`, between nodes: where an account is served while the coordinator is away. See docs/protocol/detour.md. */
+/**
+ * `/galaxy/detour/1`, between nodes: finds the node that serves an account while the coordinator is down. See
+ * docs/protocol/detour.md.
+ */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, token } from './shapes.js';
 
-const whom = z.union([z.object({ account: entityId }), z.object({ login: z.string().min(1).max(2048) })]);
-/** An account by its id, or by the name or e-mail address with which its owner signs in. */
-export type Whom = z.output<typeof whom>;
+const locationRequest = z.union([z.object({ account: entityId }), z.object({ login: z.string().min(1).max(2048) })]);
+/** Identifies an account by id, or by its public name or e-mail address. */
+export type Whom = z.output<typeof locationRequest>;
 
-const whereabouts = z.object({
+const locationResponse = z.object({
   hearsCoordinator: z.boolean(),
-  /** Absent when the called node has nothing of the account. */
+  /** What the called node knows about the account. Absent if it has no data for it. */
   known: z
     .object({
-      /** `ready`: it has the log and would stand in. `holder`: it has the log and would not. */
+      /**
+       * The node's role for the account. `stand-in`: its temporary home. `ready`: has the log and could become the
+       * temporary home. `holder`: only has the log.
+       */
       role: z.enum(['home', 'stand-in', 'ready', 'holder']),
-      /** The newest lease of the coordinator's that it has seen for the account. */
+      /** The newest coordinator-issued lease that the node has seen for the account. */
       lease: token,
-      /** A former home says where the account went; that node may not have written anything yet. */
+      /** The account's new home, as known to a former home. The new home may not have written anything yet. */
       movedTo: z.object({ epoch: z.number().int().nonnegative(), home: peerId }).optional(),
     })
     .optional(),
 });
-export type Whereabouts = z.output<typeof whereabouts>;
+export type Whereabouts = z.output<typeof locationResponse>;
 
 export const whereaboutsCall = defineCall({
   protocol: 'detour',
   name: 'whereabouts',
-  request: whom,
-  response: whereabouts,
+  request: locationRequest,
+  response: locationResponse,
 });

@@ -1,78 +1,93 @@
 /**
- * `/galaxy/directory/1`: what nodes ask the coordinator about accounts. The caller is the node whose PeerId the connection
- * proves; what changes an account only its home may ask. See docs/protocol/directory.md.
+ * `/galaxy/directory/1`: account lookups and updates that nodes send to the coordinator. The caller is authenticated by
+ * the connection's PeerId, and only an account's home node may change it. See docs/protocol/directory.md.
  */
 import { z } from 'zod';
 import { THING_KINDS } from '../account/things.js';
 import { defineCall } from '../wire/rpc.js';
 import { email, entityId, hex64, passwordHash, peerId, token, username } from './shapes.js';
-// Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
+// Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './directory-errors.js';
 
 /** An e-mail address or a public name, which may be a single letter. */
 const login = username;
 const protocol = 'directory';
-/** Keys of one account asked about at once. */
+/** Maximum number of API key hashes in one `revocations` request. */
 export const REVOCATIONS_ASKED_MAX = 200;
 
-/** Accounts that one answer of `sharedWith` or `published` names. */
+/** Maximum number of accounts in a `sharedWith` or `published` response. */
 export const OWNERS_MAX = 200;
 
 export const directoryAccount = z.object({
   account: entityId,
   email,
   username,
-  /** Empty unless the caller is the home: others use `signIn`. */
+  /** The password hash. Empty unless the caller is the home node; other nodes use `signIn`. */
   passwordHash,
-  /** PeerId of the home. */
+  /** PeerId of the home node. */
   home: peerId,
   epoch: z.number().int().nonnegative(),
-  /** PeerId of the node that claimed it; absent when the directory has not noted it. */
+  /** PeerId of the node that registered the account, if recorded. */
   origin: peerId.optional(),
 });
 export type DirectoryAccountMessage = z.output<typeof directoryAccount>;
 
 const found = z.object({ account: directoryAccount.nullable() });
 
-/** A token good for one minute and one use at `<networkUrl>/network/signed-in`, in the browser that signed in: see http.md. */
+/**
+ * A single-use token, valid for a minute, that the signing-in browser redeems at `<networkUrl>/network/signed-in`; see
+ * http.md.
+ */
 const handOff = token;
 
 export const LIBRARIES_PER_CALL = 200;
 export const ACCOUNTS_PER_CALL = 2000;
 
 export const directoryCalls = {
-  /** A new account with the caller as its home. Errors: `directory/email-taken`, `…/username-taken`, `…/account-exists`. */
+  /**
+   * Registers a new account with the caller as its home.
+   * @throws `directory/email-taken`, `…/username-taken`, `…/account-exists`
+   */
   claim: defineCall({
     protocol,
     name: 'claim',
     request: z.object({ account: entityId, email, username, passwordHash: passwordHash.min(1) }),
     response: z.object({ account: directoryAccount, lease: token, handOff }),
   }),
-  /** By e-mail or public name. */
+  /** Finds an account by e-mail address or public name. */
   find: defineCall({ protocol, name: 'find', request: z.object({ login }), response: found }),
   byId: defineCall({ protocol, name: 'byId', request: z.object({ account: entityId }), response: found }),
   byKeyHash: defineCall({
     protocol,
     name: 'byKeyHash',
     request: z.object({ hash: hex64 }),
-    /** `revoked`: somebody had it, and took it back. Older coordinators do not say so. */
+    /** `revoked` is true if the key existed and was revoked. Older coordinators omit it. */
     response: found.extend({ revoked: z.boolean().optional() }),
   }),
-  /** Checks a password for whoever is signing in at the caller. Errors: `directory/wrong-password`, `directory/busy`. */
+  /**
+   * Verifies the password of a user who is signing in at the caller.
+   * @throws `directory/wrong-password`, `directory/busy`
+   */
   signIn: defineCall({
     protocol,
     name: 'signIn',
     request: z.object({ login, password: z.string().min(1).max(1024) }),
     response: z.object({ account: directoryAccount, handOff }),
   }),
-  /** For somebody who is signed in at her home, the caller. Error: `directory/not-home`. */
+  /**
+   * Issues a network sign-in token for a user who is already signed in at the calling home node.
+   * @throws `directory/not-home`
+   */
   handOff: defineCall({
     protocol,
     name: 'handOff',
     request: z.object({ account: entityId }),
     response: z.object({ handOff }),
   }),
-  /** Errors: `directory/not-home`, `directory/key-revoked`. */
+  /**
+   * Registers or revokes an API key.
+   * @throws `directory/not-home`, `directory/key-revoked`
+   */
   putKey: defineCall({
     protocol,
     name: 'putKey',
@@ -80,12 +95,15 @@ export const directoryCalls = {
       account: entityId,
       hash: hex64,
       revoked: z.boolean(),
-      /** The home repeats what was acknowledged in an earlier term. */
+      /** Whether the home node is resending a key that was acknowledged in an earlier term. */
       isReminder: z.boolean().optional(),
     }),
     response: z.object({}),
   }),
-  /** Errors: `directory/not-home`, `directory/email-taken`, `directory/username-taken`. */
+  /**
+   * Changes an account's e-mail address, public name or password.
+   * @throws `directory/not-home`, `directory/email-taken`, `directory/username-taken`
+   */
   update: defineCall({
     protocol,
     name: 'update',
@@ -96,14 +114,16 @@ export const directoryCalls = {
         username: username.optional(),
         passwordHash: passwordHash.min(1).optional(),
       }),
-      /** Also ends the sessions at the network's address. Coordinators before 0.3.0 ignore it, and omit `sessionsEnded`. */
+      /**
+       * Whether to also sign out all network sessions. Coordinators before 0.3.0 ignore this and omit `sessionsEnded`.
+       */
       endSessions: z.boolean().optional(),
     }),
     response: z.object({ account: directoryAccount, sessionsEnded: z.boolean().optional() }),
   }),
   /**
-   * The node that the user of an account at home on the caller prefers; with `node` she chooses it.
-   * Errors: `directory/not-home`, `directory/no-such-node`.
+   * Returns the account's preferred node, after setting it to `node` if given.
+   * @throws `directory/not-home`, `directory/no-such-node`
    */
   prefer: defineCall({
     protocol,
@@ -112,8 +132,8 @@ export const directoryCalls = {
     response: z.object({ preferred: peerId }),
   }),
   /**
-   * Moves a user of the caller's institution to the caller, and keeps her preferred node.
-   * Errors: `directory/not-found`, `placement/not-own-user`, `placement/forbidden`.
+   * Moves a user of the caller's institution to the caller, without changing the preferred node.
+   * @throws `directory/not-found`, `placement/not-own-user`, `placement/forbidden`
    */
   recall: defineCall({
     protocol,
@@ -121,18 +141,18 @@ export const directoryCalls = {
     request: z.object({ account: entityId }),
     response: z.object({}),
   }),
-  /** What was taken back that the log of an account at home on the caller may not say: it died with the former home. */
+  /** Returns key and session revocations that the account log may lack because they were lost with the former home. */
   revocations: defineCall({
     protocol,
     name: 'revocations',
     request: z.object({ account: entityId, hashes: z.array(hex64).max(REVOCATIONS_ASKED_MAX) }),
-    /** Those of the hashes that are revoked; sign-ins from before `sessionsNotBefore` do not count. */
+    /** The revoked hashes among those requested, and the time before which sessions are invalid. */
     response: z.object({
       revoked: z.array(hex64).max(REVOCATIONS_ASKED_MAX),
       sessionsNotBefore: z.number().int().nonnegative(),
     }),
   }),
-  /** Leases of the accounts at home on the caller, in order of account. An account not among them is not. */
+  /** Lists the leases of all accounts whose home is the caller, ordered by account id. */
   leases: defineCall({
     protocol,
     name: 'leases',
@@ -144,18 +164,19 @@ export const directoryCalls = {
             account: entityId,
             epoch: z.number().int().nonnegative(),
             lease: token,
-            /** The node to which the account goes back when that is well; absent when it is the caller. */
+            /** The node to which the account fails back. Absent if that is the caller. */
             preferred: peerId.optional(),
           }),
         )
         .max(200),
-      /** More come after the last one. */
+      /** Whether more pages follow. */
       more: z.boolean(),
     }),
   }),
   /**
-   * The caller is the home of an account by a lease of this coordinator's, which was restored from a backup and does not know it,
-   * or not as it is. The answer is what counts from now on. Errors: `directory/email-taken`, `directory/username-taken`.
+   * Re-registers an account, with its lease, at a coordinator that was restored from a backup. The response is
+   * authoritative.
+   * @throws `directory/email-taken`, `directory/username-taken`
    */
   restore: defineCall({
     protocol,
@@ -163,14 +184,14 @@ export const directoryCalls = {
     request: z.object({ account: entityId, email, username, passwordHash: passwordHash.min(1), lease: token }),
     response: z.object({ account: directoryAccount }),
   }),
-  /** The same, of an account that the directory has at home on the caller, and that went elsewhere. */
+  /** Tells a restored coordinator that an account has since moved from the caller to another home. */
   wentOn: defineCall({
     protocol,
     name: 'wentOn',
     request: z.object({ account: entityId, epoch: z.number().int().positive(), home: peerId }),
     response: z.object({}),
   }),
-  /** The caller has a request for this account and cannot serve it: is its home still there, and if not, who is? */
+  /** Returns the current home of an account that the caller cannot serve, failing it over if necessary. */
   locate: defineCall({
     protocol,
     name: 'locate',
@@ -178,27 +199,27 @@ export const directoryCalls = {
     response: z.object({
       home: peerId,
       epoch: z.number().int().nonnegative(),
-      /** The home answers. */
+      /** Whether the home node is responding. */
       serves: z.boolean(),
       retryAfterMs: z.number().int().nonnegative(),
       reasons: z.array(z.string().max(500)).max(64),
     }),
   }),
-  /** Whose a thing of a kind that can be shared is, as far as the repository has heard of it. */
+  /** Returns the account that owns a shareable item, if the repository knows it. */
   ownerOf: defineCall({
     protocol,
     name: 'ownerOf',
     request: z.object({ id: entityId }),
     response: z.object({ account: entityId.nullable() }),
   }),
-  /** Accounts that share something with one at home on the caller, by name. */
+  /** Lists the accounts that share an item directly with `account`, whose home must be the caller. */
   sharedWith: defineCall({
     protocol,
     name: 'sharedWith',
     request: z.object({ account: entityId }),
     response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
   }),
-  /** Accounts that show something to everybody: a library, or what they published. */
+  /** Lists the accounts that have a library or a published item. */
   published: defineCall({
     protocol,
     name: 'published',
@@ -212,14 +233,14 @@ export const directoryCalls = {
     request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_CALL) }),
     response: z.object({ logs: z.array(entityId).max(ACCOUNTS_PER_CALL) }),
   }),
-  /** The users of the caller's institution who are at home on other nodes, in order of id. `next` continues the list. */
+  /** Lists the users of the caller's institution whose home is another node, by id. `next` is the paging cursor. */
   remoteUsers: defineCall({
     protocol,
     name: 'remoteUsers',
     request: z.object({ after: entityId.optional() }),
     response: z.object({ accounts: z.array(entityId).max(ACCOUNTS_PER_CALL), next: entityId.optional() }),
   }),
-  /** What other nodes wrote for an account at home on the caller that has not come to the repository yet. */
+  /** Lists the other nodes that have changes to the account that have not reached the repository. */
   waiting: defineCall({
     protocol,
     name: 'waiting',
@@ -229,7 +250,7 @@ export const directoryCalls = {
         .array(
           z.object({
             name: z.string().max(200),
-            /** Things changed, or entries when the node that wrote them did not say what they are. */
+            /** Number of changed items, or of log entries if the node did not report items. */
             changes: z.number().int().positive(),
             things: z.record(z.enum(THING_KINDS), z.number().int().nonnegative()).optional(),
           }),

@@ -8,7 +8,7 @@ export const erasureErrors = defineErrors('erasure', {
   'other-institution': {
     kind: 'forbidden',
     say: 'Only {institution} may erase this user; nothing was changed.',
-    mend: 'Ask its administrator to run `galaxy-node user erase`.',
+    mend: "Ask that institution's administrator to run `galaxy-node user erase`.",
   },
   'unknown-account': {
     kind: 'not-found',
@@ -17,18 +17,18 @@ export const erasureErrors = defineErrors('erasure', {
   },
   'older-home': {
     kind: 'conflict',
-    say: "The user's home, {home}, runs version {version}, which would go on serving the account; nothing was changed.",
+    say: "The user's home node, {home}, runs version {version}, which would continue to serve the account; nothing was changed.",
     mend: 'Upgrade that node, or move the user with `galaxy-coordinator rehome`.',
   },
   'no-coordinator': {
     kind: 'unavailable',
-    say: 'The coordinator countersigns and tracks erasures, and {reason}.',
+    say: 'Erasing an account requires the coordinator, but {reason}.',
     mend: 'Run the command again when a coordinator of version 0.3.0 or newer is reachable.',
   },
   erased: {
     kind: 'not-found',
     say: 'The account {account} was erased.',
-    mend: 'It cannot be brought back. Its owner can sign up again.',
+    mend: 'An erased account cannot be restored. Its owner can register a new one.',
   },
 });
 
@@ -42,26 +42,29 @@ const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
 const blobs = z.array(blob).max(FILES_PAGE_MAX);
 const tombstones = z.array(token).max(TOMBSTONES_PAGE_MAX);
 
-/** Copies of a data folder that an erasure does not change. */
+/** Backups and pre-upgrade copies of a data folder, which an erasure does not affect. */
 export const untouchedCopies = z.object({ lastBackupAt: time.nullable(), upgradeCopies: count });
 export type UntouchedCopies = z.output<typeof untouchedCopies>;
 
 export const confirmedStage = z.enum(['records-erased', 'erased']);
 
-/** `hadFiles`: the node's copy of the log named files, which it may have sent to others before it heard of the erasure. */
+/**
+ * A node's erasure progress. `hadFiles` means that its log referenced files, which it may have sent to others before
+ * the erasure.
+ */
 const progress = z.object({ account: entityId, round: count, stage: confirmedStage, hadFiles: z.boolean() });
 
 const holderStatus = z.object({
   peerId,
   name: words,
   state: z.enum([...confirmedStage.options, 'pending', 'unreachable', 'older-version', 'left']),
-  /** Null until the holder has reported. */
+  /** The holder's backups that the erasure does not affect. Null until the holder has reported. */
   untouched: untouchedCopies.nullable(),
 });
 export type HolderStatus = z.output<typeof holderStatus>;
 
 export const erasureCalls = {
-  /** Checks whether the caller may erase the account, and counts what the repository has of it. Changes nothing. */
+  /** Dry run: checks that the caller may erase the account, and counts its data in the repository. */
   check: defineCall({
     protocol,
     name: 'erasure-check',
@@ -74,28 +77,31 @@ export const erasureCalls = {
     request: z.object({ order: token }),
     response: z.object({ tombstone: token }),
   }),
-  /** Lists tombstones in order of account. Every list of these calls ends with an empty page. */
+  /** Lists tombstones by account id. As in all erasure calls, an empty page ends the list. */
   list: defineCall({
     protocol,
     name: 'erasure-list',
     request: z.object({ after: entityId.optional() }),
     response: z.object({ tombstones }),
   }),
-  /** Returns tombstones to a coordinator that has lost them. */
+  /** Resends tombstones to a coordinator that has lost them. */
   restore: defineCall({
     protocol,
     name: 'erasure-restore',
     request: z.object({ tombstones }),
     response: z.object({}),
   }),
-  /** Adds files that the caller's copy of the log named. The repository may never have had those entries. */
+  /** Reports the files that the caller's copy of the log references, since the repository may lack those entries. */
   addFiles: defineCall({
     protocol,
     name: 'erasure-add-files',
     request: z.object({ account: entityId, blobs }),
     response: z.object({}),
   }),
-  /** Also states that `repositoryStore` has everything that the caller wrote while it could read these accounts. */
+  /**
+   * Confirms erasure progress, and that `repositoryStore` has everything that the caller wrote while it could read
+   * these accounts.
+   */
   confirm: defineCall({
     protocol,
     name: 'erasure-confirm',

@@ -1,8 +1,11 @@
-/** `fault` of `/galaxy/members/1`: on a game day the coordinator asks a node to fail. See docs/protocol/register.md. */
+/**
+ * The `fault` call of `/galaxy/members/1`: during a failure drill, the coordinator asks a node to crash or disconnect.
+ * See docs/protocol/register.md.
+ */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 
-/** The node fails so long after it has agreed, so that its answer gets out. */
+/** Delay between accepting a fault and injecting it, so that the response can be sent. */
 export const FAULT_DELAY_MS = 250;
 
 export const faultSchema = z.discriminatedUnion('kind', [

@@ -1,4 +1,4 @@
-/** Refusals of `/galaxy/handover/1`, and of a receipt. */
+/** Errors of `/galaxy/handover/1` and of receipt verification. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const handoverErrors = defineErrors('handover', {
@@ -9,23 +9,23 @@ export const handoverErrors = defineErrors('handover', {
   },
   stays: {
     kind: 'conflict',
-    say: 'The account {account} stays where it is: {reason}.',
-    mend: 'It goes to the node that its user prefers when that serves.',
+    say: 'The account {account} was not moved: {reason}.',
+    mend: "The account moves back automatically when the user's preferred node is available.",
   },
   'not-registered': {
     kind: 'conflict',
     say: 'The node has not registered since it joined, so there is nothing to hand over.',
-    mend: 'Start it, and drain it once it serves.',
+    mend: 'Start the node, and drain it once it is serving.',
   },
   'too-few-domains': {
     kind: 'conflict',
-    say: '{domains} other institution(s) or repositories serve now, {copies} are needed.',
+    say: 'Too few other institutions or repositories are serving: {domains}, and the drain needs {copies}.',
     mend: 'Wait for another node, or drain with `--accept-copies {domains}` and accept the risk.',
   },
   'others-away': {
     kind: 'unavailable',
-    say: '{domains} other institution(s) or repositories serve now, {copies} are needed; not back yet: {names}.',
-    mend: 'The drain begins by itself when they are back.',
+    say: 'Too few other institutions or repositories are serving: {domains}, and the drain needs {copies}. Waiting for: {names}.',
+    mend: 'The drain starts automatically when those nodes are back.',
   },
   'no-allowed-home': {
     kind: 'unavailable',
@@ -35,27 +35,27 @@ export const handoverErrors = defineErrors('handover', {
   'no-new-home': {
     kind: 'unavailable',
     say: 'No serving node can take over the account {account}.',
-    mend: 'Wait until another node serves.',
+    mend: 'Wait until another node is serving.',
   },
   'accounts-left': {
     kind: 'conflict',
-    say: '{count} account(s) still have their home on this node.',
-    mend: 'Hand them over first.',
+    say: 'This node is still the home of some accounts ({count}).',
+    mend: 'Wait until the drain has handed these accounts over.',
   },
   'not-compared': {
     kind: 'conflict',
-    say: 'There is no receipt yet: the inventory was not compared, or a holder that counted does not serve now.',
-    mend: 'It is compared and asked for again by itself.',
+    say: 'There is no drain receipt yet: the inventory has not been verified, or one of the verified holders is no longer serving.',
+    mend: 'The node retries the verification automatically.',
   },
   'inventory-order': {
     kind: 'bad-request',
     say: 'The inventory is not sorted, or a page is missing: {reason}.',
-    mend: 'Send it again from the start.',
+    mend: 'The node must send its inventory again from the first page.',
   },
   'inventory-too-large': {
     kind: 'too-large',
     say: 'The inventory has more than {max} objects.',
-    mend: 'Call the drain off (`galaxy-node drain --cancel`) and report this: the limit has to be raised.',
+    mend: 'Cancel the drain (`galaxy-node drain --cancel`) and report this to the developers, who need to raise the limit.',
   },
   'receipt-invalid': {
     kind: 'corrupt',

@@ -1,15 +1,15 @@
 /**
- * `/galaxy/handover/1`, between nodes: what an executor and an account's home say to each other about jobs, beside the
- * outcome itself (outcome.ts). Both may be repeated. See docs/protocol/handover.md.
+ * `/galaxy/handover/1`, between nodes: idempotent job status calls between the node that runs a job and the account's
+ * home. Outcomes are in outcome.ts. See docs/protocol/handover.md.
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, words } from './shapes.js';
 
-/** Ids of one question. */
+/** Maximum number of jobs in one status request. */
 export const JOB_WORDS_MAX = 500;
 
-/** The executor to the home: no outcome will come of this job from me. */
+/** Tells the home node that the executing node has abandoned a job and will send no outcome. */
 export const gaveUpCall = defineCall({
   protocol: 'handover',
   name: 'gave-up',
@@ -17,7 +17,7 @@ export const gaveUpCall = defineCall({
   response: z.object({}),
 });
 
-/** The home to an executor: do you still have these jobs? Those that it does not know are `unknown`. */
+/** Asks an executing node for the status of jobs. It reports `unknown` for jobs that it does not have. */
 export const jobWordsCall = defineCall({
   protocol: 'handover',
   name: 'job-words',
@@ -25,7 +25,7 @@ export const jobWordsCall = defineCall({
     jobs: z.array(z.object({ account: entityId, job: entityId })).max(JOB_WORDS_MAX),
   }),
   response: z.object({
-    /** In the order of the request. */
+    /** One status per job, in request order. */
     words: z.array(z.enum(['running', 'finished', 'unknown'])).max(JOB_WORDS_MAX),
   }),
 });

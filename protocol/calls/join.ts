@@ -3,12 +3,12 @@ import { z } from 'zod';
 import { networkSchema } from '../trust/credential.js';
 import { defineCall } from '../wire/rpc.js';
 import { multiaddrs, peerId, publicUrl, time, token, version, words } from './shapes.js';
-// Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
+// Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './join-errors.js';
 import './register-errors.js';
 
 export const reachability = z.object({
-  /** The address answered. */
+  /** Whether the address responded. */
   ok: z.boolean(),
   reason: words,
 });
@@ -19,7 +19,7 @@ export const joinRequest = z.object({
   /** The invitation's secret. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
   version,
-  /** The oldest version that it works with; see protocol/wire/versions.ts. */
+  /** The oldest peer version that the node supports; see protocol/wire/versions.ts. */
   oldest: version.optional(),
   /** Where members would dial this node; empty when it cannot be dialled. */
   addresses: multiaddrs,
@@ -31,36 +31,36 @@ export const joinResponse = z.object({
   credential: token,
   nodeNumber: z.number().int().nonnegative(),
   name: words,
-  /** PeerId of the coordinator and where members reach it. */
+  /** PeerId of the coordinator. */
   coordinator: peerId,
   addresses: multiaddrs,
   /** The network's address for users. */
   networkUrl: z.string().max(512),
-  /** 32 bytes, hex: seals API keys so that every node can show and route them. */
+  /** The shared 32-byte key, in hex, that encrypts API keys so that every node can display and route them. */
   networkKey: z.string().regex(/^[0-9a-f]{64}$/),
   /** As much of the member list as fits; the rest comes on `/galaxy/members/1`. */
   members: z.array(token).max(1000),
-  /** Dialled back and fetched just now. */
+  /** Results of the coordinator's checks of the node's libp2p address and public URL. */
   reachable: z.object({ libp2p: reachability, url: reachability }),
   time,
 });
 
 export const joinCall = defineCall({ protocol: 'join', name: 'join', request: joinRequest, response: joinResponse });
 
-/** Asked by a node that no member lets in any more: its door is shut before it could be told why. */
+/** Asks the lobby whether the caller was revoked. Members drop a revoked node's connections without giving a reason. */
 export const standingCall = defineCall({
   protocol: 'join',
   name: 'standing',
   request: z.object({
     network: networkSchema,
-    /** The caller's own, for a coordinator that was restored from a backup made before the caller joined. */
+    /** The caller's credential, in case the coordinator was restored from a backup that predates the join. */
     credential: token.optional(),
   }),
   /** The signed revocation of the caller's PeerId; null: there is none. */
   response: z.object({ revocation: token.nullable() }),
 });
 
-/** What `<publicUrl>/galaxy-node/reachability?nonce=…` answers: a token of this kind, signed by the node. */
+/** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */
 export const REACHABILITY_KIND = 'reachability';
 export const REACHABILITY_PATH = '/galaxy-node/reachability';
 export const reachabilitySchema = z.object({ nonce: z.string().max(128) });

@@ -1,6 +1,6 @@
 /**
- * `/galaxy/lending/1`, between nodes: a job's home finds it a free slot at another node. The outcome goes home as any other
- * does (outcome.ts, job-words.ts). Every call may be repeated. See docs/protocol/lending.md.
+ * `/galaxy/lending/1`, between nodes: a job's home node borrows a free job slot from another node. The outcome is
+ * returned in the usual way (outcome.ts). All calls are idempotent. See docs/protocol/lending.md.
  */
 
 import { z } from 'zod';
@@ -12,53 +12,56 @@ import { referencesSchema, toolCodeSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, token, words } from './shapes.js';
 
-/** Datasets, collections and files of one job; one with more stays at its home. */
+/** Maximum number of datasets, collections or files of a job sent to a lender. Larger jobs run on their home node. */
 export const LOAN_ITEMS_MAX = 1000;
-/** All its records as JSON. */
+/** Maximum JSON size of the records of a job sent to a lender. */
 export const LOAN_BYTES_MAX = 512 * 1024;
 
-const shownOfDataset = entrySchemas['dataset.created'].pick({
+const datasetFields = entrySchemas['dataset.created'].pick({
   ...{ id: true, history: true, hid: true, uuid: true, createdAt: true },
   ...{ name: true, extension: true, genomeBuild: true, tags: true },
 } as const);
-const shownOfCollection = entrySchemas['collection.created'].pick({
+const collectionFields = entrySchemas['collection.created'].pick({
   ...{ id: true, history: true, hid: true, createdAt: true },
   ...{ name: true, collectionType: true, tags: true, parent: true, sheet: true },
 } as const);
 
-/** Templates put it into commands as it is. */
+/** A datatype extension. Restricted to safe characters, because templates insert it into commands unescaped. */
 const extension = z.string().regex(/^[\w.+-]{0,255}$/);
 
-/** All that the lender learns of the account. Inputs have the content that they have now; outputs have none. */
+/** The only account data that a lender receives. Inputs include their current content; outputs have none. */
 export const loanRecords = z.object({
   job: entrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
-  /** Absent for a visitor. */
+  /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
   datasets: z
     .array(
-      shownOfDataset.extend({
+      datasetFields.extend({
         extension,
         metadata: jsonObject,
-        /** The job of the converter that has made it of an input. */
+        /** The converter job that produced this dataset from an input. */
         conversion: entityId.optional(),
         content: content.omit({ linked: true, deferred: true, origin: true }).extend({ extension }).optional(),
       }),
     )
     .max(LOAN_ITEMS_MAX),
   collections: z
-    .array(shownOfCollection.extend({ elements: z.array(collectionElement).max(10_000) }))
+    .array(collectionFields.extend({ elements: z.array(collectionElement).max(10_000) }))
     .max(LOAN_ITEMS_MAX),
 });
 export type LoanRecords = z.output<typeof loanRecords>;
 
-/** `busy`: it may take the same in a moment. `tool`: no job of this tool. `job`: not this one. `node`: nothing of the caller. */
+/**
+ * A lender's rejection and its scope: `busy` (retry shortly), `tool` (all jobs of this tool), `job` (this job) or
+ * `node` (all the caller's jobs).
+ */
 const refusal = z.object({ of: z.enum(['busy', 'tool', 'job', 'node']), reason: words });
 export type Refusal = z.output<typeof refusal>;
 
 /** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
 const toolDigest = z.string().max(64).optional();
 
-const question = z.object({
+const slotRequest = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
   toolDigest,
@@ -66,30 +69,32 @@ const question = z.object({
   references: referencesSchema.optional(),
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LOAN_ITEMS_MAX),
 });
-export type SlotQuestion = z.output<typeof question>;
+export type SlotQuestion = z.output<typeof slotRequest>;
 
-const slotAnswer = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
-export type SlotAnswer = z.output<typeof slotAnswer>;
+const slotResponse = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
+export type SlotAnswer = z.output<typeof slotResponse>;
 
-/** The home to a peer: would you take such a job now, and how much of its inputs do you lack? It binds nobody. */
-export const slotCall = defineCall({ protocol: 'lending', name: 'slot', request: question, response: slotAnswer });
+/** Asks a peer, without commitment, whether it would accept such a job now and how many input bytes it lacks. */
+export const slotCall = defineCall({ protocol: 'lending', name: 'slot', request: slotRequest, response: slotResponse });
 
-const attemptOf = z.object({ account: entityId, job: entityId, attempt: z.number().int().positive() });
-export type LentAttempt = z.output<typeof attemptOf>;
+const attemptRef = z.object({ account: entityId, job: entityId, attempt: z.number().int().positive() });
+export type LentAttempt = z.output<typeof attemptRef>;
 
 const offer = z.object({
   account: entityId,
-  /** Shows that the caller is the account's home, and in which epoch. */
+  /** The lease that proves that the caller is the account's home, and in which epoch. */
   lease: token,
   attempt: z.number().int().positive(),
   records: loanRecords,
-  /** The home lacks what the job needs, so it could not check that the records alone give the same command. */
+  /**
+   * Set if the home lacks the job's requirements, and so could not check that these records render the same command.
+   */
   isUnchecked: z.boolean().optional(),
   toolDigest,
 });
 export type Offer = z.output<typeof offer>;
 
-/** The home to a peer: run it. Without a refusal the peer has it fsynced. */
+/** Asks a peer to run a job. Unless it rejects the job, the peer has fsynced it before responding. */
 export const offerCall = defineCall({
   protocol: 'lending',
   name: 'offer',
@@ -97,18 +102,18 @@ export const offerCall = defineCall({
   response: z.object({ refusal: refusal.optional() }),
 });
 
-/** The home to the lender: this attempt is not wanted any more. */
+/** Tells the lender to cancel a job attempt. */
 export const recallCall = defineCall({
   protocol: 'lending',
   name: 'recall',
-  request: attemptOf,
+  request: attemptRef,
   response: z.object({}),
 });
 
-/** The lender to the account's home: would an outcome of this attempt still count? */
+/** Sent by the lender to ask the home node whether this attempt's outcome is still wanted. */
 export const renewCall = defineCall({
   protocol: 'lending',
   name: 'renew',
-  request: attemptOf,
+  request: attemptRef,
   response: z.object({ isOver: z.boolean() }),
 });

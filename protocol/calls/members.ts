@@ -1,4 +1,6 @@
-/** `/galaxy/members/1`: two members bring their lists in line. See docs/protocol/register.md, "The member list". */
+/**
+ * `/galaxy/members/1`: synchronises the member lists of two peers. See docs/protocol/register.md, "The member list".
+ */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { hex64, peerId, token } from './shapes.js';
@@ -10,7 +12,7 @@ export const memberVersion = z.object({
   revocation: z.number().int().nonnegative(),
 });
 
-/** Characters of tokens in one answer. */
+/** Maximum total length of the tokens in one response. */
 export const MEMBERS_PAGE_CHARS = 512 * 1024;
 
 export const membersCall = defineCall({
@@ -18,7 +20,7 @@ export const membersCall = defineCall({
   name: 'members',
   request: z.object({
     version: memberVersion,
-    /** Go on after this token (`next` of the answer before). */
+    /** Paging cursor: the `next` value of the previous response. */
     after: token.optional(),
   }),
   response: z.object({
@@ -29,7 +31,10 @@ export const membersCall = defineCall({
   }),
 });
 
-/** Whether the one who is asked hears another member now: by a question of its own, because a cut line looks open for long. */
+/**
+ * Asks a node whether it can reach another member. The node sends a fresh probe, because a cut connection can look
+ * open.
+ */
 export const reachCall = defineCall({
   protocol: 'members',
   name: 'reach',

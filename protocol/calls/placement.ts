@@ -18,13 +18,13 @@ export const placementErrors = defineErrors('placement', {
   },
   'not-own-user': {
     kind: 'forbidden',
-    say: '{login} signed up at another institution, which alone decides where her data may be; nothing was changed.',
+    say: "{login} registered at another institution, and only that institution decides where this user's data may be stored; nothing was changed.",
     mend: 'Ask an administrator of that institution.',
   },
   'older-coordinator': {
     kind: 'conflict',
-    say: 'The coordinator is not known to run a version that respects local-only accounts; nothing was changed.',
-    mend: 'Upgrade it to 0.3.0 or later, and wait until this node has registered with it.',
+    say: 'Local-only accounts need a coordinator that supports them, and this node has not registered with one; nothing was changed.',
+    mend: 'Upgrade the coordinator to 0.3.0 or later, and wait until this node has registered with it.',
   },
   'not-arrived': {
     kind: 'unavailable',
@@ -34,19 +34,19 @@ export const placementErrors = defineErrors('placement', {
   'not-yet': {
     kind: 'unavailable',
     say: 'The copies cannot be erased yet: {reason}.',
-    mend: 'It is retried automatically.',
+    mend: 'The erasure is retried automatically.',
   },
   'too-many-rules': {
     kind: 'too-large',
     say: 'The placement rules of the network exceed 64 MiB; no rule was added.',
-    mend: "Ask the network's operator which member issues so many.",
+    mend: 'Ask the network operator to find out which member is issuing so many rules.',
   },
 });
 
 const protocol = 'placement';
 export const RULES_PAGE_MAX = 500;
 export const BLOBS_PAGE_MAX = 500;
-/** Owners with different rules that are named for one blob. */
+/** Maximum number of owners, each with different rules, that are listed for one blob. */
 export const OWNERS_PER_BLOB_MAX = 16;
 
 const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(BLOBS_PAGE_MAX);
@@ -62,7 +62,7 @@ export const placementCalls = {
     request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(RULES_PAGE_MAX) }),
     response: z.object({ digest: hex64 }),
   }),
-  /** The accounts that name each blob. Only the repository answers. */
+  /** Lists the accounts that reference each blob. Only the repository serves this call. */
   owners: defineCall({
     protocol,
     name: 'owners',
@@ -76,7 +76,10 @@ export const placementCalls = {
     request: z.object({ account: entityId, blobs }),
     response: z.object({ shared: count }),
   }),
-  /** Erases its log, if the caller's `vector` covers it. Errors of both: `placement/forbidden`, `placement/not-yet`. */
+  /**
+   * Erases a local-only account's log, if the caller's `vector` covers it.
+   * @throws `placement/forbidden`, `placement/not-yet` (as does `evictFiles`)
+   */
   evictLog: defineCall({
     protocol,
     name: 'evictLog',

@@ -1,4 +1,4 @@
-/** Refusals of `/galaxy/register/1`; the code of an admission decision (coordinator/members/admission.ts) is one of these. */
+/** Errors of `/galaxy/register/1`. Admission decisions (coordinator/members/admission.ts) use these codes. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const registerErrors = defineErrors('register', {
@@ -20,26 +20,26 @@ export const registerErrors = defineErrors('register', {
   'old-boot': {
     kind: 'conflict',
     say: 'Boot number {boot} was used before (the last was {last}): this data folder was restored or cloned.',
-    mend: 'If it is to go on in place of the lost one, run `galaxy-node rejoin` and start again. If the other copy is still used, make this one a new node: `galaxy-node init` in an empty folder, then join with a new invitation.',
+    mend: 'If this folder replaces a lost node, run `galaxy-node rejoin` and start the node again. If the other copy is still in use, create a new node instead: run `galaxy-node init` in an empty folder, then join with a new invitation.',
   },
   restored: {
     kind: 'conflict',
-    say: 'This data folder is older than what was last heard of this node, or a copy: it was restored or cloned.',
-    mend: 'If it is to go on in place of the lost one, run `galaxy-node rejoin` and start again. If the other copy is still used, make this one a new node: `galaxy-node init` in an empty folder, then join with a new invitation.',
+    say: "This data folder does not match the node's last registered state: it was restored or cloned.",
+    mend: 'If this folder replaces a lost node, run `galaxy-node rejoin` and start the node again. If the other copy is still in use, create a new node instead: run `galaxy-node init` in an empty folder, then join with a new invitation.',
   },
   'second-boot': {
     kind: 'conflict',
-    say: 'Another process registered under the same key is alive: this data folder was cloned.',
-    mend: 'Stop one of them, and make the copy a new node: `galaxy-node init` in an empty folder, then join with a new invitation.',
+    say: 'Another running process is registered with the same key: this data folder was cloned.',
+    mend: 'Stop one of the two processes, and create a new node in its place: run `galaxy-node init` in an empty folder, then join with a new invitation.',
   },
   'other-store': {
     kind: 'conflict',
-    say: 'The node came back with an unknown store under an old boot number: this data folder was restored or cloned.',
-    mend: 'Run `galaxy-node rejoin` and start again, if no other copy of this folder is used.',
+    say: 'The node reconnected with a different store but the same boot number: this data folder was restored or cloned.',
+    mend: 'If no other copy of this folder is in use, run `galaxy-node rejoin` and start the node again.',
   },
   'clock-skew': {
     kind: 'bad-request',
-    say: 'The clock of this node is {seconds} s away from the coordinator; at most {max} s are accepted.',
+    say: "This node's clock differs from the coordinator's by {seconds} s; the limit is {max} s.",
     mend: 'Set the clock (for example with chrony or systemd-timesyncd) and start again.',
   },
   'protocol-version': {
@@ -49,13 +49,13 @@ export const registerErrors = defineErrors('register', {
   },
   'coordinator-version': {
     kind: 'bad-request',
-    say: 'The coordinator runs version {version}; this node needs it at {needed} or later.',
-    mend: 'The operator of the coordinator has to upgrade it. Until then, run the version before on this node.',
+    say: 'The coordinator runs version {version}; this node requires {needed} or later.',
+    mend: 'Ask the network operator to upgrade the coordinator. Until then, run the previous version on this node.',
   },
   'member-version': {
     kind: 'bad-request',
-    say: '{name} runs version {version}; this node needs its peers at {needed} or later.',
-    mend: 'That node has to be upgraded first. Until then, run the version before on this node.',
+    say: '{name} runs version {version}; this node requires its peers to run {needed} or later.',
+    mend: 'Have that node upgraded first. Until then, run the previous version on this node.',
   },
   'no-reachable-url': {
     kind: 'bad-request',

@@ -1,8 +1,9 @@
 /**
- * `/galaxy/register/1`: one long-lived stream from each node to the coordinator. The node says hello, then sends a digest
- * each second; the coordinator welcomes or refuses, then sends what the node must know at once. Nothing of it is the
- * only way to learn something: after a lost stream the node asks for members (`/galaxy/members/1`) and leases
- * (`/galaxy/directory/1`, `leases`) anew. See docs/protocol/register.md.
+ * This folder defines the requests, responses and errors that peers exchange, one file per protocol.
+ * This file defines `/galaxy/register/1`, each node's long-lived stream to the coordinator. The node sends `hello` and
+ * then a heartbeat (`digest`) every second; the coordinator welcomes or rejects it and then pushes updates. No update
+ * is available only here: after a lost stream the node fetches the members (`/galaxy/members/1`) and its leases
+ * (`/galaxy/directory/1`) again. See docs/protocol/register.md.
  */
 import { z } from 'zod';
 import { THING_KINDS } from '../account/things.js';
@@ -10,13 +11,16 @@ import { defineChannel } from '../wire/channel.js';
 import { reachability } from './join.js';
 import { memberVersion } from './members.js';
 import { entityId, multiaddrs, nonce, peerId, publicUrl, time, token, version, words } from './shapes.js';
-// Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
+// Registers the error definitions, so that callers can rebuild remote errors from their codes.
 import './register-errors.js';
 import { rosterToken } from '../trust/roster.js';
 
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
 const mark = z.number().int().nonnegative();
-/** Earlier starts that a hello names: the newest, the last one that was welcomed, and one that the coordinator asked for. */
+/**
+ * Maximum number of earlier process starts listed in a hello: the newest, the last one welcomed, and any that the
+ * coordinator requested.
+ */
 export const HELLO_STARTS_MAX = 20;
 
 export const peerLoad = z.object({
@@ -25,39 +29,42 @@ export const peerLoad = z.object({
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
-  /** What its own users may still write; `freeBytes` is for copies of others. Older nodes do not say it. */
+  /** Free space for the node's own users; `freeBytes` is the space for replicas. Older nodes omit it. */
   roomBytes: z.number().int().nonnegative().optional(),
-  /** Accepted here and not yet safe. */
+  /** Bytes that the node has accepted but not yet fully replicated. */
   atRiskBytes: z.number().int().nonnegative(),
-  /** Rises by one with each digest of a process. */
+  /** Increases by one with each heartbeat of a process. */
   sequence: z.number().int().nonnegative(),
 });
 
 export const hello = z.object({
   kind: z.literal('hello'),
-  /** The number of this start; fsynced by the node before it is sent. */
+  /** The node's boot counter, which it fsyncs before sending. */
   boot: z.number().int().positive(),
-  /** Drawn at each start. */
+  /** A random value generated at each start. */
   bootNonce: nonce,
   storeId,
-  /** Earlier starts of this data folder and how far each came; see protocol/runtime/store/lineage.ts. Absent: an older version. */
+  /**
+   * Earlier starts of this data folder with their write progress; see protocol/runtime/store/lineage.ts. Older versions
+   * omit it.
+   */
   starts: z.array(z.object({ nonce, mark })).max(HELLO_STARTS_MAX).optional(),
-  /** How far this one has come. */
+  /** The write progress mark of the current start. */
   mark: mark.optional(),
-  /** The coordinator's own word on how far it was; see protocol/trust/witness.ts. */
+  /** The coordinator's last signed progress record, which lets it detect a restore; see protocol/trust/witness.ts. */
   witness: token.optional(),
-  /** The newest roster that the node has; see protocol/trust/roster.ts. */
+  /** The newest signed coordinator list that the node has. */
   roster: rosterToken.optional(),
   /** The node's clock. */
   time,
   version,
-  /** The oldest version that it works with; see protocol/wire/versions.ts. */
+  /** The oldest peer version that the node supports; see protocol/wire/versions.ts. */
   oldest: version.optional(),
   publicUrl: publicUrl.nullable(),
   addresses: multiaddrs,
-  /** What it offers for copies of others. */
+  /** Storage that the node offers for other nodes' replicas. */
   capacityBytes: z.number().int().nonnegative(),
-  /** It takes guest segments; older versions refuse them. */
+  /** Whether the node accepts log segments written by temporary homes. Older versions reject them. */
   readsGuests: z.boolean().optional(),
   credential: token,
   members: memberVersion,
@@ -66,7 +73,7 @@ export type HelloMessage = z.output<typeof hello>;
 
 export const HEADS_PER_DIGEST_MAX = 500;
 
-/** Things of one head, and of all heads of one digest. */
+/** Maximum number of changed items reported for one account in a heartbeat. */
 export const HEAD_THINGS_MAX = 100;
 export const DIGEST_THINGS_MAX = 5000;
 
@@ -77,8 +84,8 @@ export const accountHead = z.object({
   writer: z.string().regex(/^[0-9a-f]{16}$/),
   seq: z.number().int().positive(),
   /**
-   * What the entries since the last word changed, as a person counts it (protocol/account/things.ts), each with the seq of
-   * the last entry that did. Beyond the bound the latest are named.
+   * The user-visible items changed since the last report, each with the seq of its latest change. Only the latest are
+   * listed if there are too many.
    */
   things: z
     .array(z.object({ kind: z.enum(THING_KINDS), id: entityId, seq: z.number().int().positive() }))
@@ -92,50 +99,58 @@ export const digest = peerLoad.extend({
   publicUrl: publicUrl.nullable(),
   /** Peers that follow this node's journal. */
   logPartners: z.array(peerId).max(8),
-  /** How far this node wrote each account that changed since the digest before: what is missing elsewhere is then known. */
+  /**
+   * The latest log position of each account changed since the previous heartbeat, which reveals unreplicated entries.
+   */
   heads: z.array(accountHead).max(HEADS_PER_DIGEST_MAX),
   mark: mark.optional(),
   /**
-   * Everything that this node wrote until then, and what others wrote for accounts at home here, is in that store of the
-   * repository; and it counts on nobody's copy of what no account here needed then. Absent: not yet, or an older version.
+   * States that this repository store has all entries up to `until` that this node wrote or that belong to its
+   * accounts, and that the node relies on no copy of a blob that its accounts did not need then. Absent at first, and
+   * in older versions.
    */
   written: z.object({ until: time, storeId }).optional(),
 });
 
-/** A command was carried out, or why not. */
+/** Reports that a command has finished. `code` is the error code if it failed. */
 export const commandDone = z.object({
   kind: z.literal('done'),
   command: z.number().int().positive(),
   code: z.string().max(128).optional(),
 });
 
-/** Node → coordinator. */
+/** Messages from a node to the coordinator. */
 export const registerUp = z.discriminatedUnion('kind', [hello, digest, commandDone]);
 export type RegisterUp = z.output<typeof registerUp>;
 
-/** `digest` covers the coordinator's tombstones, and `progress` changes with each confirmation. Older versions send none. */
-const erasureNews = z.object({ digest: z.string().max(64), progress: mark });
-export type ErasureNews = z.output<typeof erasureNews>;
+/**
+ * The coordinator's erasure state: `digest` hashes its tombstones, and `progress` changes with each confirmation. Older
+ * versions omit it.
+ */
+const erasureState = z.object({ digest: z.string().max(64), progress: mark });
+export type ErasureNews = z.output<typeof erasureState>;
 
 export const welcome = z.object({
   kind: z.literal('welcome'),
-  /** The coordinator's own. Absent: 0.1.0. */
+  /** The coordinator's version. Version 0.1.0 omits it. */
   version: version.optional(),
   /** A renewed credential, when it was due. */
   credential: token.optional(),
-  /** How often to send digests. */
+  /** Interval at which the node should send heartbeats. */
   digestIntervalMs: z.number().int().positive(),
   networkUrl: z.string().max(512),
   /** PeerId of the repository: the coordinator's own. */
   repository: peerId,
-  /** The repository's store: with another one, what it confirmed before is gone. */
+  /** The repository's store id. If it changes, the repository's earlier confirmations are invalid. */
   repositoryStore: storeId.optional(),
-  /** Rises when the coordinator was restored from a backup: what it forgot is told to it. */
+  /**
+   * The coordinator's term. It increases after a restore or takeover, and nodes then resend what may have been lost.
+   */
   term: z.number().int().positive().optional(),
-  /** To be kept, and shown at the next hello. */
+  /** The coordinator's signed progress record, which the node stores and presents in its next hello. */
   witness: token.optional(),
   roster: rosterToken.optional(),
-  erasures: erasureNews.optional(),
+  erasures: erasureState.optional(),
   time,
   members: memberVersion,
 });
@@ -147,23 +162,23 @@ export const refused = z.object({
   message: words,
 });
 
-/** How one other member is doing; sent on change, at most each second. */
+/** The status of another member, sent when it changes. */
 export const peerStatus = z.object({
   peerId,
   state: z.enum(['joined', 'joining', 'serving', 'draining', 'drained', 'revoked']),
-  /** The start of its last registration: another one means that nothing it ran before runs any more. Absent: it never registered. */
+  /** The boot number of the peer's last registration, if any. A change means that its previous process has ended. */
   boot: z.number().int().nonnegative().optional(),
-  /** The node's store at that registration: with another one, what it confirmed before is gone. */
+  /** The peer's store id at its last registration. If it changes, the peer's earlier confirmations are invalid. */
   storeId: storeId.optional(),
-  /** Answers at the moment. */
+  /** Whether the peer is currently responding. */
   routable: z.boolean(),
-  /** It went away for a while, and said that it is back by then. */
+  /** Announced end of the peer's temporary absence. */
   awayUntil: time.optional(),
   addresses: multiaddrs,
   publicUrl: z.string().max(512).nullable(),
-  /** As in its last hello. */
+  /** Whether the peer accepts log segments written by temporary homes. */
   readsGuests: z.boolean().optional(),
-  /** The version in its last hello. Coordinators before 0.3.0 omit it. */
+  /** The version that the peer last registered with. Coordinators before 0.3.0 omit it. */
   version: version.optional(),
   capacityBytes: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
@@ -177,7 +192,10 @@ export const command = z.object({
   kind: z.literal('command'),
   id: z.number().int().positive(),
   do: z.discriminatedUnion('what', [
-    /** This node is no longer the home: seal the segment, push the tail, redirect to the new home. */
+    /**
+     * The node is no longer the account's home: it must seal the segment, push unreplicated entries and redirect to the
+     * new home.
+     */
     z.object({ what: z.literal('seal'), account: entityId, to: peerId, epoch: z.number().int().nonnegative() }),
     /** This node is the new home: take the account over from the holders of its log. */
     z.object({
@@ -186,28 +204,28 @@ export const command = z.object({
       /** The former home; this node itself when only the lease is new. */
       from: peerId,
       lease: token,
-      /** As `leases` of `/galaxy/directory/1` says it. */
+      /** The node to which the account fails back. Absent if that is the recipient. */
       preferred: peerId.optional(),
     }),
   ]),
 });
 export type Command = z.output<typeof command>['do'];
 
-/** Coordinator → node. */
+/** Messages from the coordinator to a node. */
 export const registerDown = z.discriminatedUnion('kind', [
   welcome,
   refused,
   z.object({ kind: z.literal('members'), version: memberVersion, tokens: z.array(token).max(1000) }),
   z.object({ kind: z.literal('peers'), peers: z.array(peerStatus).max(1000) }),
-  /** The public URL was fetched just now. */
+  /** The result of the latest check of the node's public URL. */
   z.object({ kind: z.literal('reachable'), url: reachability }),
-  /** Sent each second when there is nothing else, so that the node knows that the coordinator is there. */
+  /** The coordinator's heartbeat, sent every second. */
   z.object({
     kind: z.literal('beat'),
     time,
     witness: token.optional(),
     roster: rosterToken.optional(),
-    erasures: erasureNews.optional(),
+    erasures: erasureState.optional(),
   }),
   command,
 ]);

@@ -1,4 +1,7 @@
-/** `/galaxy/sharing/1`: what a reader's node asks while an owner's home or the coordinator is down. See docs/protocol/sharing.md. */
+/**
+ * `/galaxy/sharing/1`: calls for reading shared items while the owner's home or the coordinator is down. See
+ * docs/protocol/sharing.md.
+ */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { OWNERS_MAX } from './directory.js';
@@ -6,29 +9,29 @@ import { entityId } from './shapes.js';
 
 const protocol = 'sharing';
 
-const ownerQuestion = z.discriminatedUnion('of', [
+const ownerQuery = z.discriminatedUnion('of', [
   z.object({ of: z.literal('item'), id: entityId }),
   z.object({ of: z.literal('shared'), with: entityId }),
   z.object({ of: z.literal('published') }),
 ]);
-export type OwnerQuestion = z.output<typeof ownerQuestion>;
+export type OwnerQuestion = z.output<typeof ownerQuery>;
 
 const logExtent = z.object({
   /** The last seq of each segment, as the repository has it or the home has announced it. */
   segments: z.record(z.string().max(80), z.number().int().nonnegative()),
-  /** False if the home may have written more while the coordinator did not hear it. */
+  /** False if the home node may have written more entries while the coordinator could not reach it. */
   isComplete: z.boolean(),
 });
 export type LogExtent = z.output<typeof logExtent>;
 
 export const sharingCalls = {
-  /** A node answers from the logs that it has. The caller checks each owner's log itself. */
+  /** Lists the matching owners according to the called node's logs. The caller verifies each owner's log itself. */
   owners: defineCall({
     protocol,
     name: 'owners',
-    request: ownerQuestion,
+    request: ownerQuery,
     response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
   }),
-  /** The coordinator says how far a current copy of the account's log reaches. */
+  /** Asks the coordinator which entries an up-to-date copy of the account log must contain. */
   extent: defineCall({ protocol, name: 'extent', request: z.object({ account: entityId }), response: logExtent }),
 } as const;

@@ -14,17 +14,17 @@ export const standbyErrors = defineErrors('standby', {
   },
   'no-authority': {
     kind: 'unavailable',
-    say: 'The coordinator hears only {heard} of {members} members, so its standby may have taken over; nothing was changed.',
+    say: 'The coordinator is in contact with only {heard} of {members} members, so its standby may have taken over; nothing was changed.',
     mend: 'Bring more than half of the members back, or revoke those that are lost.',
   },
   'no-second-machine': {
     kind: 'unavailable',
     say: 'The change is in force at this coordinator, but neither its standby nor enough members have confirmed it.',
-    mend: 'Repeat it when the standby or a member is reachable.',
+    mend: 'Repeat the change when the standby or a member is reachable.',
   },
   'deposits-full': {
     kind: 'no-space',
-    say: 'This node keeps as many changes for the absent standby as it may.',
+    say: 'This node has reached its limit of directory changes stored for the disconnected standby.',
     mend: 'Start the standby, or run `galaxy-coordinator standby remove`.',
   },
   'not-enrolled': {
@@ -40,7 +40,7 @@ export const standbyErrors = defineErrors('standby', {
   none: {
     kind: 'not-found',
     say: 'The network has no standby.',
-    mend: '`galaxy-coordinator standby add` enrols one.',
+    mend: 'Run `galaxy-coordinator standby add` to enrol a standby.',
   },
   passive: {
     kind: 'unavailable',
@@ -50,12 +50,12 @@ export const standbyErrors = defineErrors('standby', {
   'no-copy': {
     kind: 'conflict',
     say: 'This standby has not copied the directory yet; nothing was changed.',
-    mend: 'Let it reach the active coordinator. If that is lost, restore its backup.',
+    mend: 'Let the standby connect to the active coordinator. If the active coordinator is lost, restore it from a backup.',
   },
   'older-members': {
     kind: 'conflict',
     say: 'A standby needs version 0.3.0 on every member, and these run an older one: {names}. Nothing was changed.',
-    mend: 'Upgrade them and start them.',
+    mend: 'Upgrade and start these nodes.',
   },
   'bad-file': {
     kind: 'bad-request',
@@ -70,7 +70,7 @@ export const standbyErrors = defineErrors('standby', {
 });
 
 export const STANDBY_PAGE_ITEMS = 1000;
-/** A page ends with the item that passes this size. */
+/** Approximate page size: a page ends with the item that exceeds it. */
 export const STANDBY_PAGE_CHARS = 512 * 1024;
 
 const protocol = 'standby';
@@ -87,7 +87,7 @@ export const directoryRows = page(row);
 const deposit = z.object({ number: count, sealed: z.string().max(STANDBY_PAGE_CHARS) });
 export type Deposit = z.output<typeof deposit>;
 
-/** Members and the active coordinator answer it. Both sides end up with the newer roster. */
+/** Exchanges coordinator lists with a member or the active coordinator. Both sides keep the newer one. */
 export const rosterCall = defineCall({
   protocol,
   name: 'roster',
@@ -95,7 +95,11 @@ export const rosterCall = defineCall({
   response: z.object({ roster: rosterToken.optional() }),
 });
 
-/** The coordinator calls a member, which stores the roster first. Error: `standby/superseded`. */
+/**
+ * Calls with which the coordinator stores directory changes on members while the standby is down. The member saves the
+ * coordinator list first.
+ * @throws `standby/superseded`
+ */
 export const depositCalls = {
   put: defineCall({ protocol, name: 'deposit', request: deposit.extend({ roster: rosterToken }), response: empty }),
   collect: defineCall({
@@ -112,13 +116,16 @@ export const depositCalls = {
   }),
 } as const;
 
-/** A place in a list of changes. The list gets another name whenever it begins anew. */
+/** A position in a change feed. The feed's id changes whenever it is reset. */
 const cursor = z.object({ feed: name, position: count });
 export type FeedCursor = z.output<typeof cursor>;
-/** `isStored` confirms everything up to `after`. */
+/** A request for the changes after a cursor. `isStored` acknowledges everything up to `after`. */
 const poll = z.object({ after: cursor.optional(), isStored: z.boolean() });
 export type FeedPoll = z.output<typeof poll>;
-/** Null `items`: the cursor is unknown, so the caller compares everything and continues from `next`. */
+/**
+ * A page of changes. If `items` is null the cursor is unknown, and the caller must compare everything and continue from
+ * `next`.
+ */
 const changes = <T extends z.ZodType>(item: T) =>
   z.object({ items: page(item).nullable(), next: cursor, more: z.boolean() });
 
@@ -126,10 +133,13 @@ const repositoryChange = z.object({ kind: z.enum(['log', 'file']), id: name });
 export type RepositoryChange = z.output<typeof repositoryChange>;
 
 const lag = z.object({ changes: count, ms: count }).nullable();
-/** Null while the standby compares everything. */
+/** How far the standby lags behind a feed. Null during a full comparison. */
 export type FeedLag = z.output<typeof lag>;
 
-/** The standby calls the active coordinator. Error: `standby/not-enrolled`. */
+/**
+ * Calls with which the standby replicates from the active coordinator.
+ * @throws `standby/not-enrolled`
+ */
 export const followCalls = {
   attach: defineCall({
     protocol,
@@ -167,15 +177,15 @@ export const followCalls = {
 
 /** Splits items into pages that fit a message. */
 export async function* inStandbyPages<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T[]> {
-  const taken: T[] = [];
+  const pageItems: T[] = [];
   let chars = 0;
   for await (const item of items) {
     chars += JSON.stringify(item).length;
-    if (taken.push(item) < STANDBY_PAGE_ITEMS && chars < STANDBY_PAGE_CHARS) continue;
-    yield taken.splice(0);
+    if (pageItems.push(item) < STANDBY_PAGE_ITEMS && chars < STANDBY_PAGE_CHARS) continue;
+    yield pageItems.splice(0);
     chars = 0;
   }
-  if (taken.length > 0) yield taken;
+  if (pageItems.length > 0) yield pageItems;
 }
 
 export async function firstStandbyPage<T>(items: AsyncIterable<T> | Iterable<T>): Promise<T[]> {

@@ -1,7 +1,7 @@
 /**
- * What members gossip about each other. An *announcement* is a member's signed word about itself: said at its start, when
- * its state or address changes, when it was accused, and when it stops; anybody may hand it on. An *accusation* says that a
- * member does not answer. Changes only: nobody who is well and does the same as before says anything.
+ * Membership gossip messages. An announcement is a member's signed statement about itself, sent when it starts, stops,
+ * changes state or address, or is suspected; any peer may relay it. An accusation reports that a member is not
+ * responding. Only changes are gossiped, so a stable network is silent.
  */
 import { z } from 'zod';
 import { networkSchema } from '../trust/credential.js';
@@ -19,55 +19,62 @@ const count = z.number().int().nonnegative();
 
 const announcementSchema = z.object({
   network: networkSchema,
-  /** Rises with each start of the process. */
+  /** Increases with each start of the process. */
   boot: count.max(Number.MAX_SAFE_INTEGER),
-  /** Rises when it refutes an accusation: one that names a lower number is settled. */
+  /**
+   * SWIM's incarnation number. It increases when the member refutes an accusation, which voids those with a lower
+   * number.
+   */
   refutation: count.max(2 ** 40),
-  /** Rises with each announcement of one boot. */
+  /** Increases with each announcement within one boot. */
   sequence: count.max(2 ** 40),
   state: z.enum(NODE_STATES),
-  /** The process ends, as it should: nobody needs to find out. */
+  /** Set if the process is shutting down cleanly, so that peers need not detect a failure. */
   leaves: z.boolean().optional(),
   publicUrl: z.string().max(512).nullable(),
   addresses: z.array(z.string().min(1).max(512)).max(32),
   capacityBytes: count,
-  /** Told again by `isOtherSpace` only. */
+  /** Free space. Announced again only after a significant change; see `isOtherSpace`. */
   freeBytes: count,
   version: z.string().min(1).max(64),
-  /** The nodes that follow its logs and have caught up. Readers trust their copies while it is down. Absent before 0.3.0. */
+  /** The member's up-to-date log partners, whose copies readers trust while it is down. Absent before 0.3.0. */
   followers: z.array(peerIdSchema).max(FOLLOWERS_MAX).optional(),
 });
-type Said = z.output<typeof announcementSchema>;
+type AnnouncementPayload = z.output<typeof announcementSchema>;
 
-export interface Announcement extends Omit<Said, 'network'> {
+export interface Announcement extends Omit<AnnouncementPayload, 'network'> {
   peer: string;
 }
 
-export function issueAnnouncement(signer: Signer, said: Said): string {
-  return signToken(signer, KIND, announcementSchema.parse(said));
-}
-
-/** Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`; `membership/malformed-change` for another network. */
-export function openAnnouncement(token: string, network: string): Announcement {
-  const { payload, signer } = openToken(token, KIND, announcementSchema);
-  const { network: found, ...said } = payload;
-  if (found !== network) throw membershipErrors('malformed-change', { reason: 'it is of another network' });
-  return { peer: signer, ...said };
+export function issueAnnouncement(signer: Signer, fields: AnnouncementPayload): string {
+  return signToken(signer, KIND, announcementSchema.parse(fields));
 }
 
 /**
- * `refused`: the connection ended, and nobody takes a new one: the process is gone. `silent`: no answer came in time, which may
- * also be the line's fault.
+ * Verifies and parses a signed announcement.
+ * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, or `membership/malformed-change` if it is for
+ * another network
+ */
+export function openAnnouncement(token: string, network: string): Announcement {
+  const { payload, signer } = openToken(token, KIND, announcementSchema);
+  const { network: found, ...fields } = payload;
+  if (found !== network) throw membershipErrors('malformed-change', { reason: 'it belongs to another network' });
+  return { peer: signer, ...fields };
+}
+
+/**
+ * Why a member is suspected. `refused`: its connection closed and new ones are refused, so the process is gone.
+ * `silent`: a probe timed out, which may be a network fault.
  */
 export const ACCUSATION_CAUSES = ['refused', 'silent'] as const;
 
 export const accusationSchema = z.object({
   peer: peerIdSchema,
-  /** Of the last announcement that the accuser knows: an accusation that names older numbers is settled. */
+  /** The boot number in the last announcement that the accuser knows. Accusations with outdated numbers are ignored. */
   boot: count,
   refutation: count.max(2 ** 39),
   cause: z.enum(ACCUSATION_CAUSES),
-  /** The accuser has waited in vain for a refutation. */
+  /** Whether the accuser's wait for a refutation has timed out. */
   isDead: z.boolean(),
 });
 export type Accusation = z.output<typeof accusationSchema>;
@@ -86,7 +93,10 @@ export function encodeChange(change: Change): Uint8Array {
   return Buffer.from(JSON.stringify(change));
 }
 
-/** Error: `membership/malformed-change`. */
+/**
+ * Parses a membership gossip message.
+ * @throws `membership/malformed-change`
+ */
 export function decodeChange(bytes: Uint8Array): Change {
   let value: unknown;
   try {
@@ -99,7 +109,9 @@ export function decodeChange(bytes: Uint8Array): Change {
   throw membershipErrors('malformed-change', { reason: parsed.error.issues[0]?.message ?? 'not valid' });
 }
 
-/** Free space changes all the time; it is told again when it is a fifth more or less than was told last. */
-export function isOtherSpace(toldBytes: number, bytes: number): boolean {
-  return Math.abs(Math.log2((bytes + 1) / (toldBytes + 1))) > 0.25;
+/**
+ * Whether free space differs by more than about a fifth from the last reported value, and so should be reported again.
+ */
+export function isOtherSpace(reportedBytes: number, bytes: number): boolean {
+  return Math.abs(Math.log2((bytes + 1) / (reportedBytes + 1))) > 0.25;
 }

@@ -1,29 +1,29 @@
 /**
- * Whom a node keeps connections to, and probes: all others in a small network, some fifty in a large one. Pure.
- *
- * Every pair of members has a closeness that both compute alike, and each takes the closest. So most contacts are mutual,
- * nobody is taken by many more than he takes himself, and the graph is a random one, which hangs together. Who comes or
- * goes changes one contact of some fifty members and nobody else's. Rejected: neighbours on a ring or by XOR distance,
- * which form cliques that a message does not get out of.
+ * Chooses the peers that a node stays connected to and probes: all in a small network, about fifty in a large one.
+ * Each pair of members has a symmetric pseudo-random distance, and each member picks its closest. Most contacts are
+ * therefore mutual, the load is even, and the graph is random and so stays connected. A join or leave changes one
+ * contact of about fifty members. Ring neighbours or plain XOR distance would form cliques that trap messages.
  */
 
 export const CONTACTS = 50;
-/** So that an institution that loses its line is missed by others than itself. */
+/** Minimum number of contacts in other institutions, so that an institution's outage is noticed from outside. */
 const OUTSIDERS = 10;
-/** Those that do not answer are tried all the same, and take nobody's place; of a network in ruins not more than this. */
+/**
+ * Maximum number of contacts, including unresponsive ones, which are still tried but do not count towards the target.
+ */
 const TRIED_MAX = 2 * CONTACTS;
 
-const PLACES = 2 ** 20;
+const INDEX_RANGE = 2 ** 20;
 
 export interface Candidate {
   peer: string;
-  /** The institution. */
+  /** The peer's failure domain, which is its institution. */
   domain: string;
-  /** Serves, as far as is known, and can be connected to. */
+  /** Whether the peer is believed to be serving and reachable. */
   isWell: boolean;
 }
 
-/** The closest first. Members that are not well are among them, and come beside the fifty. */
+/** Returns a node's contacts, closest first. Unhealthy members are included but do not count towards `count`. */
 export function chooseContacts(
   self: Pick<Candidate, 'peer' | 'domain'>,
   members: readonly Candidate[],
@@ -32,22 +32,22 @@ export function chooseContacts(
   const others = members.filter(({ peer }) => peer !== self.peer);
   if (others.length <= count) return others.map(({ peer }) => peer);
   const own = pointOf(self.peer);
-  // Numbers alone, the distance above the place in the list: a thousand members are ranked often.
-  const ranked = Float64Array.from(others, ({ peer }, at) => mix(own ^ pointOf(peer)) * PLACES + at).sort();
+  // Pack distance and index into one number, because a typed array sorts much faster than objects.
+  const ranked = Float64Array.from(others, ({ peer }, at) => mix(own ^ pointOf(peer)) * INDEX_RANGE + at).sort();
   const chosen: string[] = [];
-  let well = 0;
+  let healthy = 0;
   let outsiders = 0;
   for (const rank of ranked) {
-    const candidate = others[rank % PLACES] as Candidate;
+    const candidate = others[rank % INDEX_RANGE] as Candidate;
     const isOutside = candidate.domain !== self.domain;
-    const isWanted = well < count || (isOutside && outsiders < Math.min(OUTSIDERS, count));
+    const isWanted = healthy < count || (isOutside && outsiders < Math.min(OUTSIDERS, count));
     if (!isWanted) continue;
     chosen.push(candidate.peer);
     if (candidate.isWell) {
-      well += 1;
+      healthy += 1;
       if (isOutside) outsiders += 1;
     }
-    if (chosen.length >= TRIED_MAX || (well >= count && outsiders >= Math.min(OUTSIDERS, count))) break;
+    if (chosen.length >= TRIED_MAX || (healthy >= count && outsiders >= Math.min(OUTSIDERS, count))) break;
   }
   return chosen;
 }
@@ -59,7 +59,7 @@ function pointOf(peer: string): number {
   return hash;
 }
 
-/** The last step of MurmurHash3: what differs in one bit is far apart. */
+/** The MurmurHash3 finaliser, which maps similar inputs to very different outputs. */
 function mix(value: number): number {
   let hash = value;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

@@ -1,23 +1,18 @@
 /**
- * Who of the members is there, found out by the members themselves: SWIM (Das et al. 2002) with what Lifeguard (Dadgar et al.
- * 2017) adds. Pure: what happened goes in, what is to be done comes out; the door (node/peers/detection.ts) has the network,
- * and tests have a thousand of these in one process.
- *
- *     alive ──does not answer a contact──▶ suspect ──nobody refutes it in time──▶ dead
- *       ▲◀───────────── an announcement with a higher number refutes both ──────────┘
- *     left: it said itself that it ends. A later start supersedes everything.
- *
- * Each node probes one contact a second. One that does not answer is accused by gossip; contacts of the accused that hear it
- * look for themselves and confirm, which shortens the wait; the accused refutes. So a broken line between two costs two
- * messages, and a dead node is known everywhere after seconds, with a load for each that does not grow with the network.
- *
- * An observer that is late itself would accuse everybody. So waits are counted in *own time*, which only goes on while this
- * process does: what was stopped for an hour has waited for a tick. Who was late lately waits longer, and who reaches nobody
- * takes himself for cut off and accuses nobody. A member that refutes again and again is slow rather than dead, and is waited
- * for longer; one that finds itself late again and again refutes before anybody accuses it.
- *
- * Rejected: asking others to probe for one (ping-req): accusation and refutation find out the same. Phi-accrual: its verdicts
- * cannot be explained to an operator.
+ * This folder lets members detect each other's failures by probing and gossip, without the coordinator.
+ * This file is the failure detector: SWIM (Das et al. 2002) with the Lifeguard extensions (Dadgar et al. 2017). It does
+ * no I/O: events go in and effects come out, which the adapter in node/peers/ executes.
+ * A member becomes suspect when it misses a probe, and dead if it does not refute that in time. An announcement with a
+ * higher number makes it alive again. It has left if it announced its shutdown. A later boot supersedes all of these.
+ * Each node probes one contact per second and gossips an accusation on failure. The suspect's other contacts probe it
+ * too, and their confirmations shorten the timeout. A broken link thus costs two messages, and a death is known
+ * everywhere within seconds, at constant load per node.
+ * A lagging observer would accuse everyone, so timeouts use local time, which advances only while this process runs. A
+ * node that lagged recently waits longer, and one that reaches no contact assumes that it is isolated and makes no
+ * accusations. A member that refutes repeatedly is treated as slow and given more time; one that lags repeatedly
+ * refutes pre-emptively.
+ * Indirect probes (ping-req) are omitted because refutation gives the same result, and phi-accrual because operators
+ * cannot follow its decisions.
  */
 import type { Accusation } from './announcement.js';
 import { type Liveness, newObserver, type ObserverHealth, observerTick } from './liveness.js';
@@ -25,30 +20,33 @@ import { type Liveness, newObserver, type ObserverHealth, observerTick } from '.
 /** How often `tick` is called, ms. */
 export const DETECTOR_TICK_MS = 250;
 const PROBE_EVERY_MS = 1000;
-/** A probe without an answer for so long is an accusation. Also a bound for round trips. */
+/** Probe timeout, after which the peer is accused. This also limits the supported round-trip time. */
 export const PROBE_MS = 1500;
-/** With enough accusers, the accused has this long to refute. With one alone, four times that. */
+/** Time that a suspect has to refute, given enough accusers. With a single accuser it is four times as long. */
 const REFUTE_MS = { refused: 1500, silent: 3000 };
 const ALONE_FACTOR = 4;
 const ACCUSERS_ENOUGH = 3;
-/** Of so many contacts at least one must answer, or it is this node that is cut off. */
+/** A node with at least this many contacts, none of which responds, assumes that it is itself isolated. */
 const CUT_OFF_FROM = 3;
 const CUT_OFF_FACTOR = 3;
-/** Refutations are forgotten one after the other, each after this long. */
+/** A member's count of recent refutations decays by one in each such interval. */
 const REMEMBERED_MS = 20_000;
 const REMEMBERED_MAX = 9;
-/** Each refutation but the first, which may be that of a single pause, adds this share to the waits for a member. */
+/**
+ * Fraction by which each recent refutation extends a member's timeouts. The first is exempt, as it may be a single
+ * pause.
+ */
 const SLOW_STEP = 0.5;
-/** So many late ticks in a row are a starved process, and no single pause. */
+/** Number of consecutive late ticks that indicates a CPU-starved process rather than a single pause. */
 const STARVED_FROM = 4;
 const WARN_EVERY_MS = 2000;
-/** What is accused is probed so often by its contacts. */
+/** Interval at which a suspect's contacts probe it. */
 const DOUBT_EVERY_MS = 1000;
-/** What gossip missed is found so soon. */
+/** Interval of the anti-entropy exchange, which repairs missed gossip. */
 const COMPARE_EVERY_MS = 60_000;
 const COMPARED_FIRST = 3;
 
-/** What is known of a member from itself. */
+/** The fields of a member's own announcement that the detector uses. */
 export interface Word {
   peer: string;
   boot: number;
@@ -56,8 +54,8 @@ export interface Word {
   sequence: number;
   leaves?: boolean | undefined;
   /**
-   * Ms until the next word at the latest: of a version that does not know accusations. Whatever it says refutes them, and it is
-   * waited for.
+   * Maximum silence allowed for an older node that sends heartbeats and cannot refute. Any message from it counts as a
+   * refutation.
    */
   silenceMs?: number | undefined;
 }
@@ -65,20 +63,20 @@ export interface Word {
 export type Effect =
   | { do: 'probe'; peer: string }
   | { do: 'accuse'; accusation: Accusation }
-  /** Tell this member what is held against it, and learn what it knows: gossip may have missed either. */
+  /** Exchange announcements and accusations with this member, in case gossip missed some. */
   | { do: 'compare'; peer: string }
-  /** Announce this node with a refutation above that number. */
+  /** Announce this node with a refutation number greater than `above`. */
   | { do: 'refute'; above: number }
-  /** Announce this node with a higher refutation, though nobody accuses it: it is slow. */
+  /** Refute pre-emptively, so that peers treat this lagging node as slow. */
   | { do: 'warn' }
   | { do: 'tell'; peer: string; from: Liveness | undefined; to: Liveness; reason: string };
 
 interface Suspicion {
   accusers: Set<string>;
   cause: Accusation['cause'];
-  /** Somebody has waited in vain already. */
+  /** Whether another member has already declared the suspect dead. */
   isSure: boolean;
-  /** Own time. */
+  /** When the suspicion began, in the detector's local time. */
   since: number;
 }
 
@@ -87,36 +85,36 @@ interface Member {
   liveness: Liveness;
   reason: string;
   suspicion: Suspicion | undefined;
-  /** The own time at which its last refutation is forgotten. */
+  /** Local time at which the member's count of recent refutations decays to zero. */
   slowUntil: number;
 }
 
 interface Contact {
-  /** Own times. */
+  /** When the contact was last probed, in the detector's local time. */
   probedAt: number;
-  /** Undefined: no answer is awaited. */
+  /** When the pending probe was sent. Undefined if there is none. */
   askedAt: number | undefined;
   answeredAt: number;
 }
 
 export interface DetectorOptions {
   self: string;
-  /** Uniform in [0, 1). */
+  /** Returns a uniform random number in [0, 1). */
   random: () => number;
 }
 
 export class Detector {
   private readonly members = new Map<string, Member>();
   private readonly suspects = new Set<string>();
-  /** Members that are dead or have left: they accuse nobody. */
+  /** Members that are dead or have left, and so do not count as possible accusers. */
   private readonly gone = new Set<string>();
-  /** Connected members: contacts, and others for as long as they are connected. */
+  /** Probe state of all connected members, whether or not they are contacts. */
   private readonly connections = new Map<string, Contact>();
   private contacts: ReadonlySet<string> = new Set();
-  /** Contacts that have had their turn in this round. */
+  /** Contacts already probed in this round. */
   private readonly visited = new Set<string>();
   private observer: ObserverHealth;
-  private own = 0;
+  private localMs = 0;
   private probedAt = 0;
   private answeredAt = 0;
   private comparedAt = 0;
@@ -131,7 +129,7 @@ export class Detector {
     this.observer = newObserver(nowMs);
   }
 
-  /** Whether it says more than what is known. For the gossip's validator, too: what is no news is not handed on. */
+  /** Whether an announcement is newer than the known one. The gossip validator relays only those that are. */
   isNews({ peer, boot, sequence }: Word): boolean {
     const known = this.members.get(peer)?.word;
     return known === undefined || boot > known.boot || (boot === known.boot && sequence > known.sequence);
@@ -146,19 +144,19 @@ export class Detector {
       word.refutation > before.word.refutation ||
       word.silenceMs !== undefined;
     const member: Member = before ?? { word, liveness: 'alive', reason: '', suspicion: undefined, slowUntil: 0 };
-    this.heard(member, word);
+    this.updateClaim(member, word);
     this.members.set(word.peer, member);
-    if (word.leaves) return this.become(member, 'left', 'it said that it stops', before === undefined);
+    if (word.leaves) return this.setLiveness(member, 'left', 'it announced its shutdown', before === undefined);
     if (!isRefuted && before.liveness !== 'left') return [];
-    return this.become(member, 'alive', 'it says so itself', before === undefined);
+    return this.setLiveness(member, 'alive', 'it announced that it is alive', before === undefined);
   }
 
-  /** Whether an accusation changes anything here; what does not is not handed on. */
+  /** Whether an accusation adds new information. Those that do not are not relayed. */
   isAccusationNews(by: string, accusation: Accusation): boolean {
     const { peer, boot, refutation, isDead } = accusation;
     if (peer === this.options.self) return true;
     const member = this.members.get(peer);
-    // Without a word of the accused there is nothing that it could refute; it is told when members compare what they know.
+    // Ignore accusations against unknown or departed members. The anti-entropy exchange supplies missing announcements.
     if (member === undefined || member.liveness === 'left' || member.liveness === 'dead') return false;
     const { word, suspicion } = member;
     if (boot !== word.boot || refutation < word.refutation) return false;
@@ -172,35 +170,35 @@ export class Detector {
     if (peer === this.options.self) return [{ do: 'refute', above: refutation }];
     if (!this.isAccusationNews(by, accusation)) return [];
     const member = this.members.get(peer) as Member;
-    // This node has missed a refutation; what is accused is the state after it.
+    // This node missed a refutation, and the accusation is newer than that, so start a new suspicion.
     if (refutation > member.word.refutation) {
-      this.heard(member, { ...member.word, refutation });
+      this.updateClaim(member, { ...member.word, refutation });
       member.suspicion = undefined;
     }
     return this.suspect(member, by, cause, isDead);
   }
 
-  /** Whom to keep an eye on (contacts.ts). */
+  /** Sets the contacts to probe; see contacts.ts. */
   watch(contacts: readonly string[]): void {
     this.contacts = new Set(contacts);
   }
 
   connected(peer: string): Effect[] {
     this.visited.delete(peer);
-    this.connections.set(peer, { probedAt: this.own, askedAt: undefined, answeredAt: this.own });
-    this.answeredAt = this.own;
+    this.connections.set(peer, { probedAt: this.localMs, askedAt: undefined, answeredAt: this.localMs });
+    this.answeredAt = this.localMs;
     const liveness = this.members.get(peer)?.liveness;
-    // Of the first ones a newcomer learns who is there. And after a cut one may be dead to the other: it is told, and refutes.
+    // Sync with the first few peers to learn the membership, and with suspect or dead peers so that they can refute.
     const isWorthIt = liveness === 'dead' || liveness === 'suspect' || this.compared < COMPARED_FIRST;
     return isWorthIt ? this.compare(peer) : [];
   }
 
-  /** The connection ended. */
+  /** Records that the connection to a peer has closed. */
   disconnected(peer: string): void {
     this.connections.delete(peer);
   }
 
-  /** A contact's connection ended, and it could not be made again. */
+  /** Accuses a contact whose connection closed and could not be re-established. */
   lost(peer: string, cause: Accusation['cause']): Effect[] {
     const member = this.members.get(peer);
     if (member === undefined || !this.contacts.has(peer) || this.connections.has(peer)) return [];
@@ -211,15 +209,15 @@ export class Detector {
     const contact = this.connections.get(peer);
     if (contact === undefined) return [];
     contact.askedAt = undefined;
-    contact.answeredAt = this.own;
-    this.answeredAt = this.own;
+    contact.answeredAt = this.localMs;
+    this.answeredAt = this.localMs;
     const member = this.members.get(peer);
-    // Gossip has missed its announcement, and without one it could never be accused.
+    // Gossip missed this peer's announcement. Fetch it, since a peer cannot be accused without one.
     if (member === undefined || this.gone.has(peer)) return this.compare(peer);
-    // Nobody else says so, and this node sees that it was wrong.
+    // If this node is the only accuser, the response clears the suspicion.
     const accusers = member.suspicion?.accusers;
     if (accusers?.size !== 1 || !accusers.has(this.options.self)) return [];
-    return this.become(member, 'alive', 'it answers');
+    return this.setLiveness(member, 'alive', 'it responded to a probe');
   }
 
   forget(peer: string): void {
@@ -229,29 +227,29 @@ export class Detector {
     this.connections.delete(peer);
   }
 
-  /** Call it every `DETECTOR_TICK_MS` with the monotonic clock's time. */
+  /** Advances the timers and returns the due effects. Call it every `DETECTOR_TICK_MS` with the monotonic time. */
   tick(nowMs: number): Effect[] {
     const elapsedMs = nowMs - this.observer.tickAt;
     this.observer = observerTick(this.observer, nowMs, DETECTOR_TICK_MS);
-    this.own += Math.min(elapsedMs, 1.5 * DETECTOR_TICK_MS);
+    this.localMs += Math.min(elapsedMs, 1.5 * DETECTOR_TICK_MS);
     const effects = this.warn(nowMs);
-    if (this.own - this.probedAt >= PROBE_EVERY_MS) {
-      this.probedAt = this.own;
+    if (this.localMs - this.probedAt >= PROBE_EVERY_MS) {
+      this.probedAt = this.localMs;
       const next = this.nextInRound();
       if (next !== undefined) effects.push(...this.probe(next));
     }
-    if (this.own - this.comparedAt >= COMPARE_EVERY_MS) {
+    if (this.localMs - this.comparedAt >= COMPARE_EVERY_MS) {
       const peer = this.nextInRound();
       if (peer !== undefined) effects.push(...this.probe(peer), ...this.compare(peer));
     }
     for (const [peer, contact] of this.connections) {
       if (contact.askedAt === undefined) continue;
       const member = this.members.get(peer);
-      if (this.own - contact.askedAt < PROBE_MS * (this.widening + this.slowness(member))) continue;
+      if (this.localMs - contact.askedAt < PROBE_MS * (this.timeoutFactor + this.slowness(member))) continue;
       contact.askedAt = undefined;
       if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
-    for (const peer of this.suspects) effects.push(...this.doubt(this.members.get(peer) as Member));
+    for (const peer of this.suspects) effects.push(...this.checkSuspect(this.members.get(peer) as Member));
     return effects;
   }
 
@@ -259,7 +257,7 @@ export class Detector {
     return this.members.get(peer);
   }
 
-  /** What one would have to tell a newcomer: who is accused, or dead. */
+  /** Returns accusations for all suspect and dead members, to send to another peer. */
   accusations(): Accusation[] {
     return [...this.suspects, ...this.gone]
       .flatMap((peer) => this.members.get(peer) ?? [])
@@ -267,43 +265,46 @@ export class Detector {
       .map((member) => accusationOf(member, member.suspicion?.cause ?? 'silent', member.liveness === 'dead'));
   }
 
-  /** How well this process keeps its own time. */
+  /** This process's local health: how punctually its timers fire. */
   get health(): ObserverHealth {
     return this.observer;
   }
 
-  private get widening(): number {
+  private get timeoutFactor(): number {
     return 1 + this.observer.score / 2;
   }
 
-  /** Not one of several answered while this one did not: then it is hardly them. */
+  /** Whether no contact has responded recently, which suggests that this node is the isolated one. */
   private get isCutOff(): boolean {
-    return this.contacts.size >= CUT_OFF_FROM && this.own - this.answeredAt >= PROBE_MS * this.widening;
+    return this.contacts.size >= CUT_OFF_FROM && this.localMs - this.answeredAt >= PROBE_MS * this.timeoutFactor;
   }
 
-  private heard(member: Member, word: Word): void {
+  private updateClaim(member: Member, word: Word): void {
     if (word.boot !== member.word.boot) member.slowUntil = 0;
-    else if (word.refutation > member.word.refutation) member.slowUntil = withOneMore(member.slowUntil, this.own);
+    else if (word.refutation > member.word.refutation) member.slowUntil = addRefutation(member.slowUntil, this.localMs);
     member.word = word;
   }
 
-  /** It goes by the clock, because the others' own time does not stand still while this process does. */
+  /**
+   * Refutes pre-emptively when this process keeps lagging. Uses real time, since peers' timers keep running during a
+   * local pause.
+   */
   private warn(nowMs: number): Effect[] {
     this.lateTicks = this.observer.lateAt === nowMs ? this.lateTicks + 1 : 0;
     const { at, slowUntil } = this.warned;
     if (this.lateTicks < STARVED_FROM || nowMs - at < WARN_EVERY_MS) return [];
-    if (remembered(slowUntil, nowMs) === REMEMBERED_MAX) return [];
-    this.warned = { at: nowMs, slowUntil: withOneMore(slowUntil, nowMs) };
+    if (recentRefutations(slowUntil, nowMs) === REMEMBERED_MAX) return [];
+    this.warned = { at: nowMs, slowUntil: addRefutation(slowUntil, nowMs) };
     return [{ do: 'warn' }];
   }
 
-  /** What is added to the waits for a member, as a share of them. Fewer accusations also leave it more of its time. */
+  /** Returns the fraction by which a slow member's timeouts are extended. Fewer accusations also reduce its load. */
   private slowness(member: Member | undefined): number {
-    return SLOW_STEP * Math.max(0, remembered(member?.slowUntil ?? 0, this.own) - 1);
+    return SLOW_STEP * Math.max(0, recentRefutations(member?.slowUntil ?? 0, this.localMs) - 1);
   }
 
   private compare(peer: string): Effect[] {
-    this.comparedAt = this.own;
+    this.comparedAt = this.localMs;
     this.compared += 1;
     return [{ do: 'compare', peer }];
   }
@@ -320,57 +321,57 @@ export class Detector {
   }
 
   private suspect(member: Member, by: string, cause: Accusation['cause'], isSure: boolean): Effect[] {
-    const suspicion = member.suspicion ?? { accusers: new Set(), cause, isSure: false, since: this.own };
+    const suspicion = member.suspicion ?? { accusers: new Set(), cause, isSure: false, since: this.localMs };
     member.suspicion = suspicion;
     if (suspicion.accusers.size < this.enough()) suspicion.accusers.add(by);
     if (cause === 'refused') suspicion.cause = cause;
     suspicion.isSure ||= isSure;
     this.suspects.add(member.word.peer);
-    const reason = cause === 'refused' ? 'its connections ended and it takes no new ones' : 'it does not answer';
-    return this.become(member, 'suspect', reason);
+    const reason = cause === 'refused' ? 'its connections closed and it refuses new ones' : 'it is not responding';
+    return this.setLiveness(member, 'suspect', reason);
   }
 
-  /** A suspect's time runs out, unless this node sees for itself that it is there. */
-  private doubt(member: Member): Effect[] {
+  /** Probes a suspect, and declares it dead when its timeout expires unless it has responded to this node. */
+  private checkSuspect(member: Member): Effect[] {
     const suspicion = member.suspicion as Suspicion;
     const { peer } = member.word;
     const contact = this.connections.get(peer);
     const effects: Effect[] = [];
-    if (contact !== undefined && contact.askedAt === undefined && this.own - contact.probedAt >= DOUBT_EVERY_MS) {
+    if (contact !== undefined && contact.askedAt === undefined && this.localMs - contact.probedAt >= DOUBT_EVERY_MS) {
       effects.push(...this.probe(peer));
     }
-    if (this.own - suspicion.since < this.patienceMs(member, suspicion)) return effects;
+    if (this.localMs - suspicion.since < this.suspicionTimeoutMs(member, suspicion)) return effects;
     if (contact !== undefined && contact.answeredAt > suspicion.since) {
-      // It is there, and does not refute: it has not heard of it.
-      suspicion.since = this.own;
+      // The suspect responds but has not refuted, so it has not received the accusation. Send it directly.
+      suspicion.since = this.localMs;
       return [...effects, ...this.compare(peer)];
     }
-    effects.push(...this.become(member, 'dead', `${member.reason}, and nobody contradicted`));
+    effects.push(...this.setLiveness(member, 'dead', `${member.reason}, and it did not refute the suspicion in time`));
     if (suspicion.accusers.has(this.options.self) && !suspicion.isSure) {
       effects.push({ do: 'accuse', accusation: accusationOf(member, suspicion.cause, true) });
     }
     return effects;
   }
 
-  private patienceMs(member: Member, { accusers, cause, isSure }: Suspicion): number {
+  private suspicionTimeoutMs(member: Member, { accusers, cause, isSure }: Suspicion): number {
     const enough = this.enough();
     const agreed = isSure || enough === 1 ? 1 : Math.log(accusers.size) / Math.log(enough);
-    // News takes a step more for every some ten times as many members.
+    // Gossip needs about one more hop for each tenfold increase in members.
     const reach = 1 + Math.max(0, Math.log10((this.members.size + 1) / CONTACTS_NEAR));
     const least = REFUTE_MS[cause] * reach;
-    // Slowness does not explain a port that is closed.
+    // Allow extra time only for timeouts, since slowness does not cause a refused connection.
     const slow = cause === 'silent' ? this.slowness(member) : 0;
-    const patience = least * (slow + ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.widening;
+    const patience = least * (slow + ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.timeoutFactor;
     const isOwnFault = cause === 'silent' && this.isCutOff;
     return Math.max(isOwnFault ? CUT_OFF_FACTOR * patience : patience, member.word.silenceMs ?? 0);
   }
 
-  /** How many accusers there can be, and need to be. */
+  /** Returns the number of accusers needed for the shortest timeout, capped by the number of live members. */
   private enough(): number {
     return Math.max(1, Math.min(ACCUSERS_ENOUGH, this.members.size - this.gone.size));
   }
 
-  private become(member: Member, to: Liveness, reason: string, isNew = false): Effect[] {
+  private setLiveness(member: Member, to: Liveness, reason: string, isNew = false): Effect[] {
     const from = isNew ? undefined : member.liveness;
     if (to !== 'suspect') {
       member.suspicion = undefined;
@@ -387,14 +388,14 @@ export class Detector {
   private probe(peer: string): Effect[] {
     const contact = this.connections.get(peer);
     if (contact === undefined || contact.askedAt !== undefined) return [];
-    contact.askedAt = this.own;
-    contact.probedAt = this.own;
+    contact.askedAt = this.localMs;
+    contact.probedAt = this.localMs;
     return [{ do: 'probe', peer }];
   }
 
   /**
-   * All contacts in a random order, then all in another one: nobody is left out for long. One that connects takes part in the
-   * round under way, or nobody would look at a node in the first seconds after its start.
+   * Picks the next contact to probe, in randomised round-robin order. New connections join the current round, so that a
+   * newly started node is probed soon.
    */
   private nextInRound(): string | undefined {
     const connected = [...this.contacts].filter((peer) => this.connections.has(peer));
@@ -406,14 +407,14 @@ export class Detector {
   }
 }
 
-/** Members that hear each other's news at once. */
+/** Network size up to which gossip reaches every member in one hop. */
 const CONTACTS_NEAR = 50;
 
-function remembered(slowUntil: number, now: number): number {
+function recentRefutations(slowUntil: number, now: number): number {
   return Math.ceil(Math.max(0, slowUntil - now) / REMEMBERED_MS);
 }
 
-function withOneMore(slowUntil: number, now: number): number {
+function addRefutation(slowUntil: number, now: number): number {
   return Math.min(Math.max(slowUntil, now) + REMEMBERED_MS, now + REMEMBERED_MAX * REMEMBERED_MS);
 }
 

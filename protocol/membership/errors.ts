@@ -1,4 +1,4 @@
-/** What can be wrong with what peers say of themselves. */
+/** Errors for invalid membership gossip. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const membershipErrors = defineErrors('membership', {
@@ -9,7 +9,7 @@ export const membershipErrors = defineErrors('membership', {
   },
   'malformed-change': {
     kind: 'untrusted',
-    say: 'What a member gossips about another cannot be read: {reason}.',
-    mend: 'The sender runs another version, or is faulty; its word is ignored.',
+    say: 'A membership gossip message cannot be read: {reason}.',
+    mend: 'The sender runs another version, or is faulty; its message is ignored.',
   },
 });

@@ -1,6 +1,6 @@
 /**
- * A heartbeat's digest: what nodes of versions before announcements (announcement.ts) gossip about themselves every few
- * seconds, and expect of others. It carries hints only; nothing is lost when one is.
+ * The legacy heartbeat, which nodes that predate announcements (announcement.ts) gossip every few seconds and expect
+ * from others. It carries only hints, so losing one is harmless.
  */
 import { z } from 'zod';
 import { locationSchema, timeSchema } from '../trust/credential.js';
@@ -8,7 +8,7 @@ import { peerIdSchema } from '../trust/identity.js';
 import { CLOCK_SKEW_MAX_MS, DIGEST_BYTES_MAX } from '../wire/limits.js';
 import { membershipErrors } from './errors.js';
 
-/** How a node sees itself; whether it is alive is for others to say (liveness.ts). */
+/** The states that a node reports for itself. Its liveness is determined by its peers (liveness.ts). */
 export const NODE_STATES = ['joining', 'serving', 'draining', 'drained'] as const;
 export type NodeState = (typeof NODE_STATES)[number];
 
@@ -16,44 +16,48 @@ const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 
 export const digestSchema = z.object({
   peerId: peerIdSchema,
-  /** Rises with each start of the process. */
+  /** Increases with each start of the process. */
   boot: count,
-  /** Rises with each digest of one boot. */
+  /** Increases with each heartbeat within one boot. */
   sequence: count,
   state: z.enum(NODE_STATES),
-  /** Where browsers reach it; null: only through the coordinator. */
+  /** The node's public URL, or null if browsers reach it only through the coordinator. */
   publicUrl: z
     .url({ protocol: /^https?$/ })
     .max(300)
     .nullable(),
   location: locationSchema.nullable(),
-  /** Jobs that may run at once, that wait, that run. */
+  /** Maximum number of concurrent jobs. */
   slots: count,
   queued: count,
   running: count,
   freeBytes: count,
-  /** What is at risk here: bytes not yet safe, and the age of the oldest of them. */
+  /** The size of the node's under-replicated data, and the age of the oldest. */
   replicationLag: z.object({ bytes: count, ageMs: count }),
   /** The program's version. */
   version: z.string().min(1).max(40),
   hearsCoordinator: z.boolean(),
   /** Milliseconds since 1970 by the sender's clock. */
   sentAt: timeSchema,
-  /** It announces changes (announcement.ts) and reads no heartbeats. Absent: an older version, which does. */
+  /** Set if the sender uses announcements (announcement.ts) and needs no heartbeats. Older versions omit it. */
   announces: z.boolean().optional(),
 });
 export type Digest = z.output<typeof digestSchema>;
 
 export function encodeDigest(digest: Digest): Uint8Array {
   const bytes = Buffer.from(JSON.stringify(digestSchema.parse(digest)));
-  if (bytes.byteLength > DIGEST_BYTES_MAX) throw new Error(`a digest of ${bytes.byteLength} bytes would be refused`);
+  if (bytes.byteLength > DIGEST_BYTES_MAX)
+    throw new Error(`a heartbeat of ${bytes.byteLength} bytes exceeds the size limit`);
   return bytes;
 }
 
-/** Errors: `membership/malformed-digest`. */
+/**
+ * Parses a heartbeat.
+ * @throws `membership/malformed-digest`
+ */
 export function decodeDigest(bytes: Uint8Array): Digest {
   const malformed = (reason: string) => membershipErrors('malformed-digest', { reason });
-  if (bytes.byteLength > DIGEST_BYTES_MAX) throw malformed(`it has ${bytes.byteLength} bytes`);
+  if (bytes.byteLength > DIGEST_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));
@@ -66,7 +70,7 @@ export function decodeDigest(bytes: Uint8Array): Digest {
   throw malformed(`${issue?.path.join('.') || 'it'}: ${issue?.message ?? 'not valid'}`);
 }
 
-/** Later than `b` by the sender's own count. */
+/** Whether heartbeat `a` is newer than `b`, by boot and sequence number. */
 export function isNewer(a: Pick<Digest, 'boot' | 'sequence'>, b: Pick<Digest, 'boot' | 'sequence'>): boolean {
   return a.boot > b.boot || (a.boot === b.boot && a.sequence > b.sequence);
 }
@@ -75,7 +79,10 @@ export function heartbeatTopic(network: string): string {
   return `/galaxy/${network}/heartbeat/1`;
 }
 
-/** One core verifies some 400 gossiped messages a second, and every peer gets every digest: 25 a second are affordable. */
+/**
+ * Returns the heartbeat interval that limits the network to 25 per second. Every peer verifies each one, and a core
+ * manages about 400 per second.
+ */
 export function gossipIntervalMs(members: number): number {
   return members <= 50 ? 2000 : members * 40;
 }
@@ -84,7 +91,7 @@ export type DigestVerdict =
   | { verdict: 'accept'; digest: Digest }
   | { verdict: 'ignore' | 'reject'; reason: string; peer?: string };
 
-/** What the gossip validator decides: bytes that no honest member sends are rejected, what may be late is ignored. */
+/** Validates a gossiped heartbeat: rejects what no honest member would send, and ignores what may just be stale. */
 export function judgeDigest(
   from: string,
   bytes: Uint8Array,
@@ -101,7 +108,7 @@ export function judgeDigest(
   } catch (error) {
     return { verdict: 'reject', reason: (error as Error).message, peer: from };
   }
-  if (digest.peerId !== from) return { verdict: 'reject', reason: 'it speaks for another peer', peer: from };
+  if (digest.peerId !== from) return { verdict: 'reject', reason: 'its PeerId does not match the sender', peer: from };
   if (Math.abs(digest.sentAt - known.now) > CLOCK_SKEW_MAX_MS) {
     return { verdict: 'ignore', reason: 'its clock is off', peer: from };
   }

@@ -1,25 +1,18 @@
 /**
- * The failure detector: what may be concluded about a peer from when it was last heard. Pure functions of values and
- * time, so that the simulator can run a thousand of them.
- *
- *     alive ──silent for the timeout──▶ suspect ──silent for the suspicion too──▶ dead
- *       ▲◀──────────── anything newer from the peer itself refutes both ────────────┘
- *
- * What the coordinator makes of its registration streams, and what may follow from many silences at once, is its own:
- * coordinator/members/presence.ts and rehome.ts.
- *
- * An observer that is itself late (a busy event loop, a machine that slept) hears nobody and would accuse everybody. As
- * in Lifeguard (Dadgar et al. 2017) it looks at its own timers first, widens its timeouts, and begins to wait anew.
- * Rejected: the phi-accrual detector, whose verdicts no operator can explain.
+ * Pure, timeout-based liveness: a peer becomes suspect after one period of silence and dead after a second. Any newer
+ * message from it makes it alive again. The coordinator has its own rules (coordinator/members/presence.ts).
+ * An observer that lags (a busy event loop, a suspended machine) would suspect every peer. As in Lifeguard (Dadgar et
+ * al. 2017), it monitors its own timers, and after lag extends and restarts its timeouts. Phi-accrual is not used,
+ * because operators cannot follow its decisions.
  */
 import { gossipIntervalMs } from './heartbeat.js';
 
-/** `left`: silent after it said that it was drained; nobody waits for it. */
+/** A peer's liveness. `left` means that it departed deliberately and is not expected back. */
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left';
 
 export interface Judgement {
   liveness: Liveness;
-  /** For the peers' page and the log. */
+  /** A readable explanation, for the peer list and the log. */
   reason: string;
   silentMs: number;
 }
@@ -27,16 +20,16 @@ export interface Judgement {
 export interface LivenessParameters {
   /** Silence after which a peer is suspect. */
   timeoutMs: number;
-  /** Further silence after which it is dead. */
+  /** Additional silence after which a suspect peer is dead. */
   suspicionMs: number;
 }
 
-/** How well this process keeps its own time. `score` 0 is well. */
+/** How punctually this process's timers fire. A `score` of 0 is healthy. */
 export interface ObserverHealth {
   score: number;
-  /** When the last own tick ran; monotonic ms. */
+  /** Monotonic time of the last tick. */
   tickAt: number;
-  /** When the last late tick ran: silence before it proves nothing. */
+  /** Time of the last late tick. A peer's silence before this time is not counted. */
   lateAt: number;
 }
 
@@ -51,7 +44,7 @@ export function newObserver(nowMs: number): ObserverHealth {
   return { score: 0, tickAt: nowMs, lateAt: nowMs };
 }
 
-/** Called by the observer's own timer, which was set for `intervalMs`. */
+/** Updates the local health score on each tick of a timer with period `intervalMs`. */
 export function observerTick(health: ObserverHealth, nowMs: number, intervalMs: number): ObserverHealth {
   const lateMs = nowMs - health.tickAt - intervalMs;
   if (lateMs <= intervalMs / 2) return { ...health, score: Math.max(0, health.score - 1), tickAt: nowMs };
@@ -59,7 +52,7 @@ export function observerTick(health: ObserverHealth, nowMs: number, intervalMs: 
   return { score: Math.min(SCORE_MAX, health.score + missed), tickAt: nowMs, lateAt: nowMs };
 }
 
-/** Times are the observer's monotonic milliseconds. */
+/** Determines a peer's liveness from the time of its last message. All times are local monotonic milliseconds. */
 export function judge(
   heardAt: number,
   nowMs: number,
@@ -67,7 +60,7 @@ export function judge(
   observer: ObserverHealth,
 ): Judgement {
   const silentMs = Math.max(0, nowMs - heardAt);
-  // Only the silence that this process was awake for counts.
+  // Count only the silence since this process last lagged.
   const provenMs = Math.max(0, nowMs - Math.max(heardAt, observer.lateAt));
   const widening = 1 + observer.score;
   const timeoutMs = parameters.timeoutMs * widening;
@@ -80,7 +73,11 @@ export function judge(
     return { liveness: 'suspect', silentMs, reason: `silent for ${seconds(silentMs)}, past ${seconds(timeoutMs)}` };
   }
   if (silentMs >= parameters.timeoutMs) {
-    return { liveness: 'alive', silentMs, reason: `silent for ${seconds(silentMs)}, but this process was late itself` };
+    return {
+      liveness: 'alive',
+      silentMs,
+      reason: `silent for ${seconds(silentMs)}, but this process was itself lagging`,
+    };
   }
-  return { liveness: 'alive', silentMs, reason: `heard ${seconds(silentMs)} ago` };
+  return { liveness: 'alive', silentMs, reason: `last seen ${seconds(silentMs)} ago` };
 }

@@ -1,6 +1,6 @@
 /**
- * What this process last heard of each peer, and what it concludes from that. Bounded: at the bound the peer that was
- * heard least recently makes room. Used by nodes (gossip) and the coordinator (streams and gossip) alike.
+ * Each peer's last heartbeat and the liveness derived from it. When the table is full, the least recently seen peer is
+ * evicted.
  */
 import type { Logger } from '../runtime/logging/logger.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
@@ -19,7 +19,7 @@ import {
 
 export interface PeerRecord {
   digest: Digest;
-  /** This process's monotonic clock. */
+  /** When the last heartbeat arrived, on the local monotonic clock. */
   heardAt: number;
   liveness: Liveness;
   reason: string;
@@ -32,9 +32,9 @@ export interface PeerView extends PeerRecord {
 
 export interface PeerChange {
   peer: string;
-  /** Undefined: heard for the first time, or again after it was forgotten. */
+  /** The previous liveness. Undefined if the peer was not in the table. */
   from: Liveness | undefined;
-  /** Undefined: forgotten. */
+  /** The new liveness. Undefined if the peer was removed from the table. */
   to: Liveness | undefined;
   reason: string;
   digest: Digest;
@@ -44,7 +44,7 @@ export interface PeerTableOptions {
   /** How often `tick` is called, ms. */
   tickMs: number;
   peersMax?: number;
-  /** How long silence may last, by the number of peers known; the peers' own detector by default. */
+  /** Returns the timeouts for a given network size. Defaults to `peerParameters`. */
   parameters?: (members: number) => LivenessParameters;
 }
 
@@ -65,30 +65,31 @@ export class PeerTable {
     this.max = options.peersMax ?? PEERS_MAX;
   }
 
-  /** Takes a digest that was checked. Anything not newer by the sender's own count changes nothing. */
+  /** Records a validated heartbeat. One that is not newer than the last is ignored. */
   hear(digest: Digest, nowMs: number): Hearing {
     const peer = digest.peerId;
     const before = this.peers.get(peer);
     if (before !== undefined && !isNewer(digest, before.digest)) return 'stale';
-    // Out and in again: the map stays in the order of hearing.
+    // Delete and reinsert, so that the map stays in least-recently-seen order.
     this.peers.delete(peer);
     this.peers.set(peer, { digest, heardAt: nowMs, liveness: 'alive', reason: 'heard' });
-    if (before === undefined) this.makeRoom();
-    if (before?.liveness !== 'alive') this.tell({ peer, from: before?.liveness, to: 'alive', reason: 'heard', digest });
+    if (before === undefined) this.evictIfFull();
+    if (before?.liveness !== 'alive')
+      this.notify({ peer, from: before?.liveness, to: 'alive', reason: 'heard', digest });
     if (before === undefined) return 'new';
     return digest.boot > before.digest.boot ? 'restarted' : 'newer';
   }
 
-  /** Looks at everyone's silence; call it from a timer of `tickMs`. */
+  /** Re-evaluates the liveness of all peers. Call it every `tickMs`. */
   tick(nowMs: number): void {
     this.observer = observerTick(this.observer, nowMs, this.options.tickMs);
     for (const [peer, record] of this.peers) {
-      const judgement = this.judge(record, nowMs);
+      const assessment = this.judge(record, nowMs);
       const from = record.liveness;
-      record.liveness = judgement.liveness;
-      record.reason = judgement.reason;
-      if (from !== judgement.liveness) {
-        this.tell({ peer, from, to: judgement.liveness, reason: judgement.reason, digest: record.digest });
+      record.liveness = assessment.liveness;
+      record.reason = assessment.reason;
+      if (from !== assessment.liveness) {
+        this.notify({ peer, from, to: assessment.liveness, reason: assessment.reason, digest: record.digest });
       }
     }
   }
@@ -97,7 +98,7 @@ export class PeerTable {
     return this.peers.get(peer);
   }
 
-  /** The last thing heard, for the gossip validator. */
+  /** Returns the numbers of a peer's last heartbeat, for the gossip validator. */
   last(peer: string): Pick<Digest, 'boot' | 'sequence'> | undefined {
     return this.peers.get(peer)?.digest;
   }
@@ -106,19 +107,19 @@ export class PeerTable {
     return this.peers.get(peer)?.liveness === 'alive';
   }
 
-  /** Peers that are alive and take work. */
+  /** Returns the heartbeats of the peers that are alive and serving. */
   serving(): Digest[] {
     return [...this.peers.values()]
       .filter((record) => record.liveness === 'alive' && record.digest.state === 'serving')
       .map((record) => record.digest);
   }
 
-  /** Revoked, or known to have left for good. */
+  /** Removes a peer, for example after it was revoked or left permanently. */
   forget(peer: string, reason: string): void {
     const record = this.peers.get(peer);
     if (record === undefined) return;
     this.peers.delete(peer);
-    this.tell({ peer, from: record.liveness, to: undefined, reason, digest: record.digest });
+    this.notify({ peer, from: record.liveness, to: undefined, reason, digest: record.digest });
   }
 
   get size(): number {
@@ -137,7 +138,7 @@ export class PeerTable {
     return { known: this.peers.size, silent };
   }
 
-  /** For display, in order of PeerId. */
+  /** Returns all peers for display, ordered by PeerId. */
   snapshot(nowMs: number): PeerView[] {
     return [...this.peers]
       .map(([peer, record]) => ({ peer, ...record, silentMs: Math.max(0, nowMs - record.heardAt) }))
@@ -150,18 +151,18 @@ export class PeerTable {
 
   private judge(record: PeerRecord, nowMs: number): Judgement {
     const parameters = (this.options.parameters ?? peerParameters)(this.peers.size + 1);
-    const judgement = judge(record.heardAt, nowMs, parameters, this.observer);
-    if (record.digest.state !== 'drained' || judgement.liveness === 'alive') return judgement;
-    return { ...judgement, liveness: 'left', reason: 'it was drained and has left' };
+    const assessment = judge(record.heardAt, nowMs, parameters, this.observer);
+    if (record.digest.state !== 'drained' || assessment.liveness === 'alive') return assessment;
+    return { ...assessment, liveness: 'left', reason: 'it was drained and has left' };
   }
 
-  private makeRoom(): void {
+  private evictIfFull(): void {
     if (this.peers.size <= this.max) return;
     const oldest = this.peers.keys().next().value;
     if (oldest !== undefined) this.forget(oldest, 'the table is full');
   }
 
-  private tell(change: PeerChange): void {
+  private notify(change: PeerChange): void {
     const { peer, from, to, reason } = change;
     this.deps.log.info({ peer, from, to, reason }, 'peer liveness changed');
     this.listeners.tell(change);

@@ -1,17 +1,17 @@
 /**
- * What members have heard of each other: the last announcement of each, as its member signed it. Two of them bring that in line
- * by the call `standings` of `/galaxy/members/1`, because gossip misses some, and a newcomer has heard nothing. Bounded by the
- * member list, whose caller forgets who is on it no more.
+ * Stores each member's latest signed announcement. Peers reconcile their stores with the `standings` call of
+ * `/galaxy/members/1`, because gossip can miss messages and a new node starts empty. The caller removes former members,
+ * which limits the size.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 import { type Announcement, accusationSchema } from './announcement.js';
 
-/** Members are compared in so many groups: one change does not cost the whole list. */
+/** Number of hash buckets that are compared separately, so that one change does not transfer the whole list. */
 export const STANDING_GROUPS = 64;
-/** Characters of announcements in one answer. */
-const ANSWER_CHARS = 512 * 1024;
+/** Maximum total length of the announcements in one response. */
+const RESPONSE_CHARS_MAX = 512 * 1024;
 
 const token = z.string().min(1).max(8192);
 const accusations = z.array(accusationSchema).max(2000);
@@ -20,44 +20,44 @@ export const standingsCall = defineCall({
   protocol: 'members',
   name: 'standings',
   request: z.object({
-    /** The caller's own. */
+    /** The caller's own announcement. */
     announcement: token,
     accusations,
-    /** For each group the digest over what the caller has heard. */
+    /** The digest of each of the caller's buckets of announcements. */
     groups: z.array(z.string().max(16)).length(STANDING_GROUPS),
   }),
   response: z.object({
     announcements: z.array(token).max(10_000),
     accusations,
-    /** There was no room for all: ask again. */
+    /** Whether the response was truncated, so that the caller should call again. */
     hasMore: z.boolean(),
   }),
 });
 
-interface Heard {
+interface SignedAnnouncement {
   announcement: Announcement;
   token: string;
 }
 
-/** The digest is kept until a member of the group changes: two that agree compare at a cost that does not grow. */
+/** A bucket of announcements. Its digest is cached until it changes, so comparing equal stores takes constant time. */
 class Group {
-  readonly heard = new Map<string, Heard>();
-  private known: string | undefined;
+  readonly heard = new Map<string, SignedAnnouncement>();
+  private cachedDigest: string | undefined;
 
   get digest(): string {
-    this.known ??= digestOf([...this.heard.values()].map(({ announcement }) => announcement));
-    return this.known;
+    this.cachedDigest ??= digestOf([...this.heard.values()].map(({ announcement }) => announcement));
+    return this.cachedDigest;
   }
 
-  set(peer: string, heard: Heard | undefined): void {
+  set(peer: string, heard: SignedAnnouncement | undefined): void {
     if (heard === undefined) this.heard.delete(peer);
     else this.heard.set(peer, heard);
-    this.known = undefined;
+    this.cachedDigest = undefined;
   }
 }
 
 export class Standings {
-  private readonly heard = new Map<string, Heard>();
+  private readonly heard = new Map<string, SignedAnnouncement>();
   private readonly tokens = new Set<string>();
   private readonly grouped = Array.from({ length: STANDING_GROUPS }, () => new Group());
 
@@ -65,12 +65,12 @@ export class Standings {
     return this.heard.get(peer)?.announcement;
   }
 
-  /** Whether this very token is kept, so that its signature need not be verified again. */
+  /** Whether this exact token is stored, in which case its signature need not be verified again. */
   has(token: string): boolean {
     return this.tokens.has(token);
   }
 
-  /** The caller knows that it is news. */
+  /** Stores an announcement. The caller must have checked that it is newer than the stored one. */
   keep(announcement: Announcement, token: string): void {
     const { peer } = announcement;
     const heard = { announcement, token };
@@ -92,14 +92,14 @@ export class Standings {
     return this.grouped.map(({ digest }) => digest);
   }
 
-  /** What somebody with those groups lacks, or has otherwise. */
+  /** Returns the announcements of all buckets whose digests differ from `groups`. */
   beyond(groups: readonly string[]): { announcements: string[]; hasMore: boolean } {
     const announcements: string[] = [];
     let chars = 0;
     for (const [at, { digest, heard }] of this.grouped.entries()) {
       if (digest === groups[at]) continue;
       for (const { token } of heard.values()) {
-        if (chars + token.length > ANSWER_CHARS) return { announcements, hasMore: true };
+        if (chars + token.length > RESPONSE_CHARS_MAX) return { announcements, hasMore: true };
         chars += token.length;
         announcements.push(token);
       }
@@ -112,7 +112,9 @@ function groupOf(peer: string): number {
   return (createHash('sha256').update(peer).digest()[0] ?? 0) % STANDING_GROUPS;
 }
 
-/** The first 16 hex digits of SHA-256 over a line `peer boot sequence` for each, in order of PeerIds. Nobody: empty. */
+/**
+ * Returns the first 16 hex digits of the SHA-256 of the sorted `peer boot sequence` lines, or '' for an empty bucket.
+ */
 function digestOf(group: readonly Announcement[]): string {
   if (group.length === 0) return '';
   const lines = group.map(({ peer, boot, sequence }) => `${peer} ${boot} ${sequence}\n`).sort();

@@ -1,7 +1,7 @@
 /**
- * Applies placement rules to blobs. A blob may go wherever one of the accounts that name it may go: equal bytes are one
- * blob, so the strictest owner would otherwise keep everybody's empty files from being copied. A node often holds blobs
- * without their owner's log, and then asks the repository whose they are.
+ * Applies placement rules to blobs. A blob may be stored wherever any account that references it allows. Identical
+ * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
+ * holds a blob without its owner's log asks the repository for the owners.
  */
 import { BLOBS_PAGE_MAX, type BlobOwner, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
 import { below, LOG_NAMESPACE } from '../log/namespaces.js';
@@ -9,11 +9,11 @@ import type { Store } from '../runtime/store/store.js';
 import type { PlacementPolicy } from './policy.js';
 
 export interface BlobRule {
-  /** The institution that the blob must not leave, if only local-only accounts name it. */
+  /** The institution that the blob must not leave, if only local-only accounts reference it. */
   localTo: string | undefined;
   /** The institutions of the blob's owners. */
   institutions?: string[];
-  /** Its owner could not be found out, so it goes nowhere for now. */
+  /** Set if the blob's owner is unknown, in which case it must not be copied for now. */
   isUnknown?: true;
   whyNot(peer: string): string | undefined;
 }
@@ -21,29 +21,34 @@ export interface BlobRule {
 export interface BlobRulesDeps {
   policy: PlacementPolicy;
   store: Pick<Store, 'iterate'>;
-  /** Asks the repository about one page of blobs. The repository itself has nobody to ask. */
+  /** Asks the repository for the owners of a page of blobs. Absent on the repository itself. */
   askOwners?(blobs: string[]): Promise<BlobOwner[][]>;
-  /** The accounts whose jobs made the blob here, and whose homes fetch it before any log names it. */
+  /**
+   * Lists the accounts whose jobs produced the blob on this node. Their homes fetch it before any log references it.
+   */
   producersOf?(blob: string): AsyncIterable<string>;
 }
 
 const UNKNOWN_OWNER: BlobRule = {
   localTo: undefined,
   isUnknown: true,
-  whyNot: () => 'the repository cannot be asked whose file it is',
+  whyNot: () => "the file's owner is unknown because the repository cannot be reached",
 };
 
 export class BlobRules {
   readonly policy: PlacementPolicy;
-  /** The question that collects blobs while the one before it is under way. */
-  private nextQuestion: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
-  private lastAnswer: Promise<unknown> = Promise.resolve();
+  /** The next owner query, which collects blobs while the previous one is in progress. */
+  private nextQuery: { blobs: string[]; owners: Promise<BlobOwner[][]> } | undefined;
+  private lastQuery: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly deps: BlobRulesDeps) {
     this.policy = deps.policy;
   }
 
-  /** The accounts here that need the blob, or else those that once did. Of accounts with equal rules it names one. */
+  /**
+   * Returns the locally known accounts that need the blob, or else those that once did. One account represents all with
+   * the same rules.
+   */
   async localOwners(blob: string): Promise<BlobOwner[]> {
     const { policy, store } = this.deps;
     const [needing, former] = [new Map<string, BlobOwner>(), new Map<string, BlobOwner>()];
@@ -59,7 +64,7 @@ export class BlobRules {
     return [...(needing.size > 0 ? needing : former).values()];
   }
 
-  /** The repository's answer to `askOwners`. The least restricted owners come first, since the list is cut. */
+  /** Serves `askOwners` on the repository. The least restricted owners come first, since the list is truncated. */
   async answerOwners(blobs: readonly string[]): Promise<BlobOwner[][]> {
     const strictness = (owner: BlobOwner) => {
       const { isLocalOnly, maySendTo } = this.policy.factsOf(owner);
@@ -74,7 +79,7 @@ export class BlobRules {
     return all;
   }
 
-  /** The owners that are known here or at the repository, for one page of blobs. Rejects if that cannot be asked. */
+  /** Returns each blob's owners according to this node and the repository. Rejects if the repository is unreachable. */
   async allOwners(blobs: string[]): Promise<BlobOwner[][]> {
     const remote = (await this.deps.askOwners?.(blobs)) ?? [];
     const all: BlobOwner[][] = [];
@@ -83,23 +88,23 @@ export class BlobRules {
     return all;
   }
 
-  /** As `allOwners`, for one blob. Concurrent callers share their questions to the repository. */
+  /** Returns all owners of one blob. Concurrent calls are batched into one repository query. */
   async ownersOf(blob: string): Promise<BlobOwner[]> {
-    if (this.nextQuestion === undefined || this.nextQuestion.blobs.length >= BLOBS_PAGE_MAX) {
+    if (this.nextQuery === undefined || this.nextQuery.blobs.length >= BLOBS_PAGE_MAX) {
       const blobs: string[] = [];
-      const owners = this.lastAnswer.then(() => {
-        if (this.nextQuestion?.blobs === blobs) this.nextQuestion = undefined;
+      const owners = this.lastQuery.then(() => {
+        if (this.nextQuery?.blobs === blobs) this.nextQuery = undefined;
         return this.allOwners(blobs);
       });
-      this.nextQuestion = { blobs, owners };
-      this.lastAnswer = owners.catch(() => {});
+      this.nextQuery = { blobs, owners };
+      this.lastQuery = owners.catch(() => {});
     }
-    const { blobs, owners } = this.nextQuestion;
+    const { blobs, owners } = this.nextQuery;
     const index = blobs.push(blob) - 1;
     return (await owners)[index] ?? [];
   }
 
-  /** Where this node may place further copies. The result is empty in a network without rules. */
+  /** Returns the placement rule of each blob. The map is empty in a network without rules. */
   async of(blobs: readonly string[]): Promise<Map<string, BlobRule>> {
     const rules = new Map<string, BlobRule>();
     if (this.policy.isUnused) return rules;
@@ -121,8 +126,8 @@ export class BlobRules {
   }
 
   /**
-   * Why the blob's bytes may not be given to the peer. If no log here names the blob, a current version is trusted to have
-   * checked that itself: it has the log from which it knows the blob's id.
+   * Returns why the blob must not be sent to the peer. If no local log references it, a peer that supports placement
+   * rules is trusted to have checked, since it has the referencing log.
    */
   async whyNotGiven(blob: string, peer: string): Promise<string | undefined> {
     if (this.policy.isUnused) return undefined;
@@ -149,7 +154,10 @@ export class BlobRules {
     };
   }
 
-  /** A blob that no log names may be the output of an abandoned run, so the strictest rule of this institution applies. */
+  /**
+   * Returns this institution's strictest rule, for a blob that no log references. It may be the output of an abandoned
+   * job.
+   */
   private ruleForUnnamed(): BlobRule {
     const account = [...this.policy.rules.accounts.keys()].find((one) => this.policy.isLocalHere(one));
     return this.ruleFor([account === undefined ? this.policy.ownUsers : { account }]);

@@ -1,6 +1,6 @@
 /**
- * Erases what a holder outside the institution has of a local-only account. The holder acts only when that institution
- * asks, because the holder's copy may be the last one until the institution has fetched it.
+ * Erases a local-only account's data on a holder outside its institution. The holder acts only on that institution's
+ * request, because its copy may be the last one until the institution has fetched it.
  */
 import { z } from 'zod';
 import type { BlobStore } from '../blobs/blob.js';
@@ -17,7 +17,7 @@ import type { PlacementPolicy } from './policy.js';
 
 export const EVICTED_NAMESPACE = 'placement.evicted';
 
-/** `serial` is that of the rule under which the log was erased, and `times` counts how often a log was there to erase. */
+/** Record of an erased log. `serial` identifies the rule that required it, and `times` counts the erasures. */
 const mark = z.object({ serial: z.number(), isFinished: z.boolean(), times: z.number() });
 type Mark = z.output<typeof mark>;
 
@@ -42,7 +42,7 @@ export class EvictedLogs {
     return found !== undefined && (!found.isFinished || found.serial === this.policy.ruleOf(account)?.serial);
   }
 
-  /** The usage tables are rebuilt when this number changes. */
+  /** Total number of log erasures. The usage tables are rebuilt when it changes. */
   get count(): number {
     return [...this.marks.values()].reduce((sum, { times }) => sum + times, 0);
   }
@@ -62,7 +62,7 @@ export interface EvictionDeps {
   usage: { refresh(): Promise<unknown> };
   /** Whether the coordinator's standby has erased its copy too. It may wait a little for that. */
   isErasedAtStandby?(): Promise<boolean>;
-  /** The facts that only a node has to consider. */
+  /** Hooks that only a node supplies; absent on the coordinator. */
   node?: {
     whyBusy(account: string): string | undefined;
     isNeeded(blob: string): Promise<boolean>;
@@ -72,13 +72,13 @@ export interface EvictionDeps {
 }
 
 export class Eviction {
-  private readonly turns = new Turns();
-  /** Small files have their bytes in the store too, until it is compacted. */
+  private readonly locks = new Turns();
+  /** Whether the store must be compacted, because it still contains the content of erased small files. */
   private needsCompaction = false;
 
   constructor(private readonly deps: EvictionDeps) {}
 
-  /** Finishes what a crash has interrupted. */
+  /** Finishes any erasure that a crash interrupted. */
   async start(): Promise<void> {
     for (const [account, found] of this.deps.evicted.marks) if (!found.isFinished) await this.finish(account, found);
   }
@@ -98,11 +98,15 @@ export class Eviction {
     ];
   }
 
-  /** Erases a standby's copy after the repository has erased its own. Error: `placement/not-yet`. */
+  /**
+   * Erases a standby's copy after the repository has erased its own.
+   * @throws `placement/not-yet`
+   */
   async follow(account: string): Promise<void> {
     const { blobRules, store, log } = this.deps;
     const rule = blobRules.policy.ruleOf(account);
-    if (!rule?.isLocalOnly) throw placementErrors('not-yet', { reason: 'the rule has not arrived' });
+    if (!rule?.isLocalOnly)
+      throw placementErrors('not-yet', { reason: 'the local-only rule has not been received yet' });
     for await (const blob of filesInLog(store, account)) await this.evictFiles(account, [blob]);
     const vector = Object.entries(await log().vector(account)).map(([name, { seq }]) => [name, seq] as const);
     await this.evictLog(account, Object.fromEntries(vector), rule.serial);
@@ -110,11 +114,13 @@ export class Eviction {
 
   private ifAllowed<T>(account: string, peer: string, work: (serial: number) => Promise<T>): Promise<T> {
     const { policy } = this.deps.blobRules;
-    return this.turns.take(account, async () => {
+    return this.locks.take(account, async () => {
       await policy.require(account, peer);
       const rule = policy.ruleOf(account);
       if (!rule?.isLocalOnly || policy.mayPlace(account, policy.self)) {
-        throw placementErrors('forbidden', { reason: 'this holder may keep the account' });
+        throw placementErrors('forbidden', {
+          reason: 'this holder is allowed to store the account, so its copy is not erased',
+        });
       }
       const reason = this.deps.node?.whyBusy(account);
       if (reason !== undefined) throw placementErrors('not-yet', { reason });
@@ -130,11 +136,11 @@ export class Eviction {
     const unshared = ids.filter((_, index) => !owners[index]?.some(isOther));
     await node?.release(unshared);
     for (const blob of unshared) {
-      const mayGo = async () => !(await blobRules.localOwners(blob)).some(isOther) && !(await node?.isNeeded(blob));
-      if (!(await mayGo())) continue;
+      const mayDelete = async () => !(await blobRules.localOwners(blob)).some(isOther) && !(await node?.isNeeded(blob));
+      if (!(await mayDelete())) continue;
       this.needsCompaction ||= blobs.has(blob);
       const isGone =
-        (!blobs.has(blob) || (await blobs.remove(blob, mayGo))) && ((await blobs.removeRemnants?.(blob)) ?? true);
+        (!blobs.has(blob) || (await blobs.remove(blob, mayDelete))) && ((await blobs.removeRemnants?.(blob)) ?? true);
       if (!isGone) throw placementErrors('not-yet', { reason: 'a file is in use' });
     }
     return ids.filter((blob) => blobs.has(blob)).length;

@@ -1,6 +1,6 @@
 /**
- * Spreads the placement rules: each process sends what it knows to every peer that connects, and what is new to all that are
- * connected. A restored coordinator thus gets the rules back from any member. Without rules, nothing is sent.
+ * Distributes placement rules: each process sends all its rules to a peer that connects, and new rules to all connected
+ * peers. A restored coordinator thus recovers them from any member. If there are no rules, nothing is sent.
  */
 import { placementCalls, RULES_PAGE_MAX } from '../calls/placement.js';
 import { type Clock, sleep } from '../runtime/clock.js';
@@ -20,7 +20,7 @@ const RETRY = { firstMs: 250, mostMs: 30_000 };
 export interface RuleExchangeDeps {
   host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
   rules: PlacementRules;
-  /** The other calls of the protocol that this process answers. */
+  /** Handlers for the protocol's other calls. */
   answers: Parameters<typeof serveCalls>[2];
   clock: Clock;
   log: Logger;
@@ -30,7 +30,7 @@ export class RuleExchange implements Part {
   /** The revision that each peer has received on its present connection. */
   private readonly sent = new Map<string, number>();
   private readonly updating = new Set<string>();
-  private readonly turns = new Turns();
+  private readonly locks = new Turns();
   private readonly background: Background;
   private readonly releases: (() => void)[] = [];
 
@@ -61,7 +61,10 @@ export class RuleExchange implements Part {
     await this.background.stop();
   }
 
-  /** The peer may have restarted with another version or an older store, without its connection being seen to close. */
+  /**
+   * Sends all rules again, to a peer that may have restarted with another version or an older store without a visible
+   * disconnect.
+   */
   resend(peer: string): void {
     this.sent.delete(peer);
     this.update(peer);
@@ -71,7 +74,7 @@ export class RuleExchange implements Part {
   async tell(peer: string, signal: AbortSignal): Promise<void> {
     if (!this.isCurrent(peer))
       await orAborted(
-        this.turns.take(peer, () => this.send(peer, signal)),
+        this.locks.take(peer, () => this.send(peer, signal)),
         signal,
       );
   }
@@ -87,7 +90,7 @@ export class RuleExchange implements Part {
     this.background.run('send placement rules', async (signal) => {
       for (let failures = 0; !signal.aborted && host.isConnected(peer) && !this.isCurrent(peer); ) {
         await this.tell(peer, signal).catch((error: unknown) => {
-          log.debug({ peer, reason: describeError(error) }, 'placement rules could not be sent yet');
+          log.debug({ peer, reason: describeError(error) }, 'failed to send placement rules; will retry');
           return sleep(clock, pauseAfter(failures++, RETRY), signal).catch(() => {});
         });
       }
@@ -102,7 +105,7 @@ export class RuleExchange implements Part {
     const since = this.sent.get(peer);
     const pages = pagesOf(rules.tokensSince(since ?? 0));
     try {
-      // A peer that connects usually has everything, which an empty page shows.
+      // Start with an empty page to compare digests, since a connecting peer usually has all rules already.
       for (const tokens of since === undefined && pages.length > 1 ? [[], ...pages] : pages) {
         if ((await call(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
       }

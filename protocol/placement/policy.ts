@@ -1,6 +1,7 @@
 /**
- * Answers where an account's log, bytes and jobs may go, at a node and at the coordinator alike. It collects the facts for
- * verdict.ts from the signed rules, the member list and the account's leases.
+ * This folder implements placement rules, which restrict where an account's log, files and jobs may go.
+ * This file is the policy that nodes and the coordinator query. It gathers the inputs for each decision from the signed
+ * rules, the member list and the account's leases.
  */
 import { type BlobOwner, placementErrors } from '../calls/placement.js';
 import { below, LOG_NAMESPACE } from '../log/namespaces.js';
@@ -41,7 +42,7 @@ export interface PlacementDeps {
 }
 
 interface MemberIndex {
-  /** The state of the member list and of the rules from which this was built. */
+  /** The versions of the member list and rules from which this index was built. */
   state: string;
 
   /** The nodes that have signed rules, by institution. */
@@ -55,7 +56,7 @@ export class PlacementPolicy {
   readonly self: string;
   readonly rules: PlacementRules;
   private network: PlacementNetwork | undefined;
-  /** Read from stored logs, so it has no more entries than there are logs. */
+  /** Account → the node that created it, cached from the stored logs. */
   private readonly origins = new Map<string, string>();
   private cachedIndex: MemberIndex | undefined;
 
@@ -68,12 +69,12 @@ export class PlacementPolicy {
     this.network = network;
   }
 
-  /** No member has ever signed a rule, so callers can skip their checks. */
+  /** Whether no member has ever signed a rule, in which case callers can skip their checks. */
   get isUnused(): boolean {
     return this.rules.revision === 0;
   }
 
-  /** For an account that is at home here. For any other, `learn` comes first. */
+  /** Whether the peer may hold the account's data. Call `learn` first unless this node is the account's home. */
   mayPlace(owner: Owner, peer: string): boolean {
     return this.whyNot(owner, peer) === undefined;
   }
@@ -83,21 +84,27 @@ export class PlacementPolicy {
     const standby = this.network?.standby?.();
     if (peer === standby?.peerId) return whyNotAtStandby(this.factsOf(owner), standby.institution);
     const isRepository = peer === this.network?.members.coordinator;
-    return whyNotHeld(this.factsOf(owner), isRepository ? 'repository' : this.nodeFacts(owner, peer));
+    return whyNotHeld(this.factsOf(owner), isRepository ? 'repository' : this.getNodeInfo(owner, peer));
   }
 
   whyNotHome(owner: Owner, peer: string): string | undefined {
-    return this.isUnused ? undefined : whyNotHosted(this.factsOf(owner), this.nodeFacts(owner, peer));
+    return this.isUnused ? undefined : whyNotHosted(this.factsOf(owner), this.getNodeInfo(owner, peer));
   }
 
-  /** Error: `placement/forbidden`. */
+  /**
+   * Checks that the peer may hold the account's data.
+   * @throws `placement/forbidden`
+   */
   async require(account: string, peer: string): Promise<void> {
     await this.learn(account);
     const reason = this.whyNot(account, peer);
     if (reason !== undefined) throw placementErrors('forbidden', { reason });
   }
 
-  /** Reads from the account's stored leases which node created it. Its id does not tell if that was before the node joined. */
+  /**
+   * Loads the account's origin node from its stored leases. The account id does not identify a node that had not joined
+   * yet.
+   */
   async learn(account: string): Promise<void> {
     if (this.isUnused || this.network === undefined || this.origins.has(account)) return;
     const { coordinator } = this.network.members;
@@ -115,7 +122,7 @@ export class PlacementPolicy {
 
   originOf(owner: Owner): string | undefined {
     if (typeof owner !== 'string') return owner.origin ?? this.originOf(owner.account);
-    // An institution's log is under the rules of the nodes that write it, and its id holds no node number.
+    // An institution's log follows the rules of the nodes that write it; its id contains no node number.
     if (isInstitutionLog(owner)) return this.origins.get(owner);
     return (
       this.origins.get(owner) ??
@@ -124,7 +131,7 @@ export class PlacementPolicy {
     );
   }
 
-  /** The ordinary users of this node, as an owner. */
+  /** A placeholder owner that represents this node's ordinary users. */
   get ownUsers(): BlobOwner {
     return { account: '', origin: this.self };
   }
@@ -151,7 +158,7 @@ export class PlacementPolicy {
     return this.ruleOf(owner)?.isLocalOnly ?? false;
   }
 
-  /** Whether it is a local-only account of this node's institution. */
+  /** Whether the account is a local-only account of this node's institution. */
   isLocalHere(account: string): boolean {
     return this.isLocalOnly(account) && !this.deps.isErased(account) && this.mayPlace(account, this.self);
   }
@@ -167,7 +174,10 @@ export class PlacementPolicy {
     return { institution, maySendTo: this.maySendTo(institution), isLocalOnly: rule?.isLocalOnly ?? false };
   }
 
-  /** The lists of nodes that have left count until a remaining node of the institution has signed its own. */
+  /**
+   * Returns the institutions to which an institution's data may be sent. Rules of departed nodes apply until a
+   * remaining node signs its own.
+   */
   maySendTo(institution: string | undefined): Institutions {
     const signers = institution === undefined ? [] : (this.index()?.signers.get(institution) ?? []);
     const listOf = (peer: string) => this.rules.nodes.get(peer)?.maySendTo ?? null;
@@ -177,7 +187,7 @@ export class PlacementPolicy {
     return intersection(remaining.map(listOf)) ?? intersection(signers.map(listOf));
   }
 
-  private nodeFacts(owner: Owner, peer: string): NodeFacts {
+  private getNodeInfo(owner: Owner, peer: string): NodeFacts {
     const { mayHoldFrom = null, hosts = null } = this.rules.nodes.get(peer) ?? {};
     const isOrigin = peer === (this.originOf(owner) ?? this.ruleOf(owner)?.signer);
     return {

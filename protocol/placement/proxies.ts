@@ -7,26 +7,26 @@ export const entranceErrors = defineErrors('entrance', {
   'not-approved': {
     kind: 'unavailable',
     say: '{node} is not an entrance of this network.',
-    mend: "Try again. The operator must approve the node, or stop pointing the network's name at it.",
+    mend: "Try again. If this persists, the network operator must approve the node as an entrance, or remove it from the network's DNS name.",
   },
   forbidden: {
     kind: 'forbidden',
     say: 'The requests of this account may not pass through {node}: {reason}.',
-    mend: 'Send them to {address}.',
+    mend: 'Send your requests to {address}.',
   },
   'no-coordinator': {
     kind: 'unavailable',
-    say: "This request needs the network's coordinator, which cannot be reached from here.",
+    say: "This request needs the network's coordinator, which this node cannot reach.",
     mend: 'Try again in a minute.',
   },
   moving: {
     kind: 'unavailable',
-    say: 'Your account is moving, or its home cannot be reached. The request has changed nothing.',
-    mend: 'Send it again in a few seconds.',
+    say: 'Your account is being moved, or its home node cannot be reached. Nothing was changed.',
+    mend: 'Try again in a few seconds.',
   },
   busy: {
     kind: 'too-many',
-    say: 'Your address has asked this node for too many different accounts.',
+    say: 'This node has received requests for too many different accounts from your IP address.',
     mend: 'Try again in a few seconds.',
   },
   'interactive-tool': {
@@ -52,7 +52,10 @@ export class ProxyRules {
     return this.deps.members.get(peer)?.credential.entrance === true;
   }
 
-  /** An entrance proxies for everybody, and any other node for the users of its own institution. */
+  /**
+   * Whether the peer may proxy for this account. Entrances may for all users, and other nodes only for their own
+   * institution's.
+   */
   isProxyFor(owner: Owner | undefined, peer: string): boolean {
     if (this.isEntrance(peer)) return true;
     const institution = owner === undefined ? undefined : this.deps.placement.factsOf(owner).institution;
@@ -64,7 +67,10 @@ export class ProxyRules {
     return members.list().every(({ entrance, peerId }) => !entrance || placement.whyNot(owner, peerId) === undefined);
   }
 
-  /** Returns the error if placement rules forbid the proxy. It can read what it carries, so the rules for holding a copy apply. */
+  /**
+   * Returns an error if placement rules forbid this proxy. A proxy can read the traffic, so the rules for holding a
+   * copy apply.
+   */
   refusal(owner: Owner, peer: string, homeUrl: string | null | undefined): Error | undefined {
     const reason = this.deps.placement.whyNot(owner, peer);
     return reason === undefined ? undefined : forbiddenProxy(this.deps.members.institutionOf(peer), reason, homeUrl);

@@ -1,7 +1,8 @@
 /**
- * The placement rules that members have signed: each node's options, and which accounts are local-only. Every member and the
- * coordinator store all of them, so they hold while their author is down and after it has left. Merging is order-free.
- * Whether a signer may speak for an account is decided in policy.ts, because a rule can arrive before the member list.
+ * Stores the placement rules that members have signed: each node's options, and which accounts are local-only. Every
+ * member and the coordinator store all rules, so they apply even when their signer is down or has left. Merging is
+ * order-independent. policy.ts checks a signer's authority over an account, because a rule can arrive before the member
+ * list.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -33,11 +34,11 @@ interface SignedRule {
 }
 
 export class PlacementRules {
-  /** By the node's PeerId. */
+  /** Each node's rule, by PeerId. */
   readonly nodes = new Map<string, NodeRule>();
-  /** By account, then by signer. */
+  /** Account rules, by account and then by signer. */
   readonly accounts = new Map<string, Map<string, AccountRule>>();
-  /** Counts the rules that this process has taken in. It is 0 in a network that uses none. */
+  /** Number of rules that this process has loaded or received. 0 in a network without rules. */
   revision = 0;
   private readonly signed = new Map<string, SignedRule & { revision: number }>();
   private readonly tokens = new Set<string>();
@@ -55,7 +56,7 @@ export class PlacementRules {
     return rules;
   }
 
-  /** Equal at two peers that know the same rules. */
+  /** A hash of all rules, equal on peers that have the same rules. */
   get digest(): string {
     this.cachedDigest ??= hash('sha256', [...this.tokens].sort().join());
     return this.cachedDigest;
@@ -65,7 +66,10 @@ export class PlacementRules {
     return [...this.signed.values()].filter((one) => one.revision > revision).map(({ token }) => token);
   }
 
-  /** The serial is the time unless a known rule has a later one, so a wrong clock cannot make a rule permanent. */
+  /**
+   * Signs and stores a rule. Its serial is the current time, raised above any earlier rule's, so a wrong clock cannot
+   * make a rule permanent.
+   */
   issue(signer: Signer, content: Omit<NodeRule, 'serial'> | Omit<AccountRule, 'serial'>, now: number): Promise<void> {
     return this.writing.run(() => {
       const earlier =
@@ -77,7 +81,10 @@ export class PlacementRules {
     });
   }
 
-  /** Errors: those of `openToken`, `placement/too-many-rules`. */
+  /**
+   * Verifies signed rules and stores those that are new.
+   * @throws `placement/too-many-rules`, and the errors of `openToken`
+   */
   merge(tokens: readonly string[]): Promise<void> {
     return this.writing.run(() => this.save(tokens));
   }

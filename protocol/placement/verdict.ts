@@ -1,10 +1,13 @@
-/** Decides where an account's data may be. All functions are pure, and return the reason for a refusal or undefined. */
+/**
+ * Pure placement decisions. Each function returns the reason why a placement is forbidden, or undefined if it is
+ * allowed.
+ */
 
 /** Names of institutions. Null allows all. */
 export type Institutions = readonly string[] | null;
 
 export interface OwnerFacts {
-  /** Undefined if this process cannot tell where the user signed up. */
+  /** The institution at which the user registered, or undefined if unknown. */
   institution: string | undefined;
   maySendTo: Institutions;
   isLocalOnly: boolean;
@@ -12,9 +15,9 @@ export interface OwnerFacts {
 
 export interface NodeFacts {
   institution: string | undefined;
-  /** An older version would pass the data on to anybody. */
+  /** Whether the node's version enforces placement rules. An older one could pass the data to any member. */
   knowsRules: boolean;
-  /** The account was created at this node. */
+  /** Whether the account was created on this node. */
   isOrigin: boolean;
   mayHoldFrom: Institutions;
   hosts: Institutions;
@@ -22,23 +25,26 @@ export interface NodeFacts {
 
 export function whyNotHeld(owner: OwnerFacts, node: NodeFacts | 'repository'): string | undefined {
   const isOwn = node !== 'repository' && isOwnNode(owner, node);
-  const theirs = owner.institution ?? 'its institution';
-  if (owner.isLocalOnly && !isOwn) return `the account is local-only, so its data stays at ${theirs}`;
+  const ownerName = owner.institution ?? 'its institution';
+  if (owner.isLocalOnly && !isOwn) return `the account is local-only, so its data stays at ${ownerName}`;
   if (node === 'repository') return undefined;
-  const here = node.institution ?? 'an unknown member';
+  const nodeName = node.institution ?? 'an unknown member';
   if (!isOwn && !allows(owner.maySendTo, node.institution)) {
-    return `${theirs} does not allow its users' data at ${here} (replication.maySendTo)`;
+    return `${ownerName} does not allow its users' data at ${nodeName} (replication.maySendTo)`;
   }
   if (!isOwn && owner.institution !== undefined && !allows(node.mayHoldFrom, owner.institution)) {
-    return `${here} holds nothing of ${theirs} (replication.mayHoldFrom)`;
+    return `${nodeName} does not store data from ${ownerName} (replication.mayHoldFrom)`;
   }
-  // While an institution upgrades node by node, a user's own node must still get her files back.
+  // Exempt the origin node, so that it can still fetch its users' files during a rolling upgrade.
   const needsRules = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
-  if (needsRules && !node.knowsRules) return `the node of ${here} runs a version that ignores placement rules`;
+  if (needsRules && !node.knowsRules) return `the node of ${nodeName} runs a version that ignores placement rules`;
   return undefined;
 }
 
-/** A standby gets what the repository may have, as far as the owner allows the standby's institution. */
+/**
+ * Returns why the standby must not hold an account's data. Both the repository and the standby's institution must be
+ * allowed.
+ */
 export function whyNotAtStandby(owner: OwnerFacts, institution: string | undefined): string | undefined {
   const reason = whyNotHeld(owner, 'repository');
   if (reason !== undefined || institution === undefined) return reason;

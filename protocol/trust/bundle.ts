@@ -23,7 +23,7 @@ export const bundleSummary = z.object({
     .regex(/^(?:tool|repository|data):/)
     .refine((name) => !hasControlCharacters(name), 'must have no control characters'),
   manifestBytes: z.number().int().positive().max(BUNDLE_MANIFEST_BYTES_MAX),
-  /** The disk space that its files take once they are installed. */
+  /** Disk space that the bundle's files use when installed. */
   bytes: z.number().int().nonnegative(),
   isCode: z.boolean(),
 });
@@ -43,7 +43,10 @@ export function signBundle(signer: Signer, credential: string, summary: BundleSu
   return { statement: signToken(signer, KIND, bundleSummary.parse(summary)), credential };
 }
 
-/** The caller checks whether the publisher was revoked. Errors: those of `checkCredential`. */
+/**
+ * Verifies a bundle's signature. The caller must check whether the publisher was revoked.
+ * @throws The errors of `checkCredential`.
+ */
 export function checkBundle(signed: SignedBundle, expected: { network: string; coordinator: string }): Publication {
   const { name: institution, peerId } = checkCredential(signed.credential, expected);
   const { payload, signer } = openToken(signed.statement, KIND, bundleSummary);

@@ -1,7 +1,7 @@
 /**
- * A member's credential: the coordinator's signed word that a PeerId belongs to the network, under this name, node
- * number and place. It lives 90 days and is renewed from a third of that; see `credentialStanding` for the grace that
- * keeps a network going whose coordinator is away for long.
+ * A member's credential: the coordinator's signed statement that a PeerId belongs to the network, with its name, node
+ * number and location. It is valid for 90 days and renewed after 30. `credentialStanding` adds a grace period, so that
+ * the network survives a long coordinator outage.
  */
 import { z } from 'zod';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
@@ -13,7 +13,7 @@ const DAY_MS = 24 * 3600 * 1000;
 export const CREDENTIAL_LIFE_MS = 90 * DAY_MS;
 export const CREDENTIAL_RENEW_AFTER_MS = CREDENTIAL_LIFE_MS / 3;
 export const CREDENTIAL_GRACE_MS = 30 * DAY_MS;
-/** Numbers above are drawn by nodes that have not joined. */
+/** The highest node number that a coordinator assigns. Standalone nodes pick random numbers above it. */
 export const NODE_NUMBER_MAX = 2 ** 17 - 1;
 
 const KIND = 'credential';
@@ -23,7 +23,9 @@ export const timeSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INT
 export const locationSchema = z.object({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) });
 export type Location = z.output<typeof locationSchema>;
 export const nameSchema = z.string().min(1).max(200);
-/** The failure domain of the coordinator's own store. No institution is called so: copies in one domain count once. */
+/**
+ * The failure domain of the coordinator's repository. The name is reserved, because copies in one domain count once.
+ */
 export const REPOSITORY_DOMAIN = 'the main repository';
 
 export const credentialSchema = z.object({
@@ -34,7 +36,7 @@ export const credentialSchema = z.object({
   location: locationSchema.nullable(),
   /** The operator has approved the node as an entrance. Versions before 0.3.0 ignore the field. */
   entrance: z.literal(true).optional(),
-  /** Milliseconds since 1970, as is `expiresAt`. */
+  /** Issue time in Unix milliseconds. */
   issuedAt: timeSchema,
   expiresAt: timeSchema,
 });
@@ -50,8 +52,8 @@ export function issueCredential(
 }
 
 /**
- * Whose it is, not whether it is in time (`credentialStanding`).
- * Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`.
+ * Verifies a credential's signature and network, but not its expiry (see `credentialStanding`).
+ * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
 export function checkCredential(token: string, expected: { network: string; coordinator: string }): Credential {
   const { payload, signer } = openToken(token, KIND, credentialSchema);
@@ -63,10 +65,10 @@ export function checkCredential(token: string, expected: { network: string; coor
 }
 
 /**
- * - `fresh`: honoured. `renew`: honoured, and its holder asks for a new one.
- * - `grace`: expired, honoured because the observer has itself not heard the coordinator since: its holder could not
- *   have renewed it either.
- * - `early`: issued in the future by more than clocks may differ. `expired`: over.
+ * The validity of a credential at a given time.
+ * - `fresh`: valid. `renew`: valid, but due for renewal.
+ * - `grace`: expired but accepted, because the coordinator has been unreachable since then and could not renew it.
+ * - `early`: issued in the future, beyond the allowed clock skew. `expired`: no longer accepted.
  */
 export type CredentialState = 'fresh' | 'renew' | 'grace' | 'early' | 'expired';
 
@@ -76,7 +78,10 @@ export interface CredentialStanding {
   reason: string;
 }
 
-/** `coordinatorHeardAt`: when the observer last heard the coordinator; 0 when it never did since its start. */
+/**
+ * Determines whether a credential is currently accepted. `coordinatorHeardAt` is the time of the last contact with the
+ * coordinator, or 0 if none since startup.
+ */
 export function credentialStanding(
   credential: Pick<Credential, 'issuedAt' | 'expiresAt'>,
   now: number,
@@ -87,10 +92,10 @@ export function credentialStanding(
   if (now < expiresAt) {
     return now - issuedAt >= CREDENTIAL_RENEW_AFTER_MS
       ? { state: 'renew', honoured: true, reason: 'due for renewal' }
-      : { state: 'fresh', honoured: true, reason: 'in time' };
+      : { state: 'fresh', honoured: true, reason: 'valid' };
   }
   if (now >= expiresAt + CREDENTIAL_GRACE_MS) {
-    return { state: 'expired', honoured: false, reason: 'expired, and its grace is over' };
+    return { state: 'expired', honoured: false, reason: 'expired, and its grace period is over' };
   }
   return coordinatorHeardAt < expiresAt
     ? { state: 'grace', honoured: true, reason: 'expired while the coordinator was away' }

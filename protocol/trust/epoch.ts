@@ -1,13 +1,13 @@
 /**
- * Numbers that only a coordinator hands out: epochs of leases, revocations. The coordinator's term stands before the
- * count, `term * 2 ** 32 + n`, so that one restored from an old backup, after taking the next term, repeats none.
+ * Encoding of lease epochs and revocation numbers as `term * 2 ** 32 + n`. A coordinator restored from a backup starts
+ * a new term, so it never repeats a number.
  */
 
 const COUNT = 2 ** 32;
-/** Terms beyond this would pass the safe integers of JSON. */
+/** The highest coordinator term, chosen so that epochs remain safe integers. */
 export const TERM_MAX = 2 ** 20;
 
-/** The term in such a number. */
+/** Extracts the term from an epoch or revocation number. */
 export function termOf(number: number): number {
   return Math.floor(number / COUNT);
 }

@@ -1,6 +1,6 @@
 /**
- * A node signs an order to erase an account, and the coordinator countersigns it. The countersigned token is the
- * tombstone. It proves itself, so a restored coordinator can accept it from any member.
+ * A node signs an order to erase an account, and the coordinator countersigns it to form the tombstone. A tombstone is
+ * self-verifying, so a restored coordinator can accept it from any member.
  */
 import { z } from 'zod';
 import { entityIdSchema } from '../wire/ids.js';
@@ -17,9 +17,9 @@ const tombstoneSchema = z.object({ order: z.string(), orderedAt: timeSchema, rou
 export interface Tombstone {
   account: string;
   orderedAt: number;
-  /** The coordinator raises it when every holder has to look for the account's files again. */
+  /** The erasure round. The coordinator increases it to make every holder search for the account's files again. */
   round: number;
-  /** Absent if a stand-alone node erased the account, which no other node has then seen. */
+  /** The signed tombstone. Absent if a standalone node erased the account, which no other node has then seen. */
   token?: string | undefined;
 }
 
@@ -27,7 +27,10 @@ export function signErasureOrder(node: Signer, account: string): string {
   return signToken(node, ORDER, { account });
 }
 
-/** Returns the account. Errors: `trust/wrong-signer`, and those of `openToken`. */
+/**
+ * Verifies that `node` signed an erasure order, and returns its account.
+ * @throws `trust/wrong-signer`, and the errors of `openToken`
+ */
 export function checkErasureOrder(order: string, node: string): string {
   const { payload, signer } = openToken(order, ORDER, orderSchema);
   if (signer !== node) throw trustErrors('wrong-signer', { kind: ORDER, signer });
@@ -43,7 +46,10 @@ export function nextRoundOf(coordinator: Signer, tombstone: string): string {
   return signToken(coordinator, TOMBSTONE, { ...payload, round: payload.round + 1 });
 }
 
-/** Checks both signatures. Errors: `trust/wrong-signer`, and those of `openToken`. */
+/**
+ * Verifies the signatures of a tombstone and of the order inside it.
+ * @throws `trust/wrong-signer`, and the errors of `openToken`
+ */
 export function checkTombstone(token: string, coordinator: string): Tombstone {
   const { payload, signer } = openToken(token, TOMBSTONE, tombstoneSchema);
   if (signer !== coordinator) throw trustErrors('wrong-signer', { kind: TOMBSTONE, signer });

@@ -1,36 +1,36 @@
-/** What can be wrong with keys, signatures and the documents that carry trust. */
+/** Errors for keys, signatures and signed documents. */
 import { defineErrors } from '../runtime/errors.js';
 
 export const trustErrors = defineErrors('trust', {
   malformed: {
     kind: 'untrusted',
     say: 'A signed {kind} cannot be read: {reason}.',
-    mend: 'Nothing was accepted. Ask the sender for it again.',
+    mend: 'The document was rejected. Ask the sender to send it again.',
   },
   'wrong-kind': {
     kind: 'untrusted',
     say: 'A signed document is a {found}, where a {kind} was expected.',
-    mend: 'Nothing was accepted. Ask the sender for the right one.',
+    mend: 'The document was rejected. Ask the sender for the right kind of document.',
   },
   'bad-signature': {
     kind: 'untrusted',
     say: 'The signature of a {kind} does not match its content.',
-    mend: 'Nothing was accepted: it was changed on its way or forged.',
+    mend: 'The document was rejected: it was altered in transit or forged.',
   },
   'wrong-signer': {
     kind: 'untrusted',
-    say: 'A {kind} is signed by {signer}, who may not issue it.',
-    mend: 'Nothing was accepted. Check that both sides belong to the same network.',
+    say: 'A {kind} is signed by {signer}, which is not authorised to issue it.',
+    mend: 'The document was rejected. Check that both sides belong to the same network.',
   },
   'other-lease': {
     kind: 'untrusted',
     say: 'A lease is not for account {account} and node {node}.',
-    mend: 'Nothing was accepted. The sender has mixed up its leases.',
+    mend: 'The lease was rejected, because the sender presented the wrong one.',
   },
   'wrong-network': {
     kind: 'untrusted',
     say: 'A {kind} belongs to the network {found}, not to {network}.',
-    mend: 'Nothing was accepted. Check which network this node has joined.',
+    mend: 'The document was rejected. Check which network this node has joined.',
   },
   'key-missing': {
     kind: 'not-found',
@@ -39,8 +39,8 @@ export const trustErrors = defineErrors('trust', {
   },
   'key-exists': {
     kind: 'conflict',
-    say: 'The key file {file} exists already.',
-    mend: 'A key is made once and never overwritten. Choose another data folder.',
+    say: 'The key file {file} already exists.',
+    mend: 'An existing key is never overwritten. Choose another data folder.',
   },
   'key-exposed': {
     kind: 'untrusted',
@@ -74,7 +74,7 @@ export const trustErrors = defineErrors('trust', {
   },
   'members-full': {
     kind: 'too-many',
-    say: 'The member list holds {count} entries, which is its bound.',
-    mend: 'Raise the bound on every node of the network.',
+    say: 'The member list has reached its limit of {count} entries.',
+    mend: 'Ask the network operator: the limit must be raised on every node of the network.',
   },
 });

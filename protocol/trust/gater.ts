@@ -1,36 +1,35 @@
 /**
- * Who may connect at all, asked before the muxer exists. Trust is decided here by PeerId and nowhere else: gating single
- * protocols by middleware leaves gossip dead after a reconnect (measured).
+ * Connection gating by PeerId, applied before stream multiplexing. Connections are gated as a whole, because gating
+ * individual protocols with middleware breaks gossip after a reconnect.
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Gate, Host } from '../runtime/p2p/host.js';
 import type { MemberList } from './members.js';
 
-/** What a gate needs of a member list. */
+/** The part of the member list that a connection gate uses. */
 export interface Admitting {
   admits(peer: string, now: number): boolean;
 }
 
-/** Members in good standing, and the coordinator (the list admits it). */
+/** Creates a gate that admits the coordinator and members with a valid credential. */
 export function memberGate(deps: { members: Admitting; clock: Pick<Clock, 'now'> }): Gate {
   return { admits: (peer) => deps.members.admits(peer, deps.clock.now()) };
 }
 
-/** The coordinator's lobby, where strangers present their invitations. */
+/** A gate that admits every peer, as in the coordinator's lobby. */
 export const openGate: Gate = { admits: () => true };
 
-/** A joiner's host: it talks to one peer only, the coordinator that its invitation names. */
+/** Creates a gate that admits a single peer, such as the coordinator named in a joining node's invitation. */
 export function onlyGate(only: string): Gate {
   return { admits: (peer) => peer === only };
 }
 
-const LOOK_MS = 60_000;
+const CHECK_INTERVAL_MS = 60_000;
 
 /**
- * The host asks the gate only while a connection is being made: this ends those of peers that it admits no more. Looked at
- * when the list changes, when a connection stands (it may have passed just before a change), and each minute (credentials
- * end by time).
+ * Disconnects peers that the gate no longer admits, since the host checks it only while connecting. Runs when the
+ * member list changes, when a connection opens (which may race with a change), and every minute (credentials expire).
  */
 export function cutOffUnadmitted(deps: {
   host: Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
@@ -42,8 +41,10 @@ export function cutOffUnadmitted(deps: {
   const cut = (peers: readonly string[]) => {
     for (const peer of peers) {
       if (deps.gate.admits(peer)) continue;
-      deps.log.info({ peer }, 'a peer is no longer admitted and is disconnected');
-      deps.host.disconnect(peer).catch((error: unknown) => deps.log.warn({ peer, err: error }, 'disconnecting failed'));
+      deps.log.info({ peer }, 'disconnecting a peer that is no longer admitted');
+      deps.host
+        .disconnect(peer)
+        .catch((error: unknown) => deps.log.warn({ peer, err: error }, 'failed to disconnect a peer'));
     }
   };
   const releases = [
@@ -54,7 +55,7 @@ export function cutOffUnadmitted(deps: {
     deps.host.onPeer(({ peer, connected }) => {
       if (connected) cut([peer]);
     }),
-    deps.clock.every(LOOK_MS, () => cut(deps.host.connectedPeers())),
+    deps.clock.every(CHECK_INTERVAL_MS, () => cut(deps.host.connectedPeers())),
   ];
   return () => {
     for (const release of releases) release();

@@ -1,6 +1,6 @@
 /**
- * The guest lease: a member's word that it stands in for the home of an account while that home and the coordinator are both
- * gone. It raises no epoch. It encloses the coordinator's lease for the home, and the credential of the member that signs.
+ * The temporary home lease: a member's signed statement that it serves an account while both its home and the
+ * coordinator are down. It keeps the epoch, and embeds the home's lease and the signer's credential.
  */
 import { z } from 'zod';
 import { isDomainError } from '../runtime/errors.js';
@@ -12,34 +12,37 @@ import { openToken, signToken } from './signed.js';
 
 const KIND = 'guest-lease';
 
-const guestLeaseSchema = z.object({ lease: z.string().max(2048), credential: z.string().max(8192) });
+const temporaryHomeLeaseSchema = z.object({ lease: z.string().max(2048), credential: z.string().max(8192) });
 
-/** What the lease in the header of a segment says. */
+/** The verified lease from a segment's header. */
 export interface SegmentLease {
-  /** The lease of the home, and its token. */
+  /** The home node's lease. */
   lease: Lease;
   token: string;
-  /** PeerId of the member that wrote in place of the home; absent when the home wrote. */
+  /** PeerId of the temporary home that wrote the segment. Absent if the home node wrote it. */
   standIn?: string;
 }
 
-export function issueGuestLease(signer: Signer, enclosed: z.input<typeof guestLeaseSchema>): string {
+export function issueGuestLease(signer: Signer, enclosed: z.input<typeof temporaryHomeLeaseSchema>): string {
   return signToken(signer, KIND, enclosed);
 }
 
-/** Reads a lease of either kind. Errors: those of `checkLease`. */
+/**
+ * Verifies a home lease or a temporary home lease.
+ * @throws The errors of `checkLease`.
+ */
 export function checkSegmentLease(token: string, trust: { coordinator: string | undefined }): SegmentLease {
   try {
     return { lease: checkLease(token, trust), token };
   } catch (error) {
     if (!isDomainError(error, 'trust/wrong-kind')) throw error;
   }
-  const { payload, signer } = openToken(token, KIND, guestLeaseSchema);
+  const { payload, signer } = openToken(token, KIND, temporaryHomeLeaseSchema);
   const lease = checkLease(payload.lease, trust);
-  // A segment is read for ever, so the credential counts after it has expired.
+  // Do not check the credential's expiry, because segments must stay readable for ever.
   const credential = openToken(payload.credential, 'credential', credentialSchema);
   const isMember = credential.signer === trust.coordinator && credential.payload.peerId === signer;
-  // Anybody can sign a lease of epoch 0 for himself.
+  // Reject epoch 0, because any node can self-sign such a lease.
   if (!isMember || lease.epoch === 0) throw trustErrors('wrong-signer', { kind: KIND, signer });
   return { lease, token: payload.lease, standIn: signer };
 }

@@ -1,7 +1,7 @@
 /**
- * The key that a node or coordinator is: one Ed25519 key, from which its PeerId follows. It is made once, by `init`,
- * and never overwritten. The file holds libp2p's own protobuf encoding, mode 0600. Rejected: a passphrase, because a
- * node must come back after a power cut without a person.
+ * The identity of a node or coordinator: one Ed25519 key, from which its PeerId is derived. `init` creates it, and it
+ * is never overwritten. The file uses libp2p's protobuf encoding and mode 0600. It has no passphrase, so that a node
+ * can restart unattended.
  */
 import {
   createPrivateKey,
@@ -24,7 +24,7 @@ import { z } from 'zod';
 import { syncPath } from '../runtime/folders.js';
 import { trustErrors } from './errors.js';
 
-/** What can sign in the name of a PeerId. */
+/** Signs data on behalf of a PeerId. */
 export interface Signer {
   readonly peerId: string;
   sign(bytes: Uint8Array): Uint8Array;
@@ -32,7 +32,7 @@ export interface Signer {
 
 const SEED_BYTES = 32;
 const KEY_FILE_BYTES_MAX = 1024;
-/** Everything of RFC 8410's PKCS #8 form that stands before the 32 bytes of the seed. */
+/** The fixed bytes that precede the 32-byte seed in a PKCS #8 Ed25519 key (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 const CACHED_KEYS_MAX = 4096;
 
@@ -50,12 +50,12 @@ export class NodeKey implements Signer {
     return new NodeKey(await generateKeyPair('Ed25519'));
   }
 
-  /** The same 32 bytes give the same key. */
+  /** Derives a key deterministically from a 32-byte seed. */
   static async fromSeed(seed: Uint8Array): Promise<NodeKey> {
     return new NodeKey(await generateKeyPairFromSeed('Ed25519', seed));
   }
 
-  /** The secret from which `fromSeed` makes this key again. */
+  /** Returns the secret seed from which `fromSeed` recreates this key. */
   seed(): Uint8Array {
     return this.privateKey.raw.slice(0, SEED_BYTES);
   }
@@ -65,17 +65,26 @@ export class NodeKey implements Signer {
   }
 }
 
-/** Makes a new key in `file`. Errors: `trust/key-exists`, `trust/key-unreadable`. */
+/**
+ * Generates a key and saves it in `file`.
+ * @throws `trust/key-exists`, `trust/key-unreadable`
+ */
 export async function createNodeKey(file: string): Promise<NodeKey> {
   return writeNodeKey(await NodeKey.generate(), file);
 }
 
-/** Errors: those of `loadNodeKey`, and `trust/key-exists` when another key is in `to`. */
+/**
+ * Copies a key file.
+ * @throws `trust/key-exists` if `to` holds a different key, and the errors of `loadNodeKey`
+ */
 export async function copyNodeKey(from: string, to: string): Promise<void> {
   await saveNodeKey(await loadNodeKey(from), to);
 }
 
-/** Error: `trust/key-exists` when another key is in `to`. */
+/**
+ * Saves a key, unless the file already holds it.
+ * @throws `trust/key-exists` if `to` holds a different key
+ */
 export async function saveNodeKey(key: NodeKey, to: string): Promise<void> {
   await writeNodeKey(key, to).catch(async (error: unknown) => {
     if ((await loadNodeKey(to)).peerId !== key.peerId) throw error;
@@ -83,7 +92,7 @@ export async function saveNodeKey(key: NodeKey, to: string): Promise<void> {
 }
 
 async function writeNodeKey(key: NodeKey, file: string): Promise<NodeKey> {
-  // Named after the key: what a crash left behind is in nobody's way.
+  // Include the PeerId in the temporary name, so that a file left by a crash does not block a new key.
   const partial = `${file}.${key.peerId}.new`;
   try {
     const handle = await open(partial, 'wx', 0o600);
@@ -93,7 +102,7 @@ async function writeNodeKey(key: NodeKey, file: string): Promise<NodeKey> {
     } finally {
       await handle.close();
     }
-    // A link, unlike a rename, fails when another process was first.
+    // Use a hard link, which unlike a rename fails if another process has already created the file.
     await link(partial, file);
     await syncPath(dirname(file));
     return key;
@@ -105,7 +114,10 @@ async function writeNodeKey(key: NodeKey, file: string): Promise<NodeKey> {
   }
 }
 
-/** Errors: `trust/key-missing`, `trust/key-exposed`, `trust/key-malformed`, `trust/key-unreadable`. */
+/**
+ * Loads a key file and checks its permissions.
+ * @throws `trust/key-missing`, `trust/key-exposed`, `trust/key-malformed`, `trust/key-unreadable`
+ */
 export async function loadNodeKey(file: string): Promise<NodeKey> {
   let bytes: Uint8Array;
   let handle: FileHandle | undefined;
@@ -129,14 +141,15 @@ export async function loadNodeKey(file: string): Promise<NodeKey> {
     if (privateKey.type !== 'Ed25519') throw new Error(`it is a ${privateKey.type} key`);
     const key = new NodeKey(privateKey);
     const probe = Buffer.from('galaxy');
-    if (!verifySignature(key.peerId, probe, key.sign(probe))) throw new Error('its two halves do not belong together');
+    if (!verifySignature(key.peerId, probe, key.sign(probe)))
+      throw new Error('its public and private parts do not match');
     return key;
   } catch (cause) {
     throw trustErrors('key-malformed', { file, reason: (cause as Error).message }, { cause });
   }
 }
 
-/** The key in `file`, made there when the file does not exist yet. */
+/** Loads the key in `file`, or creates it if the file does not exist. */
 export async function openNodeKey(file: string): Promise<NodeKey> {
   const exists = await stat(file).then(
     () => true,
@@ -149,14 +162,14 @@ const PEER_ID_CHARS_MAX = 64;
 
 /** The raw 32-byte Ed25519 key inside a PeerId. Throws for any other text. */
 export function publicKeyOf(peerId: string): Uint8Array {
-  // Reading base58 takes the square of its length: seconds for 64 KiB.
+  // Limit the length first, because base58 decoding is quadratic and takes seconds for 64 KiB.
   if (peerId.length > PEER_ID_CHARS_MAX) throw new Error('not the PeerId of an Ed25519 key');
   const parsed = peerIdFromString(peerId);
   if (parsed.type !== 'Ed25519' || parsed.toString() !== peerId) throw new Error('not the PeerId of an Ed25519 key');
   return parsed.publicKey.raw;
 }
 
-/** Every message names some, mostly the same: reading one is the greater part of checking a heartbeat. */
+/** Cache of validated PeerIds. Parsing them is most of the cost of checking a heartbeat. */
 const peerIds = new Set<string>();
 
 export function isPeerId(text: string): boolean {
@@ -179,7 +192,7 @@ export const peerIdSchema = z
 
 const publicKeys = new Map<string, KeyObject>();
 
-/** False for a wrong signature and for a PeerId that holds no Ed25519 key. */
+/** Verifies a peer's signature. Also returns false if the PeerId contains no Ed25519 key. */
 export function verifySignature(peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean {
   let key = publicKeys.get(peerId);
   if (key === undefined) {
@@ -189,7 +202,7 @@ export function verifySignature(peerId: string, bytes: Uint8Array, signature: Ui
     } catch {
       return false;
     }
-    // Strangers can name as many keys as they like, so the cache is dropped rather than grown.
+    // Clear the cache when it is full, since untrusted peers can supply any number of keys.
     if (publicKeys.size >= CACHED_KEYS_MAX) publicKeys.clear();
     publicKeys.set(peerId, key);
   }

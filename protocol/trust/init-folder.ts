@@ -1,7 +1,7 @@
 /**
- * Makes a new data folder for a node or a coordinator: its key, its configuration file, its identity. Refuses to touch a
- * folder that holds one already, or other files. A key that is there, or that is given, is kept: whoever lost everything but the key
- * goes on as who it was.
+ * Initialises a node's or coordinator's data folder with its key, configuration file and identity. Fails if the folder
+ * is already initialised or contains other files. An existing or supplied key is reused, so that a machine that lost
+ * everything but its key keeps its identity.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -23,15 +23,15 @@ export async function initFolder(
   folder: string,
   config: { name: string; text: string },
   now: Date,
-  /** File of a key to be copied here. */
+  /** Path of an existing key file to copy into the folder. */
   keyFile?: string,
   standby?: { key: NodeKey; roster: string },
 ): Promise<{ peerId: string; configFile: string; isKeyKnown: boolean }> {
   if (DataFolder.exists(folder)) throw folderErrors('already-initialised', { folder, kind });
-  // What an interrupted init left is taken up.
+  // Allow the files that an interrupted `init` may have left.
   refuseForeign(folder, [KEY_FILES[kind], config.name, 'folder.json'], kind);
   makeFolder(folder);
-  // The key first and the identity last: an interrupted init is not taken for a finished one.
+  // Write the key first and the identity last, so that an interrupted `init` does not look complete.
   const file = join(folder, KEY_FILES[kind]);
   if (keyFile !== undefined) await copyNodeKey(keyFile, file);
   if (standby !== undefined) await saveNodeKey(standby.key, file);

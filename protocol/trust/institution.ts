@@ -13,7 +13,9 @@ import type { Lease } from './lease.js';
 import type { MemberList } from './members.js';
 import { OpenedTokens } from './opened-tokens.js';
 
-/** Account ids begin with their creation time, which reaches these prefixes in 2093. */
+/**
+ * Id prefixes reserved for institution logs. Account ids start with a timestamp that does not reach them until 2093.
+ */
 const MEMBER_PREFIX = 'ffe1';
 const STANDALONE_PREFIX = 'ffe2';
 
@@ -37,8 +39,9 @@ export function isInstitutionLog(id: string): boolean {
 }
 
 /**
- * Checks that a lease for an institution's log names a node of that institution. Segments are kept for ever, so the credential
- * counts after it has expired and after its node has left. Errors: `trust/wrong-signer`, and those of `openToken`.
+ * Checks that a lease for an institution's log names a node of that institution. Expired credentials are accepted,
+ * because segments are kept for ever.
+ * @throws `trust/wrong-signer`, and the errors of `openToken`
  */
 export function checkInstitutionLease(lease: Lease, trust: { coordinator: string | undefined }): void {
   const { account, epoch, node } = lease;

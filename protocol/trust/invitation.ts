@@ -1,6 +1,6 @@
 /**
- * What `galaxy-coordinator invite` prints and `galaxy-node join` takes: one line with everything needed to find exactly
- * that coordinator, and a secret that works once. The coordinator keeps only the secret's hash.
+ * The invitation that `galaxy-coordinator invite` prints and `galaxy-node join` accepts: one line with the
+ * coordinator's identity and addresses, and a single-use secret. The coordinator stores only the secret's hash.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -12,16 +12,16 @@ import { openToken, signToken } from './signed.js';
 
 const KIND = 'invitation';
 const PREFIX = 'galaxy-invite:';
-/** Far above any real one; a pasted file is refused before it is looked at. */
+/** Maximum length of an invitation. Longer input, such as a pasted file, is rejected without parsing. */
 const LINE_CHARS_MAX = 8192;
 
 export const invitationSchema = z.object({
   network: networkSchema,
-  /** PeerId of the coordinator; the joiner talks to nobody else. */
+  /** PeerId of the coordinator, the only peer that the joining node connects to. */
   coordinator: peerIdSchema,
   /** Multiaddrs of the coordinator's lobby. */
   lobby: z.array(z.string().startsWith('/').max(300)).min(1).max(16),
-  /** 16 to 64 random bytes, hex. */
+  /** The single-use secret: 16 to 64 random bytes in hex. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
   name: nameSchema,
   location: locationSchema.nullable(),
@@ -34,9 +34,8 @@ export function issueInvitation(signer: Signer, invitation: Omit<Invitation, 'co
 }
 
 /**
- * Takes the line as it was pasted (spaces and line breaks around or inside it are a terminal's). Does not look at the
- * time: the coordinator has the last word on that, see `assertInvitationInTime`.
- * Errors: `trust/invitation-malformed`.
+ * Parses a pasted invitation, ignoring white space. Expiry is not checked; see `assertInvitationInTime`.
+ * @throws `trust/invitation-malformed`
  */
 export function parseInvitation(line: string): Invitation {
   const malformed = (reason: string, cause?: unknown) => trustErrors('invitation-malformed', { reason }, { cause });
@@ -46,7 +45,7 @@ export function parseInvitation(line: string): Invitation {
   if (!text.startsWith(PREFIX)) throw malformed(`it does not begin with "${PREFIX}"`);
   try {
     const { payload, signer } = openToken(text.slice(PREFIX.length), KIND, invitationSchema);
-    if (signer !== payload.coordinator) throw malformed('it was not made by the coordinator that it names');
+    if (signer !== payload.coordinator) throw malformed('it was not signed by the coordinator that it names');
     return payload;
   } catch (cause) {
     if (isDomainError(cause, 'trust/invitation-malformed')) throw cause;
@@ -55,7 +54,10 @@ export function parseInvitation(line: string): Invitation {
   }
 }
 
-/** Errors: `trust/invitation-expired`. */
+/**
+ * Checks that an invitation has not expired.
+ * @throws `trust/invitation-expired`
+ */
 export function assertInvitationInTime(invitation: Pick<Invitation, 'name' | 'expiresAt'>, now: number): void {
   if (now >= invitation.expiresAt) {
     const expired = new Date(invitation.expiresAt).toISOString();
@@ -63,7 +65,7 @@ export function assertInvitationInTime(invitation: Pick<Invitation, 'name' | 'ex
   }
 }
 
-/** What the coordinator keeps in place of the secret, and looks a joiner's secret up by. */
+/** Returns the hash under which the coordinator stores and looks up an invitation's secret. */
 export function secretHash(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
 }

@@ -1,6 +1,6 @@
 /**
- * The home lease: who may write to an account. Epoch 0 is a node that is its own directory and signs for itself;
- * every other epoch is granted by the coordinator, for one node. A lease does not end by time: the epoch's order decides.
+ * The home lease, which authorises one node to write to an account. A standalone node self-signs epoch 0; all other
+ * epochs are issued by the coordinator. Leases do not expire, but are superseded by a higher epoch.
  */
 import { z } from 'zod';
 import { timeSchema } from './credential.js';
@@ -12,14 +12,16 @@ import { signToken } from './signed.js';
 const KIND = 'lease';
 
 export const leaseSchema = z.object({
-  /** Entity id. */
+  /** The account's id. */
   account: z.string().regex(/^[0-9a-f]{16}$/),
   epoch: z.number().int().min(0).max(Number.MAX_SAFE_INTEGER),
   /** PeerId of the node that may write. */
   node: peerIdSchema,
-  /** PeerId of the node that made the account: only its own leases of epoch 0 count for it. */
+  /** PeerId of the node that created the account. Only that node's epoch 0 leases are valid for it. */
   origin: peerIdSchema.optional(),
-  /** PeerId of the node that an operator chose for the account: a coordinator that has lost its directory reads it here. */
+  /**
+   * PeerId of the account's preferred node, included so that a coordinator can recover it after losing its directory.
+   */
   preferred: peerIdSchema.optional(),
   /** The node's credential, in a lease for its institution's log (institution.ts). */
   credential: z.string().max(4096).optional(),
@@ -27,19 +29,19 @@ export const leaseSchema = z.object({
 });
 export type Lease = z.output<typeof leaseSchema>;
 
-/** An account's lease comes with every run of its entries. */
+/** Cache of verified leases, since a lease accompanies every batch of log entries. */
 const leases = new OpenedTokens(KIND, leaseSchema);
 
 export function issueLease(signer: Signer, lease: Omit<Lease, 'issuedAt'>, now: number): string {
   if (lease.epoch === 0 && signer.peerId !== lease.node) {
-    throw new Error('a lease of epoch 0 is signed by the node it names');
+    throw new Error('a lease of epoch 0 must be signed by the node that it names');
   }
   return signToken(signer, KIND, leaseSchema.parse({ ...lease, issuedAt: now }));
 }
 
 /**
- * `coordinator` undefined: this process belongs to no network, and only leases of epoch 0 hold.
- * Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`.
+ * Verifies a lease. If `coordinator` is undefined (a standalone node), only epoch 0 leases are valid.
+ * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`
  */
 export function checkLease(token: string, trust: { coordinator: string | undefined }): Lease {
   return leases.open(token, ({ payload, signer }) => {
@@ -49,7 +51,10 @@ export function checkLease(token: string, trust: { coordinator: string | undefin
   }) as Lease;
 }
 
-/** A lease for this node and account, of whatever epoch. Errors: those of `checkLease`, and `trust/other-lease`. */
+/**
+ * Verifies a lease of any epoch, and that it is for this node and account.
+ * @throws `trust/other-lease`, and the errors of `checkLease`
+ */
 export function checkLeaseFor(
   token: string,
   expected: { account: string; node: string; coordinator: string | undefined },

@@ -1,7 +1,7 @@
 /**
- * Who belongs to the network: the set of signed credentials and revocations, each verified by its own signature, so it
- * may come from any peer. Merging is order-free: the newest credential of a PeerId wins, and a revocation wins over
- * every credential of its PeerId, for ever. What is visible here is on disk.
+ * The member list: a set of signed credentials and revocations. Each is verified by its own signature, so any peer may
+ * supply it. Merging is order-independent: a PeerId's newest credential wins, and a revocation permanently overrides
+ * all its credentials. Changes are persisted before they become visible.
  */
 import { createHash } from 'node:crypto';
 import { type DomainError, isDomainError } from '../runtime/errors.js';
@@ -20,7 +20,7 @@ export interface MemberListDeps {
 
 export interface MemberListOptions {
   network: string;
-  /** PeerId of the coordinator: the only signer that counts, and always admitted. */
+  /** PeerId of the coordinator, which is the only valid signer and is always admitted. */
   coordinator: string;
   /** The store's namespace for this list. */
   namespace: string;
@@ -37,7 +37,7 @@ export interface Revoked {
   token: string;
 }
 
-/** Equal for equal content, whatever the order in which it came. */
+/** A summary of the member list. It is equal for equal content, regardless of merge order. */
 export interface MemberVersion {
   /** SHA-256 over all items, hex. */
   digest: string;
@@ -47,7 +47,7 @@ export interface MemberVersion {
 }
 
 export interface MemberChange {
-  /** Tokens that were new here: what to hand on. */
+  /** The newly added tokens, to forward to other peers. */
   tokens: string[];
   /** PeerIds whose admission may have changed. */
   peers: string[];
@@ -58,7 +58,7 @@ export type Admission =
   | { admitted: false; reason: 'not a member' | 'revoked' | 'expired' | 'early' };
 
 const MEMBERS_MAX = 10_000;
-/** Three parts and at most this many characters: longer is not looked at. */
+/** Maximum length of a credential or revocation. Longer tokens are rejected without parsing. */
 const ITEM_CHARS_MAX = 4096;
 
 type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: Revoked };
@@ -67,7 +67,7 @@ export class MemberList {
   private readonly members = new Map<string, Member>();
   private readonly revocations = new Map<string, Revoked>();
   private readonly numbers = new Map<number, string>();
-  /** The tokens of both maps. */
+  /** The tokens of all current credentials and revocations. */
   private readonly known = new Set<string>();
   private readonly listeners = new Listeners<MemberChange>();
   private readonly merging = new Limit(1);
@@ -94,21 +94,21 @@ export class MemberList {
     return this.members.size;
   }
 
-  /** Loads the list; every item is verified again, because the disk is outside too. */
+  /** Loads the list and verifies every item again, since the disk is not trusted either. */
   async start(): Promise<void> {
     for await (const [key, value] of this.deps.store.iterate(this.options.namespace)) {
       try {
         const item = this.check(Buffer.from(value).toString('utf8'));
         this.put(item);
       } catch (error) {
-        this.deps.log.warn({ item: key, err: error }, 'an item of the stored member list is not valid and is ignored');
+        this.deps.log.warn({ item: key, err: error }, 'ignoring an invalid item in the stored member list');
       }
     }
     for (const peer of this.revocations.keys()) this.members.delete(peer);
     this.versionNow = undefined;
   }
 
-  /** The coordinator was heard (its stream, its signed word): an expired credential loses its grace. */
+  /** Records contact with the coordinator, which ends the grace period of credentials that have already expired. */
   coordinatorHeard(now: number): void {
     this.heardAt = Math.max(this.heardAt, now);
   }
@@ -131,12 +131,12 @@ export class MemberList {
     return this.revocations.get(peer)?.revocation;
   }
 
-  /** The same as signed: proof for whoever it concerns. */
+  /** Returns the peer's signed revocation, if there is one. */
   revocationTokenOf(peer: string): string | undefined {
     return this.revocations.get(peer)?.token;
   }
 
-  /** All members, honoured or not, in order of their numbers. */
+  /** Returns all credentials, including expired ones, ordered by node number. */
   list(): Credential[] {
     return [...this.members.values()].map((member) => member.credential).sort((a, b) => a.nodeNumber - b.nodeNumber);
   }
@@ -174,12 +174,12 @@ export class MemberList {
     return this.versionNow;
   }
 
-  /** Every item as signed, sorted. */
+  /** Returns all signed credentials and revocations, sorted. */
   tokens(): string[] {
     return [...this.members.values(), ...this.revocations.values()].map((item) => item.token).sort();
   }
 
-  /** A part of `tokens()` of at most `charsMax`, for messages with a bound; `next` names where to go on. */
+  /** Returns a page of `tokens()` of at most `charsMax` characters. `next` is the cursor for the following page. */
   page(after: string | undefined, charsMax: number): { tokens: string[]; next: string | undefined } {
     const tokens: string[] = [];
     let chars = 0;
@@ -193,8 +193,8 @@ export class MemberList {
   }
 
   /**
-   * Takes what is new and valid, persists it, then shows it. A refused item does not hold the others up.
-   * Idempotent; two merges never run at once.
+   * Persists and applies the tokens that are new and valid; a rejected one does not affect the others. Idempotent and
+   * serialised.
    */
   merge(tokens: readonly string[]): Promise<{ added: string[]; refused: DomainError[] }> {
     return this.merging.run(() => this.mergeNow(tokens));
@@ -208,14 +208,14 @@ export class MemberList {
     const refused: DomainError[] = [];
     const accepted = new Map<string, Item>();
     for (const token of tokens) {
-      if (this.holds(token)) continue;
+      if (this.isKnown(token)) continue;
       try {
         const item = this.check(token);
         const key = keyOf(item);
         const before = accepted.get(key) ?? this.current(item);
         if (before !== undefined && !supersedes(item, before)) continue;
         if (item.kind === 'member' && this.revocations.has(item.item.credential.peerId)) continue;
-        if (before === undefined) this.assertRoom(item.kind, accepted.size);
+        if (before === undefined) this.assertCapacity(item.kind, accepted.size);
         accepted.set(key, item);
       } catch (error) {
         if (!isDomainError(error)) throw error;
@@ -226,7 +226,7 @@ export class MemberList {
       if (item.kind === 'revoked') accepted.delete(memberKey(item.item.revocation.peerId));
     }
     if (refused.length > 0) {
-      this.deps.log.warn({ refused: refused.length, first: refused[0]?.code }, 'items of a member list were refused');
+      this.deps.log.warn({ refused: refused.length, first: refused[0]?.code }, 'rejected some member list items');
     }
     if (accepted.size === 0) return { added: [], refused };
     await this.deps.store.commit([...accepted.values()].flatMap((item) => this.opsFor(item)));
@@ -252,8 +252,8 @@ export class MemberList {
     }
   }
 
-  private holds(token: string): boolean {
-    // The signature is the costly part: a list that we mostly have already must be cheap to merge.
+  private isKnown(token: string): boolean {
+    // Skip known tokens, because verifying signatures is the expensive part of a merge.
     return this.known.has(token);
   }
 
@@ -288,8 +288,8 @@ export class MemberList {
     return ops;
   }
 
-  /** Each kind has its own room: a full member list must still take revocations. */
-  private assertRoom(kind: Item['kind'], arriving: number): void {
+  /** Enforces the size limit separately for each kind, so that a full member list still accepts revocations. */
+  private assertCapacity(kind: Item['kind'], arriving: number): void {
     const count = (kind === 'member' ? this.members : this.revocations).size + arriving;
     if (count >= this.max) throw trustErrors('members-full', { count });
   }
@@ -311,7 +311,7 @@ function peerOf(item: Item): string {
   return item.kind === 'member' ? item.item.credential.peerId : item.item.revocation.peerId;
 }
 
-/** A total order, so that every node ends with the same item whatever came first. */
+/** Whether `a` replaces `b`. The order is total, so all nodes converge regardless of arrival order. */
 function supersedes(a: Item, b: Item): boolean {
   if (a.kind === 'member' && b.kind === 'member') {
     if (a.item.credential.issuedAt !== b.item.credential.issuedAt) {

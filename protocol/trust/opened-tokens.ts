@@ -1,14 +1,13 @@
 /**
- * Tokens that come again and again, such as a cookie with each request. Checking a signature costs more than all the rest
- * of a small request, and its result never changes, so it is remembered. Whether a token is in time, and whether its signer
- * counts, is for the caller to decide each time.
+ * Caches signature verification for tokens that are presented repeatedly, such as cookies, since it costs more than the
+ * rest of a small request. The caller must still check expiry and the signer each time.
  */
 import { hash } from 'node:crypto';
 import type { z } from 'zod';
 import { Recent } from '../runtime/recent.js';
 import { openToken } from './signed.js';
 
-const REMEMBERED_MAX = 10_000;
+const CACHE_SIZE_MAX = 10_000;
 
 export interface Opened<T> {
   payload: T;
@@ -16,8 +15,8 @@ export interface Opened<T> {
 }
 
 export class OpenedTokens<S extends z.ZodType> {
-  /** By the SHA-256 of the token, so that no secret is kept or compared. */
-  private readonly opened = new Recent<string, Opened<z.output<S>>>(REMEMBERED_MAX);
+  /** Verified tokens, keyed by SHA-256 so that no secret is stored or compared. */
+  private readonly opened = new Recent<string, Opened<z.output<S>>>(CACHE_SIZE_MAX);
 
   constructor(
     private readonly kind: string,
@@ -25,8 +24,9 @@ export class OpenedTokens<S extends z.ZodType> {
   ) {}
 
   /**
-   * The payload, when `holds` accepts the token. Only such a one is remembered: anybody can sign tokens of his own, and
-   * would push out the others with them. Errors: those of `openToken` and of `holds`.
+   * Verifies a token and returns its payload if `holds` accepts it. Only accepted tokens are cached, so that
+   * self-signed ones cannot evict them.
+   * @throws The errors of `openToken` and `holds`.
    */
   open(token: string, holds: (opened: Opened<z.output<S>>) => boolean): z.output<S> | undefined {
     const name = hash('sha256', token, 'base64');
@@ -34,7 +34,7 @@ export class OpenedTokens<S extends z.ZodType> {
     const opened = known ?? openToken(token, this.kind, this.schema);
     if (!holds(opened)) return undefined;
     if (known === undefined) {
-      // Everybody who comes with this token gets the same object.
+      // Freeze the payload, because all callers with this token share it.
       Object.freeze(opened.payload);
       this.opened.set(name, opened);
     }

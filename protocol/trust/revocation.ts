@@ -1,6 +1,6 @@
 /**
- * The coordinator's signed word that a PeerId is no longer a member. It is final: whoever comes back does so with a new
- * key and a new node number. Revocations are numbered (see epoch.ts), so that a node can say which it knows.
+ * The coordinator's signed statement that a PeerId is no longer a member. It is permanent: rejoining needs a new key
+ * and node number. Revocations are numbered (see epoch.ts), so that a node can report the latest that it knows.
  */
 import { z } from 'zod';
 import { nameSchema, networkSchema, timeSchema } from './credential.js';
@@ -12,10 +12,10 @@ const KIND = 'revocation';
 
 export const revocationSchema = z.object({
   network: networkSchema,
-  /** term * 2 ** 32 + n. */
+  /** The revocation's number, encoded as `term * 2 ** 32 + n`. */
   number: z.number().int().min(1).max(Number.MAX_SAFE_INTEGER),
   peerId: peerIdSchema,
-  /** The name it had, for people. */
+  /** The revoked member's name, for display. */
   name: nameSchema,
   reason: z.string().max(500),
   issuedAt: timeSchema,
@@ -26,7 +26,10 @@ export function issueRevocation(signer: Signer, revocation: Omit<Revocation, 'is
   return signToken(signer, KIND, revocationSchema.parse({ ...revocation, issuedAt: now }));
 }
 
-/** Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`. */
+/**
+ * Verifies and parses a signed revocation.
+ * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
+ */
 export function checkRevocation(token: string, expected: { network: string; coordinator: string }): Revocation {
   const { payload, signer } = openToken(token, KIND, revocationSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });

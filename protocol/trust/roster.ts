@@ -1,6 +1,7 @@
 /**
- * The roster is the coordinator's signed list of its machines and their addresses. It also names the term and the active
- * machine, so whoever stores the newest roster can refuse a coordinator that was replaced. See docs/protocol/standby.md.
+ * The coordinator list (`roster` on the wire): the signed list of the coordinator's machines (`seats`) and their
+ * addresses. It also names the term and the active machine, so a peer with the newest list can reject a replaced
+ * coordinator. See docs/protocol/standby.md.
  */
 
 import { z } from 'zod';
@@ -13,7 +14,7 @@ import { openToken, signToken, TOKEN_CHARS_MAX } from './signed.js';
 
 const KIND = 'roster';
 const ADDRESSES_MAX = 32;
-/** The seat of a coordinator that has never had a standby. */
+/** The machine number of a coordinator that has never had a standby. */
 export const SOLE_SEAT = 0;
 export const REMOVED_SEATS_MAX = 8;
 
@@ -22,11 +23,13 @@ const addresses = z.array(z.string().min(1).max(512)).max(ADDRESSES_MAX);
 
 const seatSchema = z.object({
   seat: count,
-  /** The machine's own PeerId. The sole seat has none. */
+  /** The machine's own PeerId. Absent for a coordinator that has never had a standby. */
   peerId: peerIdSchema.optional(),
-  /** Absent for the machine that had the repository first, which placement rules do not restrict. */
+  /**
+   * The institution that hosts the machine. Absent for the original coordinator, which placement rules do not restrict.
+   */
   institution: nameSchema.optional(),
-  /** A random name of the data folder that took the seat, so that a second one cannot. */
+  /** A random id of the data folder that claimed this entry, which prevents a second one from claiming it. */
   machine: z.string().max(64).optional(),
   addresses,
   lobby: addresses,
@@ -36,13 +39,13 @@ export type RosterSeat = z.output<typeof seatSchema>;
 const rosterSchema = z.object({
   network: networkSchema,
   term: count.min(1).max(TERM_MAX),
-  /** Orders the rosters of one term. */
+  /** Orders the coordinator lists within one term. */
   serial: count,
   active: count,
-  /** The highest seat that was ever assigned. */
+  /** The highest machine number ever assigned. */
   lastSeat: count,
   seats: z.array(seatSchema).min(1).max(2),
-  /** The machines that were removed last. They may still connect, or they could not learn of their removal. */
+  /** Recently removed machines. They may still connect, so that they can learn of their removal. */
   removed: z.array(peerIdSchema).max(REMOVED_SEATS_MAX).optional(),
 });
 export type RosterContent = z.output<typeof rosterSchema>;
@@ -55,7 +58,10 @@ export function issueRoster(signer: Signer, content: RosterContent): Roster {
   return { ...checked, token: signToken(signer, KIND, checked) };
 }
 
-/** Errors: those of `openToken`, `trust/wrong-signer`, `trust/wrong-network`. */
+/**
+ * Verifies and parses a signed coordinator list.
+ * @throws `trust/wrong-signer`, `trust/wrong-network`, and the errors of `openToken`
+ */
 export function checkRoster(token: string, expected: { network?: string; coordinator: string }): Roster {
   const { payload, signer } = openToken(token, KIND, rosterSchema);
   const { network = payload.network, coordinator } = expected;
@@ -83,7 +89,9 @@ export function standbySeatOf(roster: Roster | undefined): RosterSeat | undefine
   return roster?.seats.find(({ seat }) => seat !== roster.active);
 }
 
-/** A machine listens at the same addresses in both roles but under different PeerIds, so the roster leaves those out. */
+/**
+ * Strips the PeerId from addresses, because a machine uses the same addresses but different PeerIds in its two roles.
+ */
 export function rosterAddresses(all: readonly string[]): string[] {
   return all.slice(0, ADDRESSES_MAX).map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
 }

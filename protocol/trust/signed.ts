@@ -1,14 +1,15 @@
 /**
- * Everything that is signed travels as a JWS in compact form (RFC 7515, EdDSA as in RFC 8037), whose `typ` names the
- * kind, so that a signature over one kind is worthless as another, and whose `kid` is the signer's PeerId, which for
- * Ed25519 holds the public key itself. Any JOSE library can make and check them; ours is node:crypto, because JOSE's
- * WebCrypto is asynchronous and leases are checked inside synchronous decisions.
+ * This folder holds the keys and the signed documents on which the network's trust rests: credentials, leases, tickets
+ * and others.
+ * This file defines their common format, a compact JWS (RFC 7515, with EdDSA from RFC 8037). `typ` names the kind, so a
+ * signature cannot be reused for another kind, and `kid` is the signer's PeerId, which contains the public key. Any
+ * JOSE library can read them; this file uses node:crypto because leases must be verified synchronously.
  */
 import { z } from 'zod';
 import { trustErrors } from './errors.js';
 import { isPeerId, type Signer, verifySignature } from './identity.js';
 
-/** A token longer than this is refused unread. */
+/** Maximum token length. Longer tokens are rejected without parsing. */
 export const TOKEN_CHARS_MAX = 64 * 1024;
 
 const SIGNATURE_BYTES = 64;
@@ -26,13 +27,14 @@ export function signToken<T extends object>(signer: Signer, kind: string, payloa
   const head = encodeJson({ alg: 'EdDSA', typ: TYPE_PREFIX + kind, kid: signer.peerId });
   const signed = `${head}.${encodeJson(payload)}`;
   const token = `${signed}.${Buffer.from(signer.sign(Buffer.from(signed))).toString('base64url')}`;
-  if (token.length > TOKEN_CHARS_MAX) throw new Error(`a ${kind} of ${token.length} characters would be refused`);
+  if (token.length > TOKEN_CHARS_MAX)
+    throw new Error(`a ${kind} of ${token.length} characters exceeds the token size limit`);
   return token;
 }
 
 /**
- * Checks kind, signature and shape. The caller decides whether `signer` may say this, and whether it is in time.
- * Errors: `trust/malformed`, `trust/bad-signature`, `trust/wrong-kind`.
+ * Verifies a token's kind, signature and schema. The caller must check the signer's authority and any expiry.
+ * @throws `trust/malformed`, `trust/bad-signature`, `trust/wrong-kind`
  */
 export function openToken<S extends z.ZodType>(
   token: string,
@@ -47,7 +49,7 @@ export function openToken<S extends z.ZodType>(
     throw malformed('it does not have three parts');
   }
   const parsedHeader = header.safeParse(decodeJson(head));
-  if (!parsedHeader.success) throw malformed('its header is not one of ours');
+  if (!parsedHeader.success) throw malformed('its header is not supported');
   const { typ, kid } = parsedHeader.data;
   if (!isPeerId(kid)) throw malformed('its signer is not a PeerId');
   if (typ !== TYPE_PREFIX + kind) throw trustErrors('wrong-kind', { kind, found: typ });
@@ -68,7 +70,7 @@ function encodeJson(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString('base64url');
 }
 
-/** Only the one canonical spelling: two texts for one token would defeat comparing tokens as texts. */
+/** Decodes canonical base64url only, so that each token has one spelling and tokens can be compared as strings. */
 function decodeBase64Url(text: string): Buffer | undefined {
   const bytes = Buffer.from(text, 'base64url');
   return bytes.toString('base64url') === text ? bytes : undefined;

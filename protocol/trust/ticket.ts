@@ -1,7 +1,6 @@
 /**
- * A ticket takes a signed-in user's browser from one address of the network to another: it names the account and the
- * one node it is good for. It works once, for a minute; that it works once is kept by whoever takes it (the id is
- * persisted before a cookie is set), this file decides everything else.
+ * A ticket signs a user's browser in at one node of the network. It is single-use and valid for a minute. The receiving
+ * node enforces single use by persisting the id before it sets a cookie; this file does all other checks.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -16,10 +15,10 @@ export const TICKET_LIFE_MS = 60_000;
 const hex = (chars: number) => z.string().regex(new RegExp(`^[0-9a-f]{${chars}}$`));
 
 export const ticketSchema = z.object({
-  /** 32 hex digits, random. */
+  /** A random ticket id of 32 hex digits. */
   id: hex(32),
   account: hex(16),
-  /** PeerId of the node where it is good. */
+  /** PeerId of the node at which the ticket is valid. */
   node: peerIdSchema,
   /** SHA-256 of the nonce cookie that the browser has at the target; null on a first visit, where it has none yet. */
   nonceHash: hex(64).nullable(),
@@ -27,7 +26,7 @@ export const ticketSchema = z.object({
   byPassword: z.boolean().optional(),
   issuedAt: timeSchema,
   expiresAt: timeSchema,
-  /** The last acknowledged position of each segment (segment key → seq): the user reads her own writes. */
+  /** The last acknowledged position of each segment (segment key → seq), for read-your-writes consistency. */
   vector: z
     .record(z.string().max(80), z.number().int().nonnegative())
     .refine((vector) => Object.keys(vector).length <= 256, 'too many segments')
@@ -40,7 +39,7 @@ export function issueTicket(signer: Signer, ticket: Omit<Ticket, 'issuedAt' | 'e
 }
 
 export interface TicketExpectation {
-  /** PeerIds whose tickets count here: the coordinator's and, at most, members'. */
+  /** Whether the signer may issue tickets: the coordinator, and possibly members. */
   issuedBy: (signer: string) => boolean;
   node: string;
   /** The browser's nonce cookie, when it has one. */
@@ -49,8 +48,8 @@ export interface TicketExpectation {
 }
 
 /**
- * Clocks of two machines may differ by CLOCK_SKEW_MAX_MS, and a ticket must work all the same.
- * Errors: `trust/ticket-refused`, which names the reason.
+ * Verifies a sign-in ticket, allowing for `CLOCK_SKEW_MAX_MS` of clock skew.
+ * @throws `trust/ticket-refused`
  */
 export function checkTicket(token: string, expected: TicketExpectation): Ticket {
   const refused = (reason: string, cause?: unknown) => trustErrors('ticket-refused', { reason }, { cause });
@@ -61,14 +60,14 @@ export function checkTicket(token: string, expected: TicketExpectation): Ticket 
     throw refused('it was changed or is incomplete', cause);
   }
   const { payload: ticket, signer } = opened;
-  if (!expected.issuedBy(signer)) throw refused('it comes from a stranger');
+  if (!expected.issuedBy(signer)) throw refused('its issuer is not trusted');
   if (ticket.node !== expected.node) throw refused('it is for another node');
-  if (ticket.expiresAt - ticket.issuedAt > TICKET_LIFE_MS) throw refused('it claims to live too long');
-  if (ticket.issuedAt > expected.now + CLOCK_SKEW_MAX_MS) throw refused('it comes from the future');
+  if (ticket.expiresAt - ticket.issuedAt > TICKET_LIFE_MS) throw refused('its lifetime is too long');
+  if (ticket.issuedAt > expected.now + CLOCK_SKEW_MAX_MS) throw refused('its issue time is in the future');
   if (expected.now >= ticket.expiresAt + CLOCK_SKEW_MAX_MS) throw refused('it has expired');
   if (ticket.nonceHash !== null) {
     if (expected.nonce === undefined || nonceHash(expected.nonce) !== ticket.nonceHash) {
-      throw refused('it was made for another browser');
+      throw refused('it was issued for another browser');
     }
   }
   return ticket;

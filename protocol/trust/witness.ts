@@ -1,7 +1,7 @@
 /**
- * The coordinator's signed word on how far it has come. Members keep the newest one and show it when they register, so that a
- * coordinator that was put back from a backup learns from any of them that it was, and what it must not use again. Signed, because
- * numbers that anybody could name would let one member use them up.
+ * The progress token (`witness` on the wire): the coordinator's signed record of how far its state has advanced.
+ * Members store the newest and present it when they register, so that a restored coordinator detects the restore and
+ * avoids reusing numbers. It is signed so that a member cannot exhaust the numbers with false claims.
  */
 import { z } from 'zod';
 import { NODE_NUMBER_MAX, networkSchema } from './credential.js';
@@ -14,14 +14,19 @@ const KIND = 'witness';
 
 const witnessSchema = z.object({
   network: networkSchema,
-  /** The term of its epochs and revocations. */
+  /** The coordinator's term. */
   term: z.number().int().min(1).max(TERM_MAX),
-  /** Its present start, and how far that has come; see protocol/runtime/store/lineage.ts. */
+  /**
+   * Identifies the coordinator's current start; `mark` is its write progress. See protocol/runtime/store/lineage.ts.
+   */
   nonce: z.string().regex(/^[0-9a-f]{32}$/),
   mark: z.number().int().nonnegative(),
-  /** The highest that it has given. */
+  /** The highest node number issued so far. */
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
-  /** The network's key, sealed for the coordinator alone: for one of which nothing is left but its own key. */
+  /**
+   * The network key, encrypted for the coordinator, so that it can be recovered with only the coordinator's private
+   * key.
+   */
   networkKey: z.string().max(200).optional(),
 });
 export type Witness = z.output<typeof witnessSchema>;
@@ -30,7 +35,10 @@ export function issueWitness(signer: Signer, witness: Witness): string {
   return signToken(signer, KIND, witnessSchema.parse(witness));
 }
 
-/** Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`. */
+/**
+ * Verifies and parses a coordinator progress token.
+ * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
+ */
 export function checkWitness(token: string, expected: { network: string; coordinator: string }): Witness {
   const { payload, signer } = openToken(token, KIND, witnessSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });

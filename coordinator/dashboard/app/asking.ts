@@ -1,34 +1,34 @@
-/** How views ask the coordinator: for what they show, and for what the operator does. */
+/** Vue composables that load data from the coordinator and run operator actions. */
 import { onScopeDispose, ref, shallowRef, watch } from 'vue';
 import { clock } from './clock.js';
-import { ask } from './session.js';
+import { requestJson } from './session.js';
 
-/** Asks again when the path or `again` changes, and every `everyMs`. Only the answer to the latest question counts. */
-export function useAnswer<T>(path: () => string | undefined, more: { again?: () => unknown; everyMs?: number } = {}) {
-  const answer = shallowRef<T>();
+/** Fetches `path`, and refetches when `path` or `again` changes and every `everyMs`. Stale responses are ignored. */
+export function useApiQuery<T>(path: () => string | undefined, more: { again?: () => unknown; everyMs?: number } = {}) {
+  const response = shallowRef<T>();
   const problem = ref('');
   const isBusy = ref(false);
   let latest = 0;
   async function refresh(): Promise<void> {
-    const [asked, mine] = [path(), ++latest];
-    if (asked === undefined) return;
+    const [requestedPath, requestId] = [path(), ++latest];
+    if (requestedPath === undefined) return;
     isBusy.value = true;
     try {
-      const got = await ask<T>('GET', asked);
-      if (mine === latest) [answer.value, problem.value] = [got, ''];
+      const body = await requestJson<T>('GET', requestedPath);
+      if (requestId === latest) [response.value, problem.value] = [body, ''];
     } catch (error) {
-      if (mine === latest) problem.value = (error as Error).message;
+      if (requestId === latest) problem.value = (error as Error).message;
     } finally {
-      if (mine === latest) isBusy.value = false;
+      if (requestId === latest) isBusy.value = false;
     }
   }
   const whenIdle = () => void (isBusy.value || refresh());
   watch([path, more.again ?? (() => 0)], refresh, { immediate: true });
   if (more.everyMs) onScopeDispose(clock.every(more.everyMs, whenIdle));
-  return { answer, problem, isBusy, refresh };
+  return { response, problem, isBusy, refresh };
 }
 
-/** One action at a time. What goes wrong is kept for the view to show. */
+/** Runs one action at a time, and exposes its error message for the view to show. */
 export function useAction() {
   const problem = ref('');
   const isBusy = ref(false);

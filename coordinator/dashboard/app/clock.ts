@@ -1,4 +1,4 @@
-/** The one place where real time comes into the page. */
+/** The dashboard's only source of real time. */
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 
 export const clock: Clock = systemClock;

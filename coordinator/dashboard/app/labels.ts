@@ -7,13 +7,13 @@ export interface Box {
   height: number;
 }
 
-export interface Labelled {
+export interface MarkerLabelOptions {
   at: readonly [x: number, y: number];
-  /** The texts to try, the most complete first. */
+  /** Candidate label texts, longest first. */
   texts: readonly string[];
 }
 
-/** The position is the middle of the text's left edge, relative to the marker. */
+/** A positioned label. `x` and `y` are the middle of the text's left edge, relative to the marker. */
 export interface Label {
   text: string;
   x: number;
@@ -36,7 +36,10 @@ function shortened(name: string): string {
     : name;
 }
 
-/** A marker of several nodes names both of a pair if they fit, and otherwise the first node and the number of the others. */
+/**
+ * Returns a marker's candidate labels, best first: both names of a pair, then the first name with a count of the
+ * others.
+ */
 export function labelTexts(names: readonly string[], isMapCrowded: boolean): string[] {
   const brief = names.slice(0, 2).map((name) => shortened(name.replace(/^(The )?University of | University$/, '')));
   const others = names.length > 1 ? ` +${names.length - 1}` : '';
@@ -49,9 +52,9 @@ function overlap(a: Box, b: Box): boolean {
   return a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
 }
 
-/** Earlier markers choose first. A marker with no free side gets no label. */
+/** Positions the labels without overlap, earlier markers first. A marker with no free side gets no label. */
 export function placeLabels(
-  markers: readonly Labelled[],
+  markers: readonly MarkerLabelOptions[],
   map: { width: number; height: number; covered: readonly Box[] },
   widthOf: (text: string) => number,
 ): (Label | undefined)[] {

@@ -1,4 +1,4 @@
-/** The operator's page in the browser. docs/DASHBOARD.md says what it shows. */
+/** This folder is the operator dashboard's browser app (docs/DASHBOARD.md). This file is its entry point. */
 import { createApp } from 'vue';
 import OperatorApp from './operator-app.vue';
 import './styles/theme.css';

@@ -1,13 +1,13 @@
 <script setup lang="ts">
-/** The frame of the page: sign-in, navigation by the fragment of the address, and whether the page is live. */
+/** The dashboard's shell: sign-in, navigation by URL fragment, and the connection status. */
 import { computed, nextTick, ref, useTemplateRef, watch, watchEffect } from 'vue';
 import { useAction } from './asking.js';
 import icon from './icon.svg';
-import { follow, lineProblem, nodes, now, summary } from './live.js';
+import { connectionError, followFeed, nodes, now, summary } from './live.js';
 import ProblemNote from './parts/problem-note.vue';
 import StateMark from './parts/state-mark.vue';
 import { key, signIn, signOut } from './session.js';
-import { SHAPES, STANDINGS, standingOf } from './standing.js';
+import { getNodeStatus, NODE_STATUS_STYLES, SHAPES } from './standing.js';
 import EventsView from './views/events-view.vue';
 import GameDayView from './views/game-day-view.vue';
 import InvitationsView from './views/invitations-view.vue';
@@ -16,7 +16,7 @@ import OverviewView from './views/overview-view.vue';
 import ReceiptsView from './views/receipts-view.vue';
 import ReportsView from './views/reports-view.vue';
 import RoutingView from './views/routing-view.vue';
-import { atTime } from './words.js';
+import { formatTimeOfDay } from './words.js';
 
 const OVERVIEW = { path: '', title: 'Overview', view: OverviewView };
 const PAGES = [
@@ -58,7 +58,7 @@ watch(
   (session, _before, onCleanup) => {
     if (session === null) return;
     const stop = new AbortController();
-    void follow(stop.signal);
+    void followFeed(stop.signal);
     onCleanup(() => stop.abort());
   },
   { immediate: true },
@@ -70,13 +70,13 @@ watchEffect(() => {
   localStorage.setItem(THEME, theme.value);
 });
 
-// A tab in the background shows in its title how many nodes need a look.
-const unwell = computed(
-  () => [...nodes.value.values()].filter((node) => ['dead', 'silent', 'troubled'].includes(standingOf(node))).length,
+// Show the number of unhealthy nodes in the title, so that it is visible in a background tab.
+const unhealthy = computed(
+  () => [...nodes.value.values()].filter((node) => ['dead', 'silent', 'troubled'].includes(getNodeStatus(node))).length,
 );
 watchEffect(() => {
   const title = nodes.value.get(peer.value ?? '')?.name ?? page.value.title;
-  const alarm = lineProblem.value ? '(not live) ' : unwell.value > 0 ? `(${unwell.value}) ` : '';
+  const alarm = connectionError.value ? '(not live) ' : unhealthy.value > 0 ? `(${unhealthy.value}) ` : '';
   document.title = key.value === null ? 'Sign in' : `${alarm}${title} · ${summary.value?.network ?? 'Operator'}`;
 });
 </script>
@@ -102,8 +102,8 @@ watchEffect(() => {
         <img :src="icon" alt="" width="32" height="32">
         <div>
           <strong>{{ summary?.network ?? 'Galaxy' }}</strong>
-          <StateMark v-if="lineProblem" :mark="{ label: 'Not live', tone: 'warn', shape: SHAPES.up }" />
-          <StateMark v-else-if="summary" :mark="{ ...STANDINGS.serving, label: 'Live' }" />
+          <StateMark v-if="connectionError" :mark="{ label: 'Not live', tone: 'warn', shape: SHAPES.up }" />
+          <StateMark v-else-if="summary" :mark="{ ...NODE_STATUS_STYLES.serving, label: 'Live' }" />
         </div>
       </div>
       <nav aria-label="Pages">
@@ -128,8 +128,9 @@ watchEffect(() => {
     </header>
     <main ref="main" tabindex="-1">
       <ProblemNote :text="problem" />
-      <p v-if="lineProblem" class="note warn" role="alert">
-        {{ lineProblem }} The page keeps trying. {{ summary ? `It shows the network as of ${atTime(now)}.` : '' }}
+      <p v-if="connectionError" class="note warn" role="alert">
+        {{ connectionError }} Reconnecting automatically.
+        {{ summary ? `Showing the network as of ${formatTimeOfDay(now)}.` : '' }}
       </p>
       <h1 v-if="!summary">Connecting…</h1>
       <NodeView v-else-if="peer" :key="peer" :peer="peer" />

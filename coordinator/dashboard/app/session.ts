@@ -1,26 +1,26 @@
 /**
- * Calls to the coordinator, and the half of the session that the page holds. Where pages of nodes share the origin, the key stays
- * in this tab's own storage, which they cannot read from another tab.
+ * The dashboard's API client and session key. If node pages share the origin, the key is stored in `sessionStorage`,
+ * which they cannot read from another tab.
  */
 import { ref } from 'vue';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
-import type { SignedIn } from '../../watch/views.js';
+import type { OperatorSignInResponse } from '../../watch/views.js';
 import { clock } from './clock.js';
 
-const STORED = 'galaxy-operator-key';
-/** A report may take this long. */
-const ANSWER_MS = 90_000;
+const STORAGE_KEY = 'galaxy-operator-key';
+/** Request timeout, long enough for a usage report. */
+const REQUEST_TIMEOUT_MS = 90_000;
 
-export const key = ref(sessionStorage.getItem(STORED) ?? localStorage.getItem(STORED));
+export const key = ref(sessionStorage.getItem(STORAGE_KEY) ?? localStorage.getItem(STORAGE_KEY));
 
-function forget(): void {
-  sessionStorage.removeItem(STORED);
-  localStorage.removeItem(STORED);
+function clearSession(): void {
+  sessionStorage.removeItem(STORAGE_KEY);
+  localStorage.removeItem(STORAGE_KEY);
   key.value = null;
 }
 
-/** Throws an error whose message is meant for the operator. */
-export async function send(
+/** Sends an API request. On failure, throws an error whose message can be shown to the operator. */
+export async function sendApiRequest(
   method: string,
   path: string,
   body: object | undefined,
@@ -33,26 +33,28 @@ export async function send(
     headers: { 'x-operator-key': sentKey ?? 'none', ...(body ? { 'content-type': 'application/json' } : {}) },
     body: body && JSON.stringify(body),
   }).catch(() => {
-    throw new Error('The coordinator does not answer. Check that it runs, and try again.');
+    throw new Error('The coordinator is not responding. Check that it is running, and try again.');
   });
   if (response.ok) return response;
-  const said: { code?: string; message?: string } = await response.json().catch(() => ({}));
-  if (said.code === 'dashboard/signed-out' && sentKey === key.value) forget();
-  throw new Error(said.message ?? `The coordinator's address answered with status ${response.status}.`);
+  const errorBody: { code?: string; message?: string } = await response.json().catch(() => ({}));
+  if (errorBody.code === 'dashboard/signed-out' && sentKey === key.value) clearSession();
+  throw new Error(errorBody.message ?? `The request to the coordinator failed with HTTP status ${response.status}.`);
 }
 
-export function ask<T>(method: string, path: string, body?: object): Promise<T> {
-  return within(clock, ANSWER_MS, undefined, async (signal) => (await send(method, path, body, signal)).json());
+export function requestJson<T>(method: string, path: string, body?: object): Promise<T> {
+  return within(clock, REQUEST_TIMEOUT_MS, undefined, async (signal) =>
+    (await sendApiRequest(method, path, body, signal)).json(),
+  );
 }
 
 export async function signIn(secret: string): Promise<void> {
-  const session = await ask<SignedIn>('POST', 'session', { secret });
-  sessionStorage.removeItem(STORED);
-  (session.isOwnOrigin ? localStorage : sessionStorage).setItem(STORED, session.key);
+  const session = await requestJson<OperatorSignInResponse>('POST', 'session', { secret });
+  sessionStorage.removeItem(STORAGE_KEY);
+  (session.isOwnOrigin ? localStorage : sessionStorage).setItem(STORAGE_KEY, session.key);
   key.value = session.key;
 }
 
 export async function signOut(): Promise<void> {
-  await ask('DELETE', 'session');
-  forget();
+  await requestJson('DELETE', 'session');
+  clearSession();
 }

@@ -1,6 +1,8 @@
 import { type Ref, ref, watch } from 'vue';
 
-/** Drawings are laid out in real pixels, so that their text is as large on a phone as on a desk. */
+/**
+ * Tracks an element's width. Charts are laid out in real pixels, so that their text has the same size on any screen.
+ */
 export function useWidth(element: Readonly<Ref<HTMLElement | null>>): Ref<number> {
   const width = ref(300);
   watch(element, (target, _before, onCleanup) => {

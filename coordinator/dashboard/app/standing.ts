@@ -1,7 +1,10 @@
-/** State and presence of a node as one word. Each has a shape of its own, so that nothing depends on colour alone. */
+/**
+ * Combines a node's state and presence into one display status. Each has its own shape, so that nothing depends on
+ * colour alone.
+ */
 import type { NetworkEvent, NodeRow } from '../../watch/views.js';
 
-export interface Mark {
+export interface StatusBadge {
   label: string;
   tone: NetworkEvent['tone'];
   /** An SVG path around 0,0 that fits 14 by 14. */
@@ -21,10 +24,10 @@ export const SHAPES = {
   tick: 'M-6.5 0.5-4.5-1.5-2 1 4.5-5.5 6.5-3.5-2 5z',
 };
 
-/** The worst comes first. */
-export const STANDINGS = {
+/** Label, colour and shape of each node status, most severe first. */
+export const NODE_STATUS_STYLES = {
   dead: { label: 'Dead', tone: 'bad', shape: SHAPES.cross },
-  silent: { label: 'No answer', tone: 'warn', shape: SHAPES.up },
+  silent: { label: 'Not responding', tone: 'warn', shape: SHAPES.up },
   troubled: { label: 'Has a problem', tone: 'warn', shape: SHAPES.diamond },
   draining: { label: 'Draining', tone: 'warn', shape: SHAPES.down },
   away: { label: 'Away', tone: 'plain', shape: SHAPES.pause },
@@ -32,11 +35,11 @@ export const STANDINGS = {
   serving: { label: 'Serving', tone: 'good', shape: SHAPES.dot },
   drained: { label: 'Drained', tone: 'plain', shape: SHAPES.dash },
   revoked: { label: 'Revoked', tone: 'plain', shape: SHAPES.square },
-} satisfies Record<string, Mark>;
-export type Standing = keyof typeof STANDINGS;
-export const WORST_FIRST = Object.keys(STANDINGS) as Standing[];
+} satisfies Record<string, StatusBadge>;
+export type NodeDisplayStatus = keyof typeof NODE_STATUS_STYLES;
+export const STATUSES_BY_SEVERITY = Object.keys(NODE_STATUS_STYLES) as NodeDisplayStatus[];
 
-export function standingOf({ state, presence, awayUntilMs, problem }: NodeRow): Standing {
+export function getNodeStatus({ state, presence, awayUntilMs, problem }: NodeRow): NodeDisplayStatus {
   if (state === 'revoked' || state === 'drained') return state;
   if (awayUntilMs !== null) return 'away';
   if (state === 'joined') return 'starting';
@@ -46,13 +49,13 @@ export function standingOf({ state, presence, awayUntilMs, problem }: NodeRow): 
   return state === 'joining' ? 'starting' : state;
 }
 
-/** Why it is not simply serving. It is empty when there is nothing to add. */
-export function reasonOf(node: NodeRow): string {
+/** Returns the reason why the node is not serving normally, or an empty string. */
+export function getStatusReason(node: NodeRow): string {
   if (node.state === 'revoked') return '';
   return node.problem ?? (node.presence === 'alive' ? '' : node.reason);
 }
 
-export const TONE_SHAPES: Record<Mark['tone'], string> = {
+export const TONE_SHAPES: Record<StatusBadge['tone'], string> = {
   good: SHAPES.dot,
   plain: SHAPES.ring,
   warn: SHAPES.up,

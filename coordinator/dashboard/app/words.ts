@@ -1,8 +1,8 @@
-/** Numbers and times as the page writes them. Times are in the browser's zone. */
+/** Number and time formatting for the dashboard. Times are in the browser's time zone. */
 
 import type { ReportInfo } from '../../../protocol/ops/usage/report.js';
 import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
-import type { Place } from '../../watch/views.js';
+import type { MapCoordinates } from '../../watch/views.js';
 
 export { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 export type Unit = ReportInfo['plot']['unit'];
@@ -11,19 +11,19 @@ const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
 
-export const inNumber = (value: number) => NUMBER.format(value);
-export const atTime = (ms: number) => TIME.format(ms);
-export const onDay = (ms: number) => DAY.format(ms);
-export const atMoment = (ms: number) => `${onDay(ms)}, ${atTime(ms).slice(0, 5)}`;
-export const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
-export const columnTitle = (name: string) => sentence(name.replaceAll('_', ' '));
+export const formatCount = (value: number) => NUMBER.format(value);
+export const formatTimeOfDay = (ms: number) => TIME.format(ms);
+export const formatDay = (ms: number) => DAY.format(ms);
+export const formatDateTime = (ms: number) => `${formatDay(ms)}, ${formatTimeOfDay(ms).slice(0, 5)}`;
+export const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+export const columnTitle = (name: string) => capitalise(name.replaceAll('_', ' '));
 
-export function inUnit(value: number, unit: Unit): string {
+export function formatWithUnit(value: number, unit: Unit): string {
   if (unit === 'bytes') return inBytes(value);
-  if (unit === 'seconds') return value < 90 ? `${inNumber(value)} s` : inTime(value * 1000);
-  return unit === 'percent' ? `${inNumber(value)} %` : inNumber(value);
+  if (unit === 'seconds') return value < 90 ? `${formatCount(value)} s` : inTime(value * 1000);
+  return unit === 'percent' ? `${formatCount(value)} %` : formatCount(value);
 }
 
-export function atPlace({ lat, lon }: Place): string {
+export function formatCoordinates({ lat, lon }: MapCoordinates): string {
   return `${Math.abs(lat).toFixed(1)}° ${lat < 0 ? 'S' : 'N'}, ${Math.abs(lon).toFixed(1)}° ${lon < 0 ? 'W' : 'E'}`;
 }

@@ -2,14 +2,14 @@
 import { geoNaturalEarth1, geoPath } from 'd3-geo';
 import { feature, mesh } from 'topojson-client';
 import atlasText from 'world-atlas/countries-110m.json?raw';
-import type { NodeRow, Place } from '../../watch/views.js';
-import { type Standing, standingOf, WORST_FIRST } from './standing.js';
+import type { MapCoordinates, NodeRow } from '../../watch/views.js';
+import { getNodeStatus, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from './standing.js';
 
 type Topology = Parameters<typeof mesh>[0];
 type Shape = Topology['objects'][string];
 export type Point = [x: number, y: number];
 
-/** `x` and `y` are the point of the plane that is in the middle. */
+/** The visible part of the map. `x` and `y` are its centre on the projected plane. */
 export interface View {
   x: number;
   y: number;
@@ -24,26 +24,26 @@ const countries = atlas.objects.countries as Parameters<typeof mesh>[1];
 export const LAND = draw(feature(atlas, atlas.objects.land as Shape)) ?? '';
 export const BORDERS = draw(mesh(atlas, countries, (a, b) => a !== b)) ?? '';
 export const SCALE_MAX = 40;
-/** Markers that would be closer than this become one. */
-const CROWD_PX = 34;
+/** Markers closer than this many pixels are merged into a cluster. */
+const CLUSTER_PX = 34;
 const MARGIN_SHARE = 0.07;
 
-/** The place of a node stays the same object over updates. */
-const projected = new WeakMap<Place, Point>();
+/** Cache of projected points. A node's location keeps its object identity across updates. */
+const projected = new WeakMap<MapCoordinates, Point>();
 
-export function project(place: Place): Point {
+export function project(place: MapCoordinates): Point {
   const point = projected.get(place) ?? projection([place.lon, place.lat]) ?? [0, 0];
   projected.set(place, point);
   return point;
 }
 
-/** The inhabited world. */
-export function wholeView(width: number, height: number): View {
+/** Returns a view that shows the whole inhabited world. */
+export function getWorldView(width: number, height: number): View {
   return { x: 30, y: -35, scale: Math.min(width / 900, height / 430) };
 }
 
-export function viewOver(points: readonly Point[], width: number, height: number, scaleMax: number): View {
-  if (points.length === 0) return wholeView(width, height);
+export function fitViewToPoints(points: readonly Point[], width: number, height: number, scaleMax: number): View {
+  if (points.length === 0) return getWorldView(width, height);
   const [xs, ys] = [points.map(([x]) => x), points.map(([, y]) => y)];
   const [left, right, top, bottom] = [Math.min(...xs), Math.max(...xs), Math.min(...ys), Math.max(...ys)];
   const margin = 2 * MARGIN_SHARE * width;
@@ -51,35 +51,36 @@ export function viewOver(points: readonly Point[], width: number, height: number
   return { x: (left + right) / 2, y: (top + bottom) / 2, scale };
 }
 
-export interface Crowd {
+export interface NodeCluster {
   at: Point;
-  /** The worst among its nodes. */
-  standing: Standing;
+  /** The most severe status among the cluster's nodes. */
+  standing: NodeDisplayStatus;
   members: { node: NodeRow; point: Point }[];
 }
 
-/** Each node joins a crowd nearby or begins one. A grid finds the neighbours, so the work grows with the number of nodes. */
-export function crowdsOf(nodes: Iterable<NodeRow>, scale: number): Crowd[] {
-  const reach = CROWD_PX / scale;
-  const grid = new Map<number, Crowd[]>();
-  const crowds: Crowd[] = [];
+/** Groups nearby nodes into clusters. A grid index keeps the cost linear in the number of nodes. */
+export function clusterNodes(nodes: Iterable<NodeRow>, scale: number): NodeCluster[] {
+  const reach = CLUSTER_PX / scale;
+  const grid = new Map<number, NodeCluster[]>();
+  const clusters: NodeCluster[] = [];
   for (const node of nodes) {
     if (node.location === null) continue;
     const point = project(node.location);
-    const standing = standingOf(node);
+    const standing = getNodeStatus(node);
     const cell = Math.floor(point[0] / reach) * 10_000 + Math.floor(point[1] / reach);
-    const isNear = ({ at }: Crowd) => Math.hypot(at[0] - point[0], at[1] - point[1]) < reach;
-    let crowd: Crowd | undefined;
-    for (const step of NEIGHBOURS) crowd ??= grid.get(cell + step)?.find(isNear);
-    if (crowd === undefined) {
-      crowd = { at: point, standing, members: [] };
-      crowds.push(crowd);
-      grid.set(cell, [...(grid.get(cell) ?? []), crowd]);
+    const isNear = ({ at }: NodeCluster) => Math.hypot(at[0] - point[0], at[1] - point[1]) < reach;
+    let cluster: NodeCluster | undefined;
+    for (const step of NEIGHBOURS) cluster ??= grid.get(cell + step)?.find(isNear);
+    if (cluster === undefined) {
+      cluster = { at: point, standing, members: [] };
+      clusters.push(cluster);
+      grid.set(cell, [...(grid.get(cell) ?? []), cluster]);
     }
-    crowd.members.push({ node, point });
-    if (WORST_FIRST.indexOf(standing) < WORST_FIRST.indexOf(crowd.standing)) crowd.standing = standing;
+    cluster.members.push({ node, point });
+    if (STATUSES_BY_SEVERITY.indexOf(standing) < STATUSES_BY_SEVERITY.indexOf(cluster.standing))
+      cluster.standing = standing;
   }
-  return crowds;
+  return clusters;
 }
 
 const NEIGHBOURS = [0, -10_000, 10_000].flatMap((column) => [column, column - 1, column + 1]);

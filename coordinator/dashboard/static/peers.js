@@ -1,7 +1,8 @@
-// Fills the table each second from /api/network/peers.json. Every text is set as text: names come from other machines.
+// Refreshes the table every second from /api/network/peers.json. Names are untrusted, so they are never inserted as
+// HTML.
 const INTERVAL_MS = 1000;
 const TONE = { serving: 'good', joining: 'wait', draining: 'wait', drained: 'wait', joined: 'wait', revoked: 'bad' };
-const ANSWERS = { alive: 'good', away: 'wait', unroutable: 'bad', dead: 'bad', left: '' };
+const PRESENCE_TONE = { alive: 'good', away: 'wait', unroutable: 'bad', dead: 'bad', left: '' };
 
 function bytes(count) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
@@ -41,9 +42,9 @@ function row(peer, now) {
         ),
     peer.awayUntilMs && peer.presence === 'away'
       ? cell(`away, back by ${new Date(peer.awayUntilMs).toLocaleTimeString()}`, 'wait', peer.reason)
-      : cell(peer.presence, ANSWERS[peer.presence], peer.reason),
+      : cell(peer.presence, PRESENCE_TONE[peer.presence], peer.reason),
     cell(peer.location ? `${peer.location.lat.toFixed(1)}, ${peer.location.lon.toFixed(1)}` : 'unknown'),
-    cell(`${peer.running} of ${peer.slots} run, ${peer.queued} wait`),
+    cell(`${peer.running} of ${peer.slots} running, ${peer.queued} queued`),
     cell(String(peer.accounts)),
     cell(bytes(peer.atRiskBytes), peer.atRiskBytes > 0 ? 'wait' : ''),
     cell(bytes(peer.freeBytes)),
@@ -59,41 +60,41 @@ function left(shown, before) {
   return before > 0 ? `, ${shown + before} have left (${before} of them long ago, not shown)` : `, ${shown} have left`;
 }
 
-function toBeDeleted(deletion) {
+function describeDeletion(deletion) {
   if (!deletion?.waiting.objects) return '';
   const { waiting, heldUp } = deletion;
   const names = heldUp.by.map(({ name }) => name);
-  const by = names.length === 0 ? '' : `, held up by ${names.slice(0, 10).join(', ')}`;
+  const by = names.length === 0 ? '' : `, waiting for ${names.slice(0, 10).join(', ')}`;
   return ` · ${bytes(waiting.bytes)} of it will be deleted${by}`;
 }
 
-function comingBack(rebuild) {
+function describeRebuild(rebuild) {
   if (!rebuild) return '';
-  const left = rebuild.filesLeft > 0 ? `, ${rebuild.filesLeft} to go` : '';
-  return ` · it lost data and gets them back from the nodes: ${rebuild.files} files (${bytes(rebuild.bytes)}) fetched${left}`;
+  const left = rebuild.filesLeft > 0 ? `, ${rebuild.filesLeft} remaining` : '';
+  return ` · recovering lost data from the nodes: ${rebuild.files} files (${bytes(rebuild.bytes)}) fetched${left}`;
 }
 
 async function refresh() {
   const summary = document.getElementById('summary');
   try {
-    const answer = await fetch('/api/network/peers.json', { signal: AbortSignal.timeout(5000) });
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
-    const { network, peers, repository, rebuild, deletion, copies, now, leftBefore, notice } = await answer.json();
+    const response = await fetch('/api/network/peers.json', { signal: AbortSignal.timeout(5000) });
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    const { network, peers, repository, rebuild, deletion, copies, now, leftBefore, notice } = await response.json();
     const present = peers.filter((peer) => peer.presence !== 'left').length;
     const serving = peers.filter((peer) => peer.state === 'serving' && peer.presence === 'alive').length;
     document.getElementById('network').textContent = network;
     document.title = `${serving} serving · ${network}`;
     document.getElementById('peers').replaceChildren(...peers.map((peer) => row(peer, now)));
-    const told = document.getElementById('notice');
-    told.textContent = notice ?? '';
-    told.hidden = notice === null;
+    const noticeElement = document.getElementById('notice');
+    noticeElement.textContent = notice ?? '';
+    noticeElement.hidden = notice === null;
     summary.className = '';
     summary.textContent =
-      `${serving} of ${present} serve${left(peers.length - present, leftBefore)} · data is safe with ${copies} copies · the repository holds ` +
-      `${repository.blobs} files, ${bytes(repository.bytes)} (${bytes(repository.freeBytes)} free)${repository.problem ? ` and takes nothing new now: ${repository.problem}` : ''}${comingBack(rebuild)}${toBeDeleted(deletion)}`;
+      `${serving} of ${present} serving${left(peers.length - present, leftBefore)} · data is safe with ${copies} copies · the repository holds ` +
+      `${repository.blobs} files, ${bytes(repository.bytes)} (${bytes(repository.freeBytes)} free)${repository.problem ? ` and is not accepting new data: ${repository.problem}` : ''}${describeRebuild(rebuild)}${describeDeletion(deletion)}`;
   } catch (error) {
     summary.className = 'stale';
-    summary.textContent = `The coordinator does not answer (${error.message}); the list may be old.`;
+    summary.textContent = `The coordinator is not responding (${error.message}); the list may be out of date.`;
   }
   setTimeout(refresh, INTERVAL_MS);
 }

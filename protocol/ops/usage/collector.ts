@@ -1,8 +1,7 @@
 /**
- * Brings what is new in the account logs into `usage/`, as batches of rows. A batch is on the disk before the notes say that its
- * entries were read, and a row replaces the one with its id. Together that is "exactly once", wherever the process is killed.
- *
- * The log stays the only truth. When the folder does not fit the store or the key, it is emptied and filled again.
+ * Converts new account log entries into batches of rows under `usage/`. A batch is on disk before the read position
+ * advances, and rows replace those with the same id, which gives exactly-once results across crashes.
+ * The log is the source of truth: if the folder does not match the store or the key, it is rebuilt.
  */
 import { createHmac } from 'node:crypto';
 import { type Clock, sleep } from '../../runtime/clock.js';
@@ -18,11 +17,13 @@ import { type Change, firstDay, USAGE_FORMAT } from './tables.js';
 
 const BATCH_ROWS_MAX = 10_000;
 const ACCOUNTS_PAGE = 500;
-/** With more changed accounts than this, all accounts are looked at. */
+/** Maximum number of changed accounts to track. Beyond it, all accounts are rescanned. */
 const CHANGED_MAX = 10_000;
-/** It rests as long as it has worked, so a long log takes at most half of the process's time. */
+/**
+ * The collector alternates between working and sleeping for this long, so it uses at most half of the process's time.
+ */
 const WORK_MS = 250;
-/** The key of the note that names the last batch. Every other key begins with an account. */
+/** Checkpoint key for the number of the last batch. All other keys start with an account id. */
 const LAST_BATCH = 'batch';
 
 export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
@@ -30,7 +31,7 @@ export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
   log: StoredLog;
   store: Pick<Store, 'get' | 'commit'>;
   key(): Uint8Array;
-  /** Another one after a restore from a backup. */
+  /** Returns the store id, which changes after a restore from a backup. */
   storeId(): string;
   /** The number of erased accounts. The tables are rebuilt when it changes, which drops their rows. */
   erasures?(): number;
@@ -41,10 +42,10 @@ export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
 
 export class Collector {
   private readonly changed = new Set<string>();
-  /** While all accounts are being looked at: the last one that was taken into `changed`. */
+  /** Cursor of the full scan: the last account id scanned. Undefined if no scan is in progress. */
   private scanned: string | undefined = '';
   private isLoaded = false;
-  /** The log of some account could not be read. */
+  /** Whether the log of any account could not be read. */
   hasGaps = false;
 
   constructor(
@@ -52,7 +53,7 @@ export class Collector {
     private readonly options: { keepDays: number | null },
   ) {}
 
-  /** This is all that writing an entry pays for. */
+  /** Marks an account as changed. This is the only usage work on the log's write path. */
   touch(account: string): void {
     if (this.changed.size < CHANGED_MAX) this.changed.add(account);
     else if (!this.changed.has(account)) this.scanned = '';
@@ -62,12 +63,12 @@ export class Collector {
     return this.changed.size === 0 && this.scanned === undefined;
   }
 
-  /** Writes one batch at most. True: all that had changed when it began is on the disk. One call at a time. */
+  /** Writes at most one batch, and returns true if all changes from before the call are now on disk. Not reentrant. */
   async step(signal: AbortSignal): Promise<boolean> {
     try {
       return await this.fill(signal);
     } catch (error) {
-      // What is on the disk is not known, and neither is which accounts were taken off the list for nothing.
+      // After a failure the files and the set of changed accounts are unreliable, so reload and rescan.
       this.isLoaded = false;
       this.scanned = '';
       throw error;
@@ -77,26 +78,26 @@ export class Collector {
   private async fill(signal: AbortSignal): Promise<boolean> {
     const { files, store, clock } = this.deps;
     const key = this.deps.key();
-    const { generation, isFilled } = await this.settle(key);
+    const { generation, isFilled } = await this.prepareFolder(key);
     const from = firstDay(clock.now(), this.options.keepDays);
     const notes = new Notes(store);
     const rows = new Map<string, Change>();
-    const hasRoom = () => !signal.aborted && Math.max(rows.size, notes.size) < BATCH_ROWS_MAX;
+    const hasCapacity = () => !signal.aborted && Math.max(rows.size, notes.size) < BATCH_ROWS_MAX;
     let restedAt = clock.monotonic();
-    const line = [...this.changed];
-    while (hasRoom() && (line.length > 0 || this.scanned !== undefined)) {
-      const account = line.shift();
+    const queue = [...this.changed];
+    while (hasCapacity() && (queue.length > 0 || this.scanned !== undefined)) {
+      const account = queue.shift();
       if (account === undefined) {
-        line.push(...(await this.nextPage(notes, generation)));
+        queue.push(...(await this.nextPage(notes, generation)));
         continue;
       }
       this.changed.delete(account);
       const slice = await this.sliceOf(account, notes, { key, generation });
       for (const change of slice.changes) if (change.day >= from || change.moved) rows.set(change.id, change);
       if (!slice.isDone) {
-        // Accounts take turns, so that a very long log does not keep the news of the others waiting.
+        // Requeue the account, so that one long log does not delay the others.
         this.changed.add(account);
-        line.push(account);
+        queue.push(account);
       }
       if (clock.monotonic() - restedAt < WORK_MS) continue;
       await sleep(clock, WORK_MS, signal).catch(() => {});
@@ -107,7 +108,7 @@ export class Collector {
       notes.put(generation, LAST_BATCH, files.lastBatch);
     }
     await store.commit(notes.ops());
-    const isDone = line.length === 0 && this.scanned === undefined;
+    const isDone = queue.length === 0 && this.scanned === undefined;
     if (isDone && !isFilled) await files.save({ isFilled: true });
     return isDone;
   }
@@ -116,17 +117,17 @@ export class Collector {
     const { log } = this.deps;
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
-    // What is wrong with one of them is found again, and said, when each is read by itself.
+    // On error, process the whole page; the faulty account is reported when it is read individually.
     const unread = await withUnread({ log, notes, generation }, page).catch(() => page);
-    // A change that came meanwhile may have found no room in `changed`.
+    // If `changed` is full, a concurrent change may have been dropped, so process the whole page.
     const due = this.changed.size < CHANGED_MAX ? unread : page;
-    // Too many changes meanwhile have set it back to the beginning.
+    // Advance the cursor unless an overflow of `changed` has reset it meanwhile.
     if (this.scanned === after) this.scanned = page.length < ACCOUNTS_PAGE ? undefined : page.at(-1);
     for (const account of due) this.changed.add(account);
     return due;
   }
 
-  /** One damaged log does not keep the others from being counted. */
+  /** Reads the next entries of one account. A corrupt log is skipped, so that the other accounts are still counted. */
   private async sliceOf(account: string, batch: Notes, given: Pick<SliceDeps, 'key' | 'generation'>) {
     const { log, nameOf, self, logger } = this.deps;
     const notes = new Notes(batch);
@@ -136,20 +137,20 @@ export class Collector {
       return slice;
     } catch (error) {
       if (isDomainError(error) && error.kind !== 'corrupt') throw error;
-      logger.warn({ account, err: error }, 'the log of an account cannot be read for the usage tables');
+      logger.warn({ account, err: error }, 'failed to read an account log for the usage tables');
       this.hasGaps = true;
       return { changes: [], isDone: true };
     }
   }
 
-  /** Gives the state of a folder that can be added to. */
-  private async settle(key: Uint8Array): Promise<UsageState> {
+  /** Returns the usage folder's state, first resetting the folder if it no longer matches the store. */
+  private async prepareFolder(key: Uint8Array): Promise<UsageState> {
     const { files, store, random } = this.deps;
     const source = createHmac('sha256', key)
       .update(JSON.stringify([this.deps.storeId(), this.options.keepDays]))
       .update(String(this.deps.erasures?.() || ''))
       .digest('hex');
-    // Somebody may have removed the folder, as the message about a damaged one advises.
+    // Reload if the folder has changed: an operator may have deleted it, as the `usage/unreadable` error advises.
     if (!this.isLoaded || (await stateOf(files.folder))?.generation !== files.state?.generation) await files.load();
     this.isLoaded = true;
     const { state } = files;

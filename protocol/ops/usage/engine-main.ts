@@ -1,28 +1,28 @@
-/** The process of DuckDB: it takes one request, answers, and is killed. See engine.ts. */
+/** Entry point of the DuckDB child process, which handles one request and is then killed. See engine.ts. */
 import { systemClock } from '../../runtime/clock.js';
 import type { EngineAnswer, EngineRequest } from './engine-messages.js';
 import { workOn } from './engine-work.js';
 
-/** What Node and the library take before any work. */
+/** Memory that Node.js and DuckDB use before doing any work. */
 const BASE_MB = 256;
-const LOOK_EVERY_MS = 20;
+const MEMORY_POLL_MS = 20;
 
 const die = () => process.kill(process.pid, 'SIGKILL');
-let isAnswered = false;
+let hasResponded = false;
 
-function answer(message: EngineAnswer): void {
-  if (!isAnswered) process.send?.(message);
-  isAnswered = true;
+function respond(message: EngineAnswer): void {
+  if (!hasResponded) process.send?.(message);
+  hasResponded = true;
 }
 
-// Nobody is left to end a query whose parent was killed.
+// Exit when the parent dies, since nothing else would stop the query.
 process.once('disconnect', die);
 process.once('message', (request: EngineRequest) => {
-  // DuckDB's own limit does not count everything, for example not the texts and lists that functions make.
-  systemClock.every(LOOK_EVERY_MS, () => {
+  // Enforce the memory limit here too, because DuckDB's own does not count strings and lists created by functions.
+  systemClock.every(MEMORY_POLL_MS, () => {
     if (process.memoryUsage.rss() > (request.memoryMb + BASE_MB) * 2 ** 20) {
-      answer({ refusal: { code: 'too-big', reason: '' } });
+      respond({ refusal: { code: 'too-big', reason: '' } });
     }
   });
-  void workOn(request).then(answer);
+  void workOn(request).then(respond);
 });

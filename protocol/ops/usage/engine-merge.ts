@@ -1,4 +1,6 @@
-/** Inside the process of DuckDB: writes anew each file that the batches change, and merges the days of past months. */
+/**
+ * Runs in the DuckDB process: rewrites each file that the batches change, and combines the daily files of past months.
+ */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DuckDBConnection } from '@duckdb/node-api';

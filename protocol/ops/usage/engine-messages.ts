@@ -1,20 +1,20 @@
-/** What goes to the process of DuckDB and what comes back: one request, one answer. */
+/** The request and response messages of the DuckDB child process. */
 import type { Horizon } from './layout.js';
 import type { Table } from './report.js';
 import type { TableName } from './tables.js';
 
 export interface QueryWork {
   folder: string;
-  /** Paths, the oldest first. */
+  /** Paths of the unmerged batch files, oldest first. */
   batches: string[];
-  /** The tables begin with this day. */
+  /** The first day to include, as YYYY-MM-DD. */
   from: string;
   sql: string;
   rowsMax: number;
 }
 
 export interface MergeWork extends Pick<QueryWork, 'folder' | 'batches'>, Horizon {
-  /** The new files are written below it, as they will lie below `folder`. */
+  /** Staging folder for the new files, with the same layout as `folder`. */
   work: string;
 }
 

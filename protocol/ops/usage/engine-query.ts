@@ -1,7 +1,7 @@
 /**
- * Inside the process of DuckDB: answers one query that a person wrote. Two guards stand around it, and each would hold alone for
- * reading. DuckDB's own parser must find one SELECT, which calls no table function but a few harmless ones. And DuckDB is
- * locked: it opens no file but those of the tables, loads no extension, and changes no setting.
+ * Runs one user-written query in the DuckDB process, behind two independent guards. First, DuckDB's parser must find a
+ * single SELECT that calls only allowlisted table functions. Second, DuckDB is locked down: it cannot open other files,
+ * load extensions or change settings.
  */
 import { type DuckDBConnection, DuckDBDecimalValue, type DuckDBValue } from '@duckdb/node-api';
 import type { QueryWork, Refusal } from './engine-messages.js';
@@ -19,11 +19,11 @@ import { endsBefore, monthOf, periodPath, periodsOf } from './layout.js';
 import type { Cell, Table } from './report.js';
 import { TABLE_NAMES, type TableName } from './tables.js';
 
-/** The other table functions read files, run texts as SQL, or switch on logs that are written to files. */
+/** Allowed table functions. Others can read files, run strings as SQL or enable logging to files. */
 const TABLE_FUNCTIONS = new Set(['range', 'generate_series', 'unnest', 'repeat', 'json_each', 'json_tree']);
-/** It plans a text as SQL, which the parser here has not seen. */
+/** A forbidden function: it plans a string as SQL, which would bypass the parser check. */
 const PLANNER = 'json_serialize_plan';
-const ANSWER_CHARS_MAX = 32 * 2 ** 20;
+const RESULT_CHARS_MAX = 32 * 2 ** 20;
 
 export class Refused extends Error {
   constructor(readonly refusal: Refusal) {
@@ -32,13 +32,14 @@ export class Refused extends Error {
 }
 
 export async function runQuery(connection: DuckDBConnection, work: QueryWork): Promise<Table> {
-  await refuseOthers(connection, work.sql);
-  // The batches come first: a merge removes one only after its rows are in the days.
+  await assertSafeSelect(connection, work.sql);
+  // Load the batches before listing the daily files, because a merge deletes a batch only after writing its rows there.
   await loadChanges(connection, work.batches);
-  // To make a view costs time, so a query that names some tables gets only those.
+  // Creating a view takes time, so create only those that the query mentions.
   const named = TABLE_NAMES.filter((table) => work.sql.toLowerCase().includes(table));
   const paths: string[] = [];
-  for (const table of named.length > 0 ? named : TABLE_NAMES) paths.push(...(await makeView(connection, table, work)));
+  for (const table of named.length > 0 ? named : TABLE_NAMES)
+    paths.push(...(await createView(connection, table, work)));
   await connection.run(`
     SET allowed_paths = [${[...new Set([...paths, ...paths.map(patternOf)])].map(quoted).join(', ')}];
     SET enable_external_access = false;
@@ -51,15 +52,15 @@ export async function runQuery(connection: DuckDBConnection, work: QueryWork): P
       if (table.rows.length >= work.rowsMax) return { ...table, isCut: true };
       const row = chunk.getRowValues(index).map(cellOf);
       for (const cell of row) chars += typeof cell === 'string' ? cell.length + 3 : 8;
-      if (chars > ANSWER_CHARS_MAX) return { ...table, isCut: true };
+      if (chars > RESULT_CHARS_MAX) return { ...table, isCut: true };
       table.rows.push(row);
     }
   }
   return table;
 }
 
-/** Gives the files that the view reads. */
-async function makeView(connection: DuckDBConnection, table: TableName, { folder, from }: QueryWork) {
+/** Creates a table's view and returns the paths of the files that it reads. */
+async function createView(connection: DuckDBConnection, table: TableName, { folder, from }: QueryWork) {
   const { days, hasMoved } = await changedDays(connection, table);
   const touched = new Set([...days, ...Array.from(days, monthOf)]);
   const stored = (await periodsOf(folder, table)).filter((period) => !endsBefore(period, from));
@@ -71,14 +72,14 @@ async function makeView(connection: DuckDBConnection, table: TableName, { folder
     ...(changed.length > 0 ? [unchangedRows(table, changed, changedIds(table))] : []),
     changedRows(table, 'true'),
   ];
-  const kept = from === '' ? 'true' : `day >= DATE ${quoted(from)}`;
-  await connection.run(`CREATE VIEW ${table} AS FROM (${parts.join(' UNION ALL ')}) WHERE ${kept}`);
+  const dayFilter = from === '' ? 'true' : `day >= DATE ${quoted(from)}`;
+  await connection.run(`CREATE VIEW ${table} AS FROM (${parts.join(' UNION ALL ')}) WHERE ${dayFilter}`);
   return [...settled, ...changed];
 }
 
-async function refuseOthers(connection: DuckDBConnection, sql: string): Promise<void> {
-  // The library would read the text only up to there.
-  if (sql.includes('\0')) throw new Refused({ code: 'bad-sql', reason: 'it holds a NUL character' });
+async function assertSafeSelect(connection: DuckDBConnection, sql: string): Promise<void> {
+  // DuckDB would truncate the query at a NUL character.
+  if (sql.includes('\0')) throw new Refused({ code: 'bad-sql', reason: 'it contains a NUL character' });
   const found = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
   const tree = JSON.parse(String(found.getRows()[0]?.[0])) as {
     error_type?: string;
@@ -104,7 +105,7 @@ async function refuseOthers(connection: DuckDBConnection, sql: string): Promise<
   }
 }
 
-/** What JSON has no exact number for becomes a text. */
+/** Converts a DuckDB value to JSON. Numbers that JSON cannot represent exactly become strings. */
 function cellOf(value: DuckDBValue): Cell {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);

@@ -1,15 +1,18 @@
-/** What a query and a merge share inside the process of DuckDB: the batches as one table, and the days under them. */
+/**
+ * SQL helpers that queries and merges share in the DuckDB process, for overlaying unmerged batches on the Parquet
+ * files.
+ */
 import type { DuckDBConnection } from '@duckdb/node-api';
 import { type ColumnType, columnsOf, TABLE_NAMES, type TableName } from './tables.js';
 
-/** It lies in a schema of its own, so that a list of the tables does not show it. */
+/** The table of unmerged changes. It has its own schema, so that table listings do not show it. */
 const CHANGES = 'batches.changes';
 
 export function quoted(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-/** DuckDB takes a path for a pattern, so what would be a wildcard in the name of the data folder is put into brackets. */
+/** Escapes wildcard characters in a path, because DuckDB treats paths as glob patterns. */
 export function patternOf(path: string): string {
   return path.replace(/[*?[]/g, '[$&]');
 }
@@ -24,12 +27,15 @@ export function columnList(table: TableName): string {
     .join(', ');
 }
 
-/** A folder above the data folder may be called like `day=1`, which DuckDB would take for a column. */
+/**
+ * Returns a SELECT over Parquet files. Hive partitioning is off, or a parent folder named like `day=1` would become a
+ * column.
+ */
 export function fromFiles(table: TableName, paths: readonly string[]): string {
   return `SELECT ${columnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
 }
 
-/** Loads the newest form of each row that the batches hold. */
+/** Loads the latest version of each row in the batches. */
 export async function loadChanges(connection: DuckDBConnection, batches: readonly string[]): Promise<void> {
   const types = new Map<string, ColumnType>([
     ['table', 'VARCHAR'],
@@ -55,7 +61,10 @@ export async function loadChanges(connection: DuckDBConnection, batches: readonl
     WHERE one.id = newest.id AND one.batch < newest.batch`);
 }
 
-/** The days under which the changes of a table stand. `hasMoved`: an earlier form of one may lie under every other day. */
+/**
+ * Returns the days for which a table has changes. `hasMoved` means that a row's earlier version may be stored under any
+ * other day.
+ */
 export async function changedDays(
   connection: DuckDBConnection,
   table: TableName,
@@ -75,7 +84,7 @@ export function changedRows(table: TableName, where: string): string {
   return `SELECT ${columnList(table)} FROM ${CHANGES} WHERE "table" = '${table}' AND gone IS NOT TRUE AND ${where}`;
 }
 
-/** The rows of these files that none of `ids` replaces. */
+/** Returns SQL that selects the rows of these files whose ids are not in the subquery `ids`. */
 export function unchangedRows(table: TableName, paths: readonly string[], ids: string): string {
   return `SELECT * FROM (${fromFiles(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
 }

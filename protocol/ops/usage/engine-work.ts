@@ -1,4 +1,4 @@
-/** Inside the process of DuckDB: a database in memory for one request, and its errors in one line. */
+/** Runs one request on an in-memory database in the DuckDB process, and reduces its errors to one line. */
 import { DuckDBInstance } from '@duckdb/node-api';
 import { mergeBatches } from './engine-merge.js';
 import type { EngineAnswer, EngineRequest, Refusal } from './engine-messages.js';
@@ -8,7 +8,7 @@ export async function workOn(request: EngineRequest): Promise<EngineAnswer> {
   try {
     return { result: await work(request) };
   } catch (error) {
-    return { refusal: refusalOf(error, request) };
+    return { refusal: toFailure(error, request) };
   }
 }
 
@@ -16,30 +16,30 @@ async function work(request: EngineRequest) {
   const instance = await DuckDBInstance.create(':memory:', {
     memory_limit: `${request.memoryMb}MiB`,
     threads: String(request.threads),
-    // Without a folder for it, a query that does not fit into memory fails and writes nothing.
+    // Queries get no spill folder, so one that exceeds the memory limit fails instead of writing to disk.
     temp_directory: 'merge' in request ? `${request.merge.work}/spill` : '',
     autoinstall_known_extensions: 'false',
     autoload_known_extensions: 'false',
     allow_community_extensions: 'false',
     allow_persistent_secrets: 'false',
-    // A day can be replaced under the same name at each moment.
+    // Disable the cache, because a merge can replace a file under the same name at any time.
     enable_external_file_cache: 'false',
   });
   const connection = await instance.connect();
   try {
     return await ('merge' in request ? mergeBatches(connection, request.merge) : runQuery(connection, request.query));
   } finally {
-    // A query that was cut still works on further rows.
+    // Interrupt the query, because a truncated one is still producing rows.
     connection.interrupt();
     connection.closeSync();
     instance.closeSync();
   }
 }
 
-function refusalOf(error: unknown, request: EngineRequest): Refusal {
+function toFailure(error: unknown, request: EngineRequest): Refusal {
   if (error instanceof Refused) return error.refusal;
   const message = error instanceof Error ? error.message : String(error);
-  // After its first sentences DuckDB repeats the query and draws an arrow under it.
+  // Drop the part of DuckDB's message that quotes the query and points to the error.
   const reason = (message.split(/\n+LINE \d+:/)[0] ?? '').replace(/\s+/g, ' ').replace(/[.!? ]+$/, '');
   if (/^Out of Memory Error/.test(reason)) return { code: 'too-big', reason };
   if (/^Permission Error/.test(reason)) return { code: 'forbidden', reason: 'files' };

@@ -1,6 +1,7 @@
 /**
- * DuckDB, in a process for each piece of work. The library takes 100 MB and a query may take far more, or never end; so no node
- * and no coordinator loads it, and what is late is killed. Rejected: a thread, whose native code cannot be ended from outside.
+ * Runs each DuckDB request in its own child process. The library needs 100 MB, and a query may use far more or never
+ * finish, so the main process never loads it and kills the child on timeout. A worker thread would not do, because
+ * native code cannot be interrupted.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism, constants, setPriority } from 'node:os';
@@ -19,78 +20,86 @@ export interface QueryLimits {
 export const QUERY_LIMITS: QueryLimits = { timeMs: 30_000, memoryMb: 1024, rowsMax: 10_000 };
 const MERGE_LIMITS = { timeMs: 3_600_000, memoryMb: 1024 };
 const THREADS_MAX = 4;
-const SAID_CHARS_MAX = 4096;
+const STDERR_CHARS_MAX = 4096;
 
-/** Has DuckDB work on a request. Errors: `usage/too-slow`, `usage/engine`. */
+/**
+ * Executes a DuckDB request.
+ * @throws `usage/too-slow`, `usage/engine`
+ */
 export type Runner = (request: EngineRequest, timeMs: number, signal?: AbortSignal) => Promise<EngineAnswer>;
 
 export class Engine {
   constructor(private readonly run: Runner) {}
 
-  /** Errors: `usage/bad-sql`, `…/not-select`, `…/forbidden`, `…/too-slow`, `…/too-big`, `…/unreadable`, `…/engine`. */
+  /**
+   * Runs a read-only SQL query within the given limits.
+   * @throws `usage/bad-sql`, `…/not-select`, `…/forbidden`, `…/too-slow`, `…/too-big`, `…/unreadable`, `…/engine`
+   */
   query(work: Omit<QueryWork, 'rowsMax'>, limits: QueryLimits, signal?: AbortSignal): Promise<Table> {
     const { timeMs, memoryMb, rowsMax } = limits;
     const threads = Math.min(availableParallelism(), THREADS_MAX);
-    return this.ask({ query: { ...work, rowsMax }, memoryMb, threads }, timeMs, signal) as Promise<Table>;
+    return this.execute({ query: { ...work, rowsMax }, memoryMb, threads }, timeMs, signal) as Promise<Table>;
   }
 
   merge(merge: MergeWork, signal: AbortSignal): Promise<MergedFile[]> {
     const { timeMs, memoryMb } = MERGE_LIMITS;
-    return this.ask({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedFile[]>;
+    return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedFile[]>;
   }
 
-  private async ask(request: EngineRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {
-    const answer = await this.run(request, timeMs, signal);
-    if ('result' in answer) return answer.result;
+  private async execute(request: EngineRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {
+    const response = await this.run(request, timeMs, signal);
+    if ('result' in response) return response.result;
     const { folder } = 'merge' in request ? request.merge : request.query;
-    throw usageErrors(answer.refusal.code, { reason: answer.refusal.reason, folder, memoryMb: request.memoryMb });
+    throw usageErrors(response.refusal.code, { reason: response.refusal.reason, folder, memoryMb: request.memoryMb });
   }
 }
 
-/** Each request settles when its process is gone. */
+/** Creates a runner that forks a process per request. Each request settles only after its process has exited. */
 export function inChildProcess(clock: Pick<Clock, 'after'>): Runner {
   return async (request, timeMs, signal) => {
     signal?.throwIfAborted();
     const entry = fileURLToPath(new URL('./engine-main.js', import.meta.url));
-    // The environment of a node may hold secrets.
+    // Do not inherit the environment, which may contain secrets.
     const child = fork(entry, [], { execArgv: [], env: { TZ: 'UTC' }, stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
-    if ('merge' in request) giveWay(child.pid);
-    let answer: EngineAnswer | undefined;
-    let isLate = false;
-    let said = '';
+    if ('merge' in request) lowerPriority(child.pid);
+    let response: EngineAnswer | undefined;
+    let hasTimedOut = false;
+    let stderr = '';
     const kill = () => void child.kill('SIGKILL');
     const cancel = clock.after(timeMs, () => {
-      isLate = true;
+      hasTimedOut = true;
       kill();
     });
     signal?.addEventListener('abort', kill, { once: true });
     child.stderr?.on('data', (chunk: Buffer) => {
-      if (said.length < SAID_CHARS_MAX) said += chunk.toString();
+      if (stderr.length < STDERR_CHARS_MAX) stderr += chunk.toString();
     });
     child.once('message', (message) => {
-      answer = message as EngineAnswer;
+      response = message as EngineAnswer;
       kill();
     });
     const end = await new Promise<string>((resolve) => {
       child.on('error', (error) => resolve(error.message));
-      child.once('close', (code, killedBy) => resolve(killedBy ? `it got ${killedBy}` : `its exit code is ${code}`));
-      // A process that cannot take the request has ended, and that is told above.
+      child.once('close', (code, killedBy) =>
+        resolve(killedBy ? `it was killed by ${killedBy}` : `it exited with code ${code}`),
+      );
+      // Ignore send errors: they mean that the child has exited, which the `close` handler reports.
       if (child.connected) child.send(request, () => {});
     });
     cancel();
     signal?.removeEventListener('abort', kill);
     signal?.throwIfAborted();
-    if (answer !== undefined) return answer;
-    if (isLate) throw usageErrors('too-slow', { seconds: timeMs / 1000 });
-    throw usageErrors('engine', { reason: /^\w*Error\b.*/m.exec(said)?.[0] ?? end });
+    if (response !== undefined) return response;
+    if (hasTimedOut) throw usageErrors('too-slow', { seconds: timeMs / 1000 });
+    throw usageErrors('engine', { reason: /^\w*Error\b.*/m.exec(stderr)?.[0] ?? end });
   };
 }
 
-/** Nobody waits for a merge, so the work of users goes first. */
-function giveWay(pid: number | undefined): void {
+/** Lowers the priority of a merge process, so that users' work comes first. */
+function lowerPriority(pid: number | undefined): void {
   try {
     if (pid !== undefined) setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // The program itself runs at a lower priority already, or the process has ended.
+    // Ignored: this program already runs at a lower priority, or the child has exited.
   }
 }

@@ -14,17 +14,17 @@ export const usageErrors = defineErrors('usage', {
   forbidden: {
     kind: 'forbidden',
     say: 'A query may not use {reason}.',
-    mend: 'It can read the usage tables only; `query --schema` lists them.',
+    mend: 'Queries can read only the usage tables, which `query --schema` lists.',
   },
   'too-slow': {
     kind: 'timeout',
     say: 'The query was stopped after {seconds} s.',
-    mend: 'Ask for fewer days, or allow more time with --timeout.',
+    mend: 'Query fewer days, or allow more time with --timeout.',
   },
   'too-big': {
     kind: 'too-large',
     say: 'The query needs more than {memoryMb} MB of memory.',
-    mend: 'Ask for fewer days or columns, or allow more with --memory-mb.',
+    mend: 'Query fewer days or columns, or allow more memory with --memory-mb.',
   },
   'no-such-report': {
     kind: 'not-found',
@@ -34,21 +34,21 @@ export const usageErrors = defineErrors('usage', {
   'bad-days': {
     kind: 'bad-request',
     say: 'A report cannot cover {days} days.',
-    mend: 'Name a whole number above 0.',
+    mend: 'Give the number of days as a positive integer.',
   },
   busy: {
     kind: 'too-many',
-    say: 'Too many reports are being made.',
-    mend: 'Ask again in a moment.',
+    say: 'Too many reports are being generated.',
+    mend: 'Try again in a moment.',
   },
   unreadable: {
     kind: 'corrupt',
     say: 'The usage records in {folder} cannot be read: {reason}.',
-    mend: 'Check the permissions of that folder. If it is damaged, remove it: the running program makes it anew.',
+    mend: 'Check the permissions of that folder. If it is damaged, delete it; the running program rebuilds it.',
   },
   engine: {
     kind: 'unavailable',
-    say: 'DuckDB ended without an answer: {reason}.',
-    mend: 'Check that the machine has free memory, and that the package @duckdb/node-api is installed for it.',
+    say: 'DuckDB exited without a result: {reason}.',
+    mend: 'Check that the machine has free memory, and that the package @duckdb/node-api is installed for this platform.',
   },
 });

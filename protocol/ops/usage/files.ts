@@ -1,4 +1,4 @@
-/** The one writer of `usage/`: it adds batches, and puts in place the days that DuckDB has merged. See layout.ts. */
+/** The only writer of `usage/`: it adds batches and installs the files that DuckDB has merged. See layout.ts. */
 import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -24,24 +24,27 @@ import {
 } from './layout.js';
 import { type Change, TABLE_NAMES } from './tables.js';
 
-/** What one merge takes: some 700,000 rows. */
+/** Maximum amount of batches in one merge, about 700,000 rows. */
 export const MERGED_MAX = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
   format: z.number(),
-  /** A hash of all that the rows depend on beside the log. */
+  /** A hash of everything other than the log that the rows depend on. */
   source: z.string(),
   generation: z.string(),
-  /** The last batch whose rows are in the days. */
+  /** Number of the last batch merged into the Parquet files. */
   merged: z.number().int().nonnegative(),
-  /** The whole log was read once. */
+  /** Whether the initial scan of all logs has finished. */
   isFilled: z.boolean(),
-  /** The number of the start that had read everything when it stopped. */
+  /** Boot number of the last process that had read all entries when it stopped. */
   wholeAtBoot: z.number().optional(),
 });
 export type UsageState = z.output<typeof stateFile>;
 
-/** Undefined when there is none, or it is damaged: nothing else in the folder counts then. */
+/**
+ * Reads the usage folder's state file. Undefined if it is missing or corrupt, in which case the whole folder is
+ * ignored.
+ */
 export async function stateOf(folder: string): Promise<UsageState | undefined> {
   const text = await readFile(join(folder, STATE), 'utf8').catch(ifMissing(''));
   try {
@@ -55,8 +58,8 @@ export class UsageFiles {
   /** The batches that wait for a merge, the oldest first. */
   batches: Batch[] = [];
   private current: UsageState | undefined;
-  /** A merge, and making the folder anew, exclude each other. Batches are added meanwhile. */
-  private readonly days = new Limit(1);
+  /** Mutex for merging and resetting the folder. Batches can still be added meanwhile. */
+  private readonly filesLock = new Limit(1);
   private readonly saving = new Limit(1);
 
   constructor(
@@ -72,9 +75,9 @@ export class UsageFiles {
     return this.batches.at(-1)?.number ?? this.current?.merged ?? 0;
   }
 
-  /** Finds what an earlier process left. With a batch missing it finds nothing. */
+  /** Loads the state and pending batches from disk. If a batch is missing, the state is discarded. */
   load(): Promise<void> {
-    return this.days.run(async () => {
+    return this.filesLock.run(async () => {
       const state = await stateOf(this.folder);
       const merged = state?.merged ?? 0;
       const all = await batchesOf(this.folder);
@@ -85,9 +88,9 @@ export class UsageFiles {
     });
   }
 
-  /** Removes all rows. The state goes first and comes last, so that nobody takes half a folder for a whole one. */
+  /** Deletes all rows. The state file is removed first and written last, so that a partial folder never looks valid. */
   beginAnew(state: UsageState): Promise<void> {
-    return this.days.run(async () => {
+    return this.filesLock.run(async () => {
       this.current = undefined;
       this.batches = [];
       await makeFolders(this.folder, 0o700);
@@ -109,7 +112,7 @@ export class UsageFiles {
     });
   }
 
-  /** The changes have different ids. They are on the disk when this resolves. */
+  /** Durably writes a batch of changes, which must have distinct ids. */
   async add(changes: Iterable<Change>, nowMs: number): Promise<void> {
     const number = this.lastBatch + 1;
     const lines = Array.from(changes, (change) => `${JSON.stringify({ ...change, batch: number })}\n`);
@@ -119,15 +122,15 @@ export class UsageFiles {
     this.batches.push({ number, path: join(this.folder, name), bytes: bytes.length, writtenAt: nowMs });
   }
 
-  /** Merges the oldest batches into their days, and the days of past months into one file each. */
+  /** Merges the oldest batches into the daily files, and combines those of past months into monthly files. */
   merge(horizon: Horizon, signal: AbortSignal): Promise<void> {
-    return this.days.run(async () => {
+    return this.filesLock.run(async () => {
       const { folder } = this;
       const batches = firstBatches(this.batches, MERGED_MAX);
       const last = batches.at(-1);
       if (last === undefined) return;
       await makeFolders(join(folder, WORK), 0o700);
-      // DuckDB writes only here. So a process that has outlived its killed parent cannot harm the next one.
+      // Give DuckDB its own staging folder, so that an orphaned process cannot interfere with a later merge.
       const work = await mkdtemp(join(folder, WORK, 'merge-'));
       try {
         const paths = batches.map(({ path }) => path);
@@ -147,7 +150,7 @@ export class UsageFiles {
 
   /** Removes the files that hold only days before `from`. */
   expire(from: string): Promise<void> {
-    return this.days.run(async () => {
+    return this.filesLock.run(async () => {
       for (const table of TABLE_NAMES) {
         for (const period of await filesOf(this.folder, table)) {
           if (endsBefore(period, from)) await rm(periodPath(this.folder, table, period), { force: true });
@@ -156,7 +159,9 @@ export class UsageFiles {
     });
   }
 
-  /** A month is on the disk before its days go, and goes after them. */
+  /**
+   * Installs a merged file. A monthly file is synced before its daily files are deleted, and is itself deleted last.
+   */
   private async replace({ table, period, rows }: MergedFile, work: string): Promise<void> {
     const { folder } = this;
     await makeFolders(join(folder, table), 0o700);
@@ -173,11 +178,11 @@ export class UsageFiles {
 
   private async write(name: string, content: string | Uint8Array): Promise<void> {
     const target = join(this.folder, name);
-    const aside = join(this.folder, WORK, name === STATE ? 'state' : 'batch');
-    for (const path of [aside, target]) await makeFolders(dirname(path), 0o700);
-    await writeFile(aside, content, { mode: 0o600 });
-    await syncPath(aside);
-    await rename(aside, target);
+    const temporary = join(this.folder, WORK, name === STATE ? 'state' : 'batch');
+    for (const path of [temporary, target]) await makeFolders(dirname(path), 0o700);
+    await writeFile(temporary, content, { mode: 0o600 });
+    await syncPath(temporary);
+    await rename(temporary, target);
     await syncPath(dirname(target));
   }
 }

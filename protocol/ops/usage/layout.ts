@@ -1,16 +1,12 @@
 /**
- * What lies under `usage/` of a data folder. No file is ever changed: each is written aside and renamed.
- *
- * | path                     | what                                                                     |
- * |--------------------------|--------------------------------------------------------------------------|
- * | TABLE/YYYY-MM-DD.parquet | the rows of one day                                                      |
- * | TABLE/YYYY-MM.parquet    | the rows of a past month; its days do not count once it is there         |
- * | new/NUMBER.ndjson.gz     | a batch of changed rows that is not merged into the days yet             |
- * | work/                    | files that are being written                                             |
- * | state.json               | what the rows were made from, and up to which batch they are in the days |
- *
- * A table is its days and months, with the rows of the batches in the place of those with the same id. That holds at every moment of a
- * merge too, so readers need no lock and a crash needs no repair.
+ * Layout of `usage/` in a data folder. Files are immutable, and are written under a temporary name and then renamed.
+ * - TABLE/YYYY-MM-DD.parquet: the rows of one day
+ * - TABLE/YYYY-MM.parquet: the rows of a past month, which supersede its daily files
+ * - new/NUMBER.ndjson.gz: a batch of changed rows, not yet merged
+ * - work/: files being written
+ * - state.json: the source of the rows, and the last merged batch
+ * A table consists of its Parquet files, with batch rows replacing those with the same id. This also holds throughout a
+ * merge, so readers need no lock and a crash needs no repair.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,7 +18,7 @@ export const WORK = 'work';
 export const STATE = 'state.json';
 
 const FEW_DAYS = 100;
-/** Most jobs of a month have ended so many days after it. */
+/** Days to wait before combining a month's files, by which time most of its jobs have finished. */
 const SETTLING_DAYS = 7;
 
 export interface Batch {
@@ -36,7 +32,7 @@ export function batchName(number: number): string {
   return `${String(number).padStart(12, '0')}.ndjson.gz`;
 }
 
-/** A period is a day, YYYY-MM-DD, or a month, YYYY-MM. */
+/** Returns the path of a table's file for a period, which is a day (YYYY-MM-DD) or a month (YYYY-MM). */
 export function periodPath(folder: string, table: TableName, period: string): string {
   return join(folder, table, `${period}.parquet`);
 }
@@ -45,24 +41,24 @@ export function monthOf(period: string): string {
   return period.slice(0, 7);
 }
 
-/** Whether all its days lie before the day `from`. */
+/** Whether the whole period is before the day `from`. */
 export function endsBefore(period: string, from: string): boolean {
   return period < from.slice(0, period.length);
 }
 
-/** The periods that have a file, in order. The days of a month come before it. */
+/** Lists the periods for which a table has a file, in order. A month's days sort before the month. */
 export async function filesOf(folder: string, table: TableName): Promise<string[]> {
   const names = await namesIn(join(folder, table));
   return names.flatMap((name) => /^(\d{4}-\d\d(?:-\d\d)?)\.parquet$/.exec(name)?.[1] ?? []);
 }
 
-/** Those that count. */
+/** Lists the periods to read, omitting days that a monthly file supersedes. */
 export async function periodsOf(folder: string, table: TableName): Promise<string[]> {
   const all = new Set(await filesOf(folder, table));
   return [...all].filter((period) => period === monthOf(period) || !all.has(monthOf(period)));
 }
 
-/** Which rows are kept, and in which files. */
+/** The date boundaries for retaining and compacting usage rows. */
 export interface Horizon {
   /** The first day that is kept. */
   from: string;
@@ -70,13 +66,16 @@ export interface Horizon {
   openMonth: string;
 }
 
-/** A file costs a query as much as some thousand rows, so years of days are merged. Few days stay apart, and expire one by one. */
+/**
+ * Computes the retention and compaction boundaries. Each file costs a query as much as thousands of rows, so past
+ * months are compacted, unless retention is short enough to expire day by day.
+ */
 export function horizonOf(nowMs: number, keepDays: number | null): Horizon {
   const isFew = keepDays !== null && keepDays <= FEW_DAYS;
   return { from: firstDay(nowMs, keepDays), openMonth: isFew ? '' : monthOf(firstDay(nowMs, SETTLING_DAYS)) };
 }
 
-/** The oldest first. */
+/** Lists the batch files, oldest first. */
 export async function batchesOf(folder: string): Promise<Batch[]> {
   const batches: Batch[] = [];
   for (const name of await namesIn(join(folder, BATCHES))) {
@@ -88,7 +87,7 @@ export async function batchesOf(folder: string): Promise<Batch[]> {
   return batches;
 }
 
-/** As many of the first batches as stay within the bounds, and at least one. */
+/** Returns the leading batches that fit within the limits, and always at least one. */
 export function firstBatches(batches: readonly Batch[], max: { count: number; bytes: number }): Batch[] {
   let bytes = 0;
   return batches.filter((batch, index) => {

@@ -1,11 +1,11 @@
-/** The named reports: for each a question, its SQL, and how it is drawn. */
+/** The built-in usage reports, each with its description, SQL and chart. */
 import { usageErrors } from './errors.js';
 import type { ReportInfo } from './report.js';
 import { firstDay } from './tables.js';
 
 interface Report extends ReportInfo {
   sql: string;
-  /** It adds up from the first day on, so it reads all days and shows those that were asked for. */
+  /** Set if the report is a running total, which reads all days but shows only the requested ones. */
   isCumulative?: true;
 }
 
@@ -17,7 +17,7 @@ const TOP = 'LIMIT 25';
 const FAILED = "count(*) FILTER (state = 'error')";
 const CORE_HOURS = 'round(coalesce(sum(run_seconds * cores), 0) / 3600, 2)';
 
-/** Gives the days without a row one with zeros, so that a line does not run over them. `columns` are those beside `day`. */
+/** Wraps a query to fill missing days with zeros, so that charts do not interpolate. `columns` excludes `day`. */
 function everyDay(sql: string, columns: string[]): string {
   return `WITH found AS MATERIALIZED (${sql}),
     days AS (SELECT unnest(generate_series(min(day), max(day), INTERVAL 1 DAY))::DATE AS day FROM found)
@@ -25,7 +25,7 @@ function everyDay(sql: string, columns: string[]): string {
     FROM days LEFT JOIN found USING (day) ORDER BY day`;
 }
 
-/** The median and the 95th percentile of a column, from one sorting. */
+/** Returns SQL for the median, 95th percentile and maximum of a column, using a single sort. */
 function spread(column: string, by: string, where: string, order: string): string {
   return `SELECT ${by}, jobs, round(q[1], 2) AS median_seconds, round(q[2], 2) AS p95_seconds, round(longest, 2) AS longest_seconds
     FROM (SELECT ${by}, count(*) AS jobs, quantile_cont(${column}, [0.5, 0.95]) AS q, max(${column}) AS longest
@@ -105,7 +105,7 @@ const REPORTS: Report[] = [
     title: 'Active and new users',
     about: 'How many users ran a job each day, and how many signed up?',
     plot: lines('count', 'active_users', 'new_accounts'),
-    // A short list for each day is faster than count(DISTINCT …), which fills one large table for all days.
+    // `list_unique` per day is faster than count(DISTINCT …), which builds one large hash table for all days.
     sql: everyDay(
       `FROM (SELECT day, list_unique(list(hash(user_id))) AS active_users FROM jobs WHERE user_id IS NOT NULL GROUP BY day) FULL JOIN
         (SELECT day, count(*) AS new_accounts FROM accounts WHERE event = 'made' AND NOT is_visitor GROUP BY day) USING (day)`,
@@ -115,7 +115,7 @@ const REPORTS: Report[] = [
   {
     name: 'workflows',
     title: 'Workflows by day',
-    about: 'How many workflows were run each day, and how many jobs did they make?',
+    about: 'How many workflows were run each day, and how many jobs did they create?',
     plot: lines('count', 'runs', 'workflow_jobs'),
     sql: everyDay(
       `FROM (SELECT day, count(*) AS runs FROM workflow_runs GROUP BY day) FULL JOIN
@@ -126,7 +126,7 @@ const REPORTS: Report[] = [
   {
     name: 'storage',
     title: 'Storage by datatype',
-    about: 'Which 25 datatypes took the most room, and how much was purged?',
+    about: 'Which 25 datatypes used the most storage, and how much was purged?',
     plot: bars('datatype', 'bytes', 'made_bytes', 'purged_bytes'),
     sql: `SELECT datatype, count(*) FILTER (event = 'made') AS datasets,
         coalesce(sum(bytes) FILTER (event = 'made'), 0) AS made_bytes,
@@ -136,7 +136,7 @@ const REPORTS: Report[] = [
   {
     name: 'growth',
     title: 'Growth of the data',
-    about: 'How much data did users keep at the end of each day?',
+    about: 'How much data did users have stored at the end of each day?',
     plot: lines('bytes', 'kept_bytes'),
     isCumulative: true,
     sql: `SELECT day, sum(added_bytes) OVER (ORDER BY day) AS kept_bytes, added_bytes FROM (${everyDay(
@@ -151,7 +151,10 @@ export function reportList(): ReportInfo[] {
   return REPORTS.map(({ name, title, about, plot }) => ({ name, title, about, plot }));
 }
 
-/** `keepDays` is the retention. Errors: `usage/no-such-report`, `usage/bad-days`. */
+/**
+ * Builds the SQL of a named report. `keepDays` is the retention period.
+ * @throws `usage/no-such-report`, `usage/bad-days`
+ */
 export function reportQuery(
   name: string,
   { days, keepDays, nowMs }: { days: number | null; keepDays: number | null; nowMs: number },
@@ -162,9 +165,9 @@ export function reportQuery(
   }
   if (days !== null && !(Number.isInteger(days) && days > 0)) throw usageErrors('bad-days', { days });
   const { sql, isCumulative, ...info } = report;
-  const kept = firstDay(nowMs, keepDays);
-  const asked = days === null ? kept : firstDay(nowMs, Math.min(days, keepDays ?? days));
-  if (!isCumulative) return { info, sql, from: asked };
+  const retainedFrom = firstDay(nowMs, keepDays);
+  const requestedFrom = days === null ? retainedFrom : firstDay(nowMs, Math.min(days, keepDays ?? days));
+  if (!isCumulative) return { info, sql, from: requestedFrom };
   const whole = sql.replace('$today', `DATE '${firstDay(nowMs, 1)}'`);
-  return { info, sql: `FROM (${whole}) WHERE day::VARCHAR >= '${asked}' ORDER BY day`, from: kept };
+  return { info, sql: `FROM (${whole}) WHERE day::VARCHAR >= '${requestedFrom}' ORDER BY day`, from: retainedFrom };
 }

@@ -1,13 +1,13 @@
 /**
- * What the reader of the logs remembers in the store: how far it has read each account, and the few facts that entries tell and
- * folded records do not. Notes are committed after the rows that they led to are on the disk. A crash in between makes it read
- * the same entries again, from the same notes, and write the same rows.
+ * The usage collector's checkpoints: its read position in each account log, and the few details that entries contain
+ * but records do not. They are committed after the resulting rows are on disk, so a crash in between only rewrites the
+ * same rows.
  */
 import { readJson, type Store, type StoreOp } from '../../runtime/store/store.js';
 
 export const NOTES_NAMESPACE = 'usage.note';
 
-/** Notes that are not committed yet, over those that are. */
+/** An overlay of uncommitted checkpoints on top of the committed ones. */
 export class Notes {
   private readonly written = new Map<string, string>();
 
@@ -17,7 +17,7 @@ export class Notes {
     return this.written.size;
   }
 
-  /** A note from another pass over the log counts as none. */
+  /** Reads a checkpoint. Values written by a different pass over the log are ignored. */
   async find<T>(pass: string, key: string): Promise<T | undefined> {
     const note = await this.stored(key);
     return note?.[0] === pass ? (note[1] as T) : undefined;

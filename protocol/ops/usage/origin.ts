@@ -1,19 +1,18 @@
 /**
- * Whether a job or a run of a workflow happened in its account, or is the copy of one that happened elsewhere. Importing a
- * history writes the jobs of the archive into the log, and a visitor who signs in takes hers along under new ids. To count them
- * would count one run twice, and an archive can name anything as its tool. No entry marks a copy, so this file knows them by
- * their shape. Pure.
+ * Detects jobs and workflow invocations that are copies, created by a history import or when an anonymous user signs
+ * in. Counting them would count a run twice, and an imported archive can name any tool. Entries do not mark copies, so
+ * these pure functions use heuristics.
  */
 import type { InvocationRecord, JobRecord } from '../../account/records.js';
 import { derivedId, ID_EPOCH_MS } from '../../wire/ids.js';
 
-/** An id is drawn within this time of the `createdAt` that goes with it, except just after a start. */
+/** An original record's id is generated within this time of its `createdAt`, except just after a start. */
 const SAME_MOMENT_MS = 1000;
 const JUST_NOW_MS = 60_000;
-/** Operations on collections, and the import itself, end in the moment in which they are written. */
+/** Ids of built-in tools (collection operations and history import), whose jobs finish as they are created. */
 const BUILT_IN = /^__[A-Z_]{1,40}__$/;
 
-/** `writtenAt` is when the record was first written into this account's log. */
+/** Whether a job is a copy. `writtenAt` is when its record was first written to this account's log. */
 export function isCopiedJob(job: JobRecord, writtenAt: number): boolean {
   if (looksImported(job)) return !(BUILT_IN.test(job.tool) && Math.abs(writtenAt - job.createdAt) < JUST_NOW_MS);
   if (hasOwnId(job) || hasOwnOutputs(job)) return false;
@@ -33,10 +32,10 @@ function hasOwnId({ id, createdAt }: { id: string; createdAt: number }): boolean
   return Math.abs(Number(BigInt(`0x${id}`) >> 23n) + ID_EPOCH_MS - createdAt) <= SAME_MOMENT_MS;
 }
 
-/** The ids of what a job makes follow from its own. A copy gets new ids that do not. */
+/** Whether any output id is derived from the job's id. That is true of originals, but not of copies. */
 function hasOwnOutputs({ id, outputs, outputCollections = {} }: JobRecord): boolean {
   return (
-    Object.entries(outputs).some(([name, made]) => made === derivedId(id, name)) ||
-    Object.entries(outputCollections).some(([name, made]) => made === derivedId(id, `collection/${name}`))
+    Object.entries(outputs).some(([name, outputId]) => outputId === derivedId(id, name)) ||
+    Object.entries(outputCollections).some(([name, outputId]) => outputId === derivedId(id, `collection/${name}`))
   );
 }

@@ -1,25 +1,28 @@
-/** A named report on what was run, as commands print it and pages draw it. */
+/** Types of the usage reports that the CLI prints and the dashboard charts. */
 
 export type Cell = string | number | boolean | null;
 
 export interface Table {
   columns: string[];
   rows: Cell[][];
-  /** There were more rows than an answer may have. */
+  /** Whether the result was truncated at the size limit. */
   isCut: boolean;
 }
 
 export interface ReportInfo {
   name: string;
   title: string;
-  /** One sentence: the question that it answers. */
+  /** One sentence that states the question that the report answers. */
   about: string;
-  /** `bars`: one for each row, named by `x`. `lines`: `x` holds days as YYYY-MM-DD. `y` names columns of numbers. */
+  /**
+   * How to chart the report. `bars`: one per row, labelled by column `x`. `lines`: `x` holds dates. `y` lists numeric
+   * columns.
+   */
   plot: { kind: 'bars' | 'lines'; x: string; y: string[]; unit: 'count' | 'seconds' | 'bytes' | 'percent' };
 }
 
 export interface Reports {
   list(): ReportInfo[];
-  /** Covers the last `days` days; null covers everything. */
+  /** Runs a report over the last `days` days, or over all data if null. */
   run(name: string, days: number | null): Promise<Table>;
 }

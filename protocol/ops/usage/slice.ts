@@ -1,9 +1,8 @@
 /**
- * One step through the log of one account. Entries only say which things have changed. The rows are made from the folded
- * records, which are the same in whatever order and however often entries arrive. So a job that ran twice, or whose user moved,
- * or whose log was merged from two homes, is one row.
- *
- * A row may need a record that another segment has not brought yet. Its task then waits for an entry about that record.
+ * Converts the next entries of one account log to usage rows. Entries only indicate what changed; rows are built from
+ * the resulting records, which do not depend on the order or repetition of entries. A job is therefore one row even if
+ * it ran twice or its log was merged from two homes.
+ * If a row needs a record from a segment that has not arrived, its task waits for an entry about that record.
  */
 import type { Content } from '../../account/content.js';
 import { entrySchemas } from '../../account/entries.js';
@@ -23,17 +22,20 @@ const ID = /^[0-9a-f]{16}$/;
 
 export interface SliceDeps {
   log: StoredLog;
-  /** What the slice writes here is dropped if it fails. */
+  /** Checkpoint overlay, which is discarded if this step fails. */
   notes: Notes;
   key: Uint8Array;
-  /** Another one each time the tables are made anew. */
+  /** An id that changes whenever the usage tables are rebuilt. */
   generation: string;
   nameOf(peer: string): string | undefined;
-  /** A node counts only what was made at it, although it holds the logs of others. The coordinator counts everything. */
+  /**
+   * This node's PeerId, so that only records created on it are counted. Undefined on the coordinator, which counts
+   * everything.
+   */
   self: string | undefined;
 }
 
-/** In this order, because each may add tasks of the kinds after it. */
+/** Task kinds in processing order. Each may add tasks of later kinds. */
 const TASKS = ['steps', 'step', 'run', 'job', 'dataset', 'owner'] as const;
 type Task = (typeof TASKS)[number];
 
@@ -49,7 +51,7 @@ interface Purge {
   isRepeated: boolean;
 }
 
-/** `isDone`: nothing of the account is left to read. */
+/** Reads the next entries of an account and returns the changed rows. `isDone` is true if no entries remain. */
 export async function nextSlice(deps: SliceDeps, account: string): Promise<{ changes: Change[]; isDone: boolean }> {
   const { log, notes, generation, self } = deps;
   const ends = await log.ends(account);
@@ -63,16 +65,16 @@ export async function nextSlice(deps: SliceDeps, account: string): Promise<{ cha
   if (!cursor.isPurged && (await log.record(account, 'account', account))?.record.purged) {
     cursor = { read: {}, waiting: [], isPurged: true };
   }
-  const slice = new Slice(deps, account, cursor, writers);
-  let room = ENTRIES_MAX;
+  const slice = new RowBuilder(deps, account, cursor, writers);
+  let remaining = ENTRIES_MAX;
   for (const [segment, last] of unread()) {
-    if (room <= 0 || slice.isFull) break;
+    if (remaining <= 0 || slice.isFull) break;
     const from = (cursor.read[segment] ?? 0) + 1;
-    for (const entry of await log.entries(segment, from, Math.min(last, from + room - 1))) {
+    for (const entry of await log.entries(segment, from, Math.min(last, from + remaining - 1))) {
       if (slice.isFull) break;
       await slice.see(entry);
       cursor.read[segment] = entry.seq;
-      room -= 1;
+      remaining -= 1;
     }
   }
   const changes = await slice.work();
@@ -80,7 +82,7 @@ export async function nextSlice(deps: SliceDeps, account: string): Promise<{ cha
   return { changes, isDone: unread().length === 0 };
 }
 
-/** Those of a page of accounts that have entries which were not read yet. */
+/** Returns the accounts in `page` that have unread log entries. */
 export async function withUnread(
   { log, notes, generation }: Pick<SliceDeps, 'log' | 'notes' | 'generation'>,
   page: readonly string[],
@@ -95,7 +97,7 @@ export async function withUnread(
   return page.filter((account) => unread.has(account));
 }
 
-class Slice {
+class RowBuilder {
   private readonly tasks = new Map<Task, Set<string>>(TASKS.map((task) => [task, new Set()]));
   private readonly records = new Map<string, Promise<unknown>>();
   private readonly changes: Change[] = [];
@@ -113,7 +115,7 @@ class Slice {
     this.user = cursor.isPurged ? null : pseudonym(deps.key, 'user', account);
   }
 
-  /** A few entries can stand for very many jobs of a workflow. */
+  /** Whether this step has reached its job limit. A few workflow entries can represent very many jobs. */
   get isFull(): boolean {
     return this.marks >= MARKS_MAX;
   }
@@ -149,7 +151,9 @@ class Slice {
     return this.changes;
   }
 
-  /** What a run left beside its declared outputs is not in its outcome. Its sizes are added up for each attempt. */
+  /**
+   * Handles a new dataset. Discovered outputs are not part of the job's outcome, so their sizes are summed per attempt.
+   */
   private async seeDataset(id: string, entry: Entry): Promise<void> {
     this.add('dataset', id);
     if (entry.payload.made === undefined || entry.payload.output !== undefined) return;
@@ -162,7 +166,7 @@ class Slice {
     this.add('job', job);
   }
 
-  /** A record says that it is purged, and not since when. The earliest entry counts. */
+  /** Records the earliest purge time from the entries, because the record itself has only a flag. */
   private async seePurge(task: 'dataset' | 'owner', id: string, { time }: Entry): Promise<void> {
     const before = await this.noted<Purge>(`purged/${id}`);
     const at = Math.min(msOf(time), before?.at ?? Number.POSITIVE_INFINITY);
@@ -171,23 +175,23 @@ class Slice {
   }
 
   private async steps(id: string): Promise<void> {
-    const place = await this.placeOf(id, 'steps', id);
-    if (place === undefined) return;
-    const version = await this.get('workflowVersion', place.root.version);
-    const steps = version && (await stepsAt(version.record, place.path));
-    if (steps === undefined) return this.wait(place.root.version, 'steps', id);
-    for (let step = 0; step < steps; step++) this.mark(jobOfStep(id, step, 0), place.root.id);
+    const position = await this.findRoot(id, 'steps', id);
+    if (position === undefined) return;
+    const version = await this.get('workflowVersion', position.root.version);
+    const steps = version && (await stepsAt(version.record, position.path));
+    if (steps === undefined) return this.wait(position.root.version, 'steps', id);
+    for (let step = 0; step < steps; step++) this.mark(jobOfStep(id, step, 0), position.root.id);
   }
 
   private async step(subject: string): Promise<void> {
     const [id = '', step = ''] = subject.split('/');
-    const place = await this.placeOf(id, 'step', subject);
-    if (place === undefined) return;
-    const jobs = Math.min(place.run.steps[step]?.jobs ?? 1, MARKS_MAX);
-    for (let number = 1; number < jobs; number++) this.mark(jobOfStep(id, step, number), place.root.id);
-    const fork = place.run.forks?.[step];
+    const position = await this.findRoot(id, 'step', subject);
+    if (position === undefined) return;
+    const jobs = Math.min(position.run.steps[step]?.jobs ?? 1, MARKS_MAX);
+    for (let number = 1; number < jobs; number++) this.mark(jobOfStep(id, step, number), position.root.id);
+    const fork = position.run.forks?.[step];
     for (let number = 0; fork && number < Math.min(fork.jobs ?? 1, MARKS_MAX); number++)
-      this.mark(jobOfStep(fork.base, step, number), place.root.id);
+      this.mark(jobOfStep(fork.base, step, number), position.root.id);
   }
 
   private mark(job: string, run: string): void {
@@ -195,8 +199,8 @@ class Slice {
     this.add('job', job);
   }
 
-  /** The outermost run around a subworkflow, and the steps that lead from there to it. */
-  private async placeOf(id: string, task: Task, subject: string) {
+  /** Returns a subworkflow invocation's root invocation, and the path of steps from the root to it. */
+  private async findRoot(id: string, task: Task, subject: string) {
     const run = (await this.get('invocation', id))?.record;
     const path: number[] = [];
     let missing = id;
@@ -215,8 +219,8 @@ class Slice {
     const { record } = found;
     const version = await this.get('workflowVersion', record.version);
     if (version === undefined) this.wait(record.version, 'run', id);
-    const facts = { workflow: this.hidden('workflow', record.workflow), steps: version?.record.steps };
-    const row = runRow(record, { id: this.hidden('run', id), user: this.user, ...facts });
+    const facts = { workflow: this.pseudonymOf('workflow', record.workflow), steps: version?.record.steps };
+    const row = runRow(record, { id: this.pseudonymOf('run', id), user: this.user, ...facts });
     this.put('workflow_runs', row, found, { gone: isCopiedRun(record, found.writtenAt) });
   }
 
@@ -229,18 +233,18 @@ class Slice {
     const run = await this.noted<string>(`run/${id}`);
     const bytesFound = outcome && (await this.noted<number>(`found/${id}/${outcome.epoch}/${outcome.attempt}`));
     const row = jobRow(record, {
-      id: this.hidden('job', id),
+      id: this.pseudonymOf('job', id),
       user: this.user,
       nameOf: this.deps.nameOf,
       bytesIn: outcome ? await this.bytesIn(record) : null,
       bytesFound: bytesFound ?? 0,
-      run: run === undefined ? null : this.hidden('run', run),
+      run: run === undefined ? null : this.pseudonymOf('run', run),
     });
     const ranHere = Object.values(record.attempts).some(({ executor }) => executor === this.deps.self);
     this.put('jobs', row, found, { gone: isCopiedJob(record, found.writtenAt), isOwn: ranHere });
   }
 
-  /** A run names the datasets that it read, which includes the elements of collections. */
+  /** Returns the total size of a job's inputs. The outcome lists the datasets read, including collection elements. */
   private async bytesIn({ id, inputs, outcome }: JobRecord): Promise<number | null> {
     const named = Object.values(inputs).flatMap((list) => list.filter(({ kind }) => kind === 'dataset'));
     const datasets = outcome?.inputBlobs ? Object.keys(outcome.inputBlobs) : named.map((input) => input.id);
@@ -265,14 +269,14 @@ class Slice {
     const content = await this.contentOf(record);
     const job = record.job === undefined ? undefined : (await this.get('job', record.job))?.record;
     if (content === undefined) {
-      // The end of a job brings its own outputs here by itself, but not the copies that were made of them meanwhile.
+      // A finished job queues its own outputs, but not copies made of them while it ran, so those must wait for it.
       const isOutput = job !== undefined && job.outputs[record.output ?? ''] === id;
       if (record.job !== undefined && !isOutput) this.wait(record.job, 'dataset', id);
       return;
     }
     const isCopy = record.copiedFrom !== undefined || job?.copiedFrom !== undefined;
-    for (const [happening, moved] of await this.lifeOf('dataset', found)) {
-      this.put('storage', storageRow(content, isCopy, happening), found, { moved });
+    for (const [event, moved] of await this.lifecycleEvents('dataset', found)) {
+      this.put('storage', storageRow(content, isCopy, event), found, { moved });
     }
   }
 
@@ -285,15 +289,18 @@ class Slice {
   private async owner(): Promise<void> {
     const found = await this.get('account', this.account);
     if (found === undefined) return;
-    for (const [happening, moved] of await this.lifeOf('account', found)) {
-      this.put('accounts', accountRow(found.record, happening), found, { moved });
+    for (const [event, moved] of await this.lifecycleEvents('account', found)) {
+      this.put('accounts', accountRow(found.record, event), found, { moved });
     }
   }
 
-  private async lifeOf(kind: 'dataset' | 'account', found: Found<typeof kind>): Promise<[Happening, boolean][]> {
+  private async lifecycleEvents(
+    kind: 'dataset' | 'account',
+    found: Found<typeof kind>,
+  ): Promise<[Happening, boolean][]> {
     const { id, purged } = found.record;
     const of = (event: Happening['event'], at: number): Happening => ({
-      id: this.hidden(`${kind} ${event}`, id),
+      id: this.pseudonymOf(`${kind} ${event}`, id),
       user: this.user,
       event,
       at,
@@ -311,10 +318,10 @@ class Slice {
     { gone = false, moved = false, isOwn = false },
   ): void {
     const counts = isOwn || (this.writers?.has(writer) ?? true);
-    // Only what was created twice can have counted here before.
+    // Skip other nodes' records, unless they were created twice and so may already have a row to remove.
     if (!counts && !isRepeated) return;
-    const kept = gone || !counts ? { id: row.id, day: row.day, gone: true } : row;
-    this.changes.push({ ...kept, table, moved: moved || isRepeated });
+    const values = gone || !counts ? { id: row.id, day: row.day, gone: true } : row;
+    this.changes.push({ ...values, table, moved: moved || isRepeated });
   }
 
   private add(task: Task, subject: string): void {
@@ -334,7 +341,7 @@ class Slice {
     return this.records.get(name) as Promise<Found<K> | undefined>;
   }
 
-  private hidden(kind: string, id: string): string {
+  private pseudonymOf(kind: string, id: string): string {
     return pseudonym(this.deps.key, kind, `${this.account}/${id}`);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The account log as it lies in the store. It is read there and not through views: a pass over all accounts would push those of
- * the users at work out of memory, and a view runs ahead of the disk.
+ * Reads account logs directly from the store. Views are not used, because a full scan would evict active users' views
+ * from the cache, and a view can be ahead of the disk.
  */
 
 import { type Entry, timeOf } from '../../account/entry.js';
@@ -18,12 +18,12 @@ import type { Store } from '../../runtime/store/store.js';
 
 export interface Found<K extends RecordKind> {
   record: Records[K];
-  /** When it was first written into the log, and by which process. */
+  /** When the record was first written to the log. */
   writtenAt: number;
   writer: string;
-  /** It was created more than once, as happens when two homes take the same step of a workflow. */
+  /** Whether the record was created more than once, as when two homes schedule the same workflow step. */
   isRepeated: boolean;
-  /** The stamp of the entry that decides its `content`. */
+  /** The timestamp of the entry that set the record's `content`. */
   contentStamp: string | undefined;
 }
 
@@ -53,12 +53,15 @@ export class StoredLog {
     return found;
   }
 
-  /** The last entry of each segment. */
+  /** Returns the last sequence number of each of the account's segments. */
   async ends(account: string): Promise<[segment: string, seq: number][]> {
     return Object.entries(await this.deps.log().vector(account)).map(([segment, { seq }]) => [segment, seq]);
   }
 
-  /** The same for a whole page of accounts, in one pass. Errors: `log/corrupt`. */
+  /**
+   * Returns the last sequence number of each segment of a page of accounts, in one scan.
+   * @throws `log/corrupt`
+   */
   async endsOfPage(page: readonly string[]): Promise<[segment: string, seq: number][]> {
     const ns = LOG_NAMESPACE.position;
     const [first, last] = [page[0], page.at(-1)];
@@ -70,7 +73,7 @@ export class StoredLog {
     return ends;
   }
 
-  /** The processes of that node which have written to the account. */
+  /** Returns the writer ids of the node's processes that have written to the account. */
   async writersAt(node: string, account: string): Promise<Set<string>> {
     const writers = new Set<string>();
     for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, below(account))) {
@@ -79,18 +82,21 @@ export class StoredLog {
     return writers;
   }
 
-  /** Records that another version folded are folded anew when the account is loaded. */
+  /** Rebuilds the account's records from its entries if a different reducer version produced them. */
   async refold(account: string): Promise<void> {
     const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
     const row = bytes && this.rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
     if (row && row.reducer !== REDUCER_VERSION) await this.deps.log().view(account);
   }
 
-  /** Errors: `log/corrupt`. */
+  /**
+   * Reads an inclusive range of a segment's entries.
+   * @throws `log/corrupt`
+   */
   async entries(segment: string, from: number, through: number): Promise<Entry[]> {
     const ns = LOG_NAMESPACE.entry;
     const key = parseSegmentKey(segment);
-    if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not that of a segment');
+    if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not a valid segment key');
     const entries: Entry[] = [];
     const range = { gte: entryKey(segment, from), lte: entryKey(segment, through) };
     for await (const [name, row] of this.deps.store.iterate(ns, range)) {
@@ -100,7 +106,7 @@ export class StoredLog {
     return entries;
   }
 
-  /** Undefined until the entry that creates it has arrived. */
+  /** Reads a record. Returns undefined if the entry that creates it has not arrived. */
   async record<K extends RecordKind>(account: string, kind: K, id: string): Promise<Found<K> | undefined> {
     const key = recordKey(account, kind, id);
     const bytes = await this.deps.store.get(LOG_NAMESPACE.record, key);
@@ -120,7 +126,10 @@ export class StoredLog {
   }
 }
 
-/** An account's entries stay dated in the future after a fast clock. The record's own date is then the same at every holder. */
+/**
+ * Returns a record's creation time. If a fast clock dated its entry in the future, uses the record's own `createdAt`,
+ * which all holders agree on.
+ */
 function firstWritten({ applied, last }: StoredRecord, stampMs: number): number {
   const createdAt = last.createdAt?.[1];
   return stampMs > applied + WRONG_CLOCK_MS && typeof createdAt === 'number' ? createdAt : stampMs;

@@ -3,10 +3,13 @@
  * this one definition. It imports nothing, because the process of DuckDB loads it at each start.
  */
 
-/** Raised when the tables change, or the same log gives other rows: the files are then made anew from the log. */
+/**
+ * Version of the usage files. Increase it when the tables or the row derivation change, to force a rebuild from the
+ * logs.
+ */
 export const USAGE_FORMAT = 1;
 
-/** A TIMESTAMP is in milliseconds until DuckDB reads it. */
+/** The JavaScript type of each column type. A TIMESTAMP is in Unix milliseconds. */
 interface Values {
   VARCHAR: string;
   DATE: string;
@@ -19,7 +22,7 @@ export type ColumnType = keyof Values;
 
 interface TableSpec {
   about: string;
-  /** A name that stands in several tables has the same type in all of them. */
+  /** Column name → type and description. A name used in several tables must have the same type in each. */
   columns: Record<string, readonly [type: ColumnType, about: string]>;
 }
 
@@ -28,69 +31,69 @@ const ID = ['VARCHAR', 'The pseudonym of this row.'] as const;
 
 export const TABLES = {
   jobs: {
-    about: 'One row for each job, from its submission on.',
+    about: 'One row for each submitted job.',
     columns: {
       id: ['VARCHAR', 'The pseudonym of the job.'],
       day: ['DATE', 'The day of the submission.'],
       user_id: USER,
-      tool: ['VARCHAR', 'The id of the tool. Every tool that a user wrote is called `(user tool)`.'],
-      tool_version: ['VARCHAR', 'The version of the tool. It is NULL for a tool that a user wrote.'],
+      tool: ['VARCHAR', 'The id of the tool. All user-defined tools appear as `(user tool)`.'],
+      tool_version: ['VARCHAR', 'The version of the tool. It is NULL for a user-defined tool.'],
       node: ['VARCHAR', 'The name of the node that ran or ended the job. It is NULL while the job is queued.'],
       state: ['VARCHAR', '`queued`, `running`, `ok`, `error`, `cancelled`, `stopped` or `skipped`.'],
       failure: [
         'VARCHAR',
         'The kind of an error: `tool`, `memory`, `time`, `output`, `disk`, `signal`, `unable`, `not_started` or `other`.',
       ],
-      attempts: ['BIGINT', 'How often the job was started.'],
+      attempts: ['BIGINT', 'The number of times that the job was started.'],
       submitted_at: ['TIMESTAMP', 'When the job was accepted.'],
-      started_at: ['TIMESTAMP', 'When its first attempt started.'],
-      ended_at: ['TIMESTAMP', 'When it ended.'],
+      started_at: ['TIMESTAMP', "When the job's first attempt started."],
+      ended_at: ['TIMESTAMP', 'When the job finished.'],
       wait_seconds: ['DOUBLE', 'The time from the submission to the first start. It includes waiting for inputs.'],
-      run_seconds: ['DOUBLE', 'The run time of the attempt that ended the job.'],
+      run_seconds: ['DOUBLE', "The run time of the job's final attempt."],
       cores: ['BIGINT', 'The cores that the job was given.'],
       memory_mb: ['BIGINT', 'The memory that the job was given, in MB.'],
-      bytes_in: ['BIGINT', 'The size of its input datasets. It is known when the job has ended.'],
-      bytes_out: ['BIGINT', 'The size of its output datasets, with those that were discovered after the run.'],
-      is_cached: ['BOOLEAN', 'The job took the result of an earlier one and did not run.'],
-      in_workflow: ['BOOLEAN', 'The job is a step of a workflow.'],
-      workflow_run_id: ['VARCHAR', 'The `id` of its row in `workflow_runs`.'],
+      bytes_in: ['BIGINT', "The total size of the job's input datasets. It is set when the job finishes."],
+      bytes_out: ['BIGINT', "The total size of the job's output datasets, including discovered ones."],
+      is_cached: ['BOOLEAN', 'Whether the job reused the result of an earlier job instead of running.'],
+      in_workflow: ['BOOLEAN', 'Whether the job is a step of a workflow.'],
+      workflow_run_id: ['VARCHAR', "The `id` of the job's workflow run in `workflow_runs`."],
     },
   },
   storage: {
-    about: 'One row when a dataset is made, and one when it is purged. The failed output of a job counts too.',
+    about: 'One row when a dataset is created, and one when it is purged. Outputs of failed jobs are included.',
     columns: {
       id: ID,
       day: ['DATE', 'The day of the event.'],
       user_id: USER,
       event: ['VARCHAR', '`made` or `purged`.'],
       happened_at: ['TIMESTAMP', 'When the dataset appeared in its history, or was purged.'],
-      datatype: ['VARCHAR', 'The datatype that it was made with, or `(other)` if that does not look like one.'],
-      bytes: ['BIGINT', 'Its size. A link to a file of the node has 0.'],
-      is_copy: ['BOOLEAN', 'It shares its bytes with another dataset and takes no room of its own.'],
+      datatype: ['VARCHAR', "The dataset's original datatype, or `(other)` if that is not a valid datatype name."],
+      bytes: ['BIGINT', 'The size of the dataset. It is 0 for a link to a file on the node.'],
+      is_copy: ['BOOLEAN', 'Whether the dataset shares its content with another one and uses no extra storage.'],
     },
   },
   accounts: {
-    about: 'One row when an account is made, and one when it is purged.',
+    about: 'One row when an account is created, and one when it is purged.',
     columns: {
       id: ID,
       day: ['DATE', 'The day of the event.'],
       user_id: USER,
       event: ['VARCHAR', '`made` or `purged`.'],
-      happened_at: ['TIMESTAMP', 'When the account was made or purged.'],
-      is_visitor: ['BOOLEAN', 'Its user has not signed up.'],
+      happened_at: ['TIMESTAMP', 'When the account was created or purged.'],
+      is_visitor: ['BOOLEAN', 'Whether the account belongs to an anonymous user.'],
     },
   },
   workflow_runs: {
-    about: 'One row for each run of a workflow. A subworkflow is part of the run around it.',
+    about: 'One row for each workflow run. A subworkflow counts as part of its parent run.',
     columns: {
       id: ['VARCHAR', 'The pseudonym of the run.'],
       day: ['DATE', 'The day of the submission.'],
       user_id: USER,
       workflow_id: ['VARCHAR', 'The pseudonym of the workflow.'],
-      steps: ['BIGINT', 'The steps of the workflow, with its inputs.'],
+      steps: ['BIGINT', 'The number of steps in the workflow, including input steps.'],
       state: ['VARCHAR', '`scheduling`, `scheduled` (every step has its jobs), `cancelled` or `failed`.'],
       submitted_at: ['TIMESTAMP', 'When the run was accepted.'],
-      ended_at: ['TIMESTAMP', 'When its scheduling ended. Its jobs may end later.'],
+      ended_at: ['TIMESTAMP', 'When scheduling of the run finished. Its jobs may finish later.'],
     },
   },
 } as const satisfies Record<string, TableSpec>;
@@ -105,14 +108,14 @@ export type RowOf<T extends TableName> = { id: string; day: string } & {
     : never;
 };
 
-/** A row as it is from here on. It takes the place of the row with the same id, so to write it twice changes nothing. */
+/** The new version of a usage row. It replaces the row with the same id, so writing it is idempotent. */
 export type Change = {
   id: string;
   day: string;
   table: TableName;
-  /** An earlier form of the row may lie under another day. */
+  /** Whether an earlier version of the row may be stored under another day. */
   moved?: boolean;
-  /** There is no such row any more. */
+  /** Whether the row is deleted. */
   gone?: boolean;
 };
 
@@ -123,12 +126,14 @@ export function columnsOf(table: TableName): { name: string; type: ColumnType; a
 
 const DAY_MS = 86_400_000;
 
-/** YYYY-MM-DD, in UTC. */
+/** Formats a time as YYYY-MM-DD in UTC. */
 export function dayOf(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10);
 }
 
-/** The first of the last `days` days, of which today is one. For all days it is a text that sorts before every day. */
+/**
+ * Returns the first date of the last `days` days, including today. For null, returns '', which sorts before every date.
+ */
 export function firstDay(nowMs: number, days: number | null): string {
   return days === null ? '' : dayOf(Math.max(0, nowMs - (days - 1) * DAY_MS));
 }

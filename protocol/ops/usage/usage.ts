@@ -1,9 +1,8 @@
 /**
- * The usage tables of a running node or coordinator: when the logs are read, when batches are merged, and the named reports.
- *
- * The logs are read a few seconds after they change, before each answer, and at a stop. None of that needs DuckDB. Its process
- * starts only for an answer or a merge, and a merge is due after minutes. A program that is put together inside another one
- * (a test, the simulator) does nothing at all until somebody asks.
+ * This folder derives pseudonymous usage tables from the account logs and queries them with DuckDB.
+ * This file is the service that schedules collection and merging, and runs the named reports. Logs are read a few
+ * seconds after a change, before each query and at shutdown. DuckDB starts only for a query or a merge, which is due
+ * every few minutes. An embedded program (a test, the simulator) does no work until the first query.
  */
 import { join } from 'node:path';
 import type { AccountLog } from '../../log/account-log.js';
@@ -28,40 +27,42 @@ import { StoredLog } from './stored-log.js';
 
 export const COLLECT_AFTER_MS = 5000;
 export const MERGE_AFTER_MS = 600_000;
-/** An answer waits so long for the logs to be read, and a stop so long. */
+/** How long a query waits for new log entries to be read. */
 const FRESH_WITHIN_MS = 5000;
 const STOP_WITHIN_MS = 2000;
 const EXPIRE_EVERY_MS = 3_600_000;
 const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
-/** While merges fail, the logs keep what does not fit into so many batches. */
+/**
+ * Maximum number of unmerged batches. If merges keep failing, collection pauses here and resumes from the logs later.
+ */
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
 
 export interface UsageDeps extends Omit<CollectorDeps, 'files' | 'log' | 'store'> {
   folder: DataFolder;
-  /** Without one, DuckDB runs in child processes. */
+  /** Executes DuckDB requests. Defaults to child processes. */
   runner?: Runner;
-  /** It is asked for after the start. */
+  /** Returns the account log. Not called before startup. */
   log(): Pick<AccountLog, 'vector' | 'view' | 'ownerOf' | 'onApplied'>;
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
 }
 
 export interface UsageOptions {
   keepDays: number | null;
-  /** It follows the logs from its start on. Otherwise it begins when it is first asked. */
+  /** Whether to follow the logs from startup, instead of from the first query. */
   isEager: boolean;
 }
 
-/** How long until the batches should be merged; undefined when there are none. Pure. */
+/** Returns the time until the batches should be merged, or undefined if there are none. */
 export function mergeInMs(batches: readonly Batch[], now: { ms: number; isFilling: boolean }): number | undefined {
   const [oldest] = batches;
   if (oldest === undefined) return undefined;
   const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
-  // An old log changes all days at once. Each merge rewrites them, so it takes as much as it can.
+  // A backfill touches all days, and each merge rewrites them, so wait for a full set of batches.
   if (now.isFilling) return bytes >= MERGED_MAX.bytes || batches.length >= MERGED_MAX.count ? 0 : MERGE_AFTER_MS;
   if (bytes >= LOADED_MAX.bytes / 8 || batches.length >= LOADED_MAX.count / 4) return 0;
   const ageMs = now.ms - oldest.writtenAt;
-  // A batch from the far future was written before the clock was set back.
+  // Use the absolute age, because batches appear to be in the future after the clock is set back.
   return Math.abs(ageMs) >= MERGE_AFTER_MS ? 0 : MERGE_AFTER_MS - ageMs;
 }
 
@@ -105,17 +106,20 @@ export class Usage implements Part, Reports {
     return reportList();
   }
 
-  /** Errors: `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and those of `Engine.query`. */
+  /**
+   * Runs a named report over the last `days` days.
+   * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `Engine.query`
+   */
   async run(name: string, days: number | null): Promise<Table> {
     const { sql, from } = reportQuery(name, { days, keepDays: this.options.keepDays, nowMs: this.deps.clock.now() });
     return this.reports.run(async () => {
       await this.refresh();
-      const question = { folder: this.files.folder, sql, from, limits: QUERY_LIMITS };
-      return (await this.tracked((signal) => answerOf(this.engine, question, signal))).table;
+      const request = { folder: this.files.folder, sql, from, limits: QUERY_LIMITS };
+      return (await this.tracked((signal) => answerOf(this.engine, request, signal))).table;
     });
   }
 
-  /** Brings the files up to this moment. `lacking` says in a sentence why they are not. */
+  /** Brings the usage files up to date. `lacking` explains why they are incomplete, or is null. */
   async refresh(): Promise<{ lacking: string | null }> {
     this.begin();
     try {
@@ -124,7 +128,7 @@ export class Usage implements Part, Reports {
       );
       if (!isDone) return { lacking: 'The logs are still being read.' };
       return {
-        lacking: this.collector.hasGaps ? 'The log of an account is damaged; the program’s log names it.' : null,
+        lacking: this.collector.hasGaps ? 'An account log is damaged; the program’s log shows which one.' : null,
       };
     } catch (error) {
       return { lacking: describeError(error) };
@@ -133,7 +137,7 @@ export class Usage implements Part, Reports {
     }
   }
 
-  /** Merges all batches into the days without waiting until that is due. */
+  /** Merges all pending batches immediately. */
   merge(): Promise<void> {
     return this.tracked(async (signal) => {
       while (this.files.batches.length > 0) await this.files.merge(this.horizon, signal);
@@ -151,8 +155,8 @@ export class Usage implements Part, Reports {
       this.changes.wake();
     });
     this.changes.wake();
-    this.keepDoing('the usage tables cannot be brought up to date', (signal) => this.collectWhenChanged(signal));
-    this.keepDoing('the usage records cannot be merged', (signal) => this.mergeWhenDue(signal));
+    this.repeat('failed to update the usage tables', (signal) => this.collectWhenChanged(signal));
+    this.repeat('failed to merge usage records', (signal) => this.mergeWhenDue(signal));
   }
 
   private async collectWhenChanged(signal: AbortSignal): Promise<void> {
@@ -170,7 +174,7 @@ export class Usage implements Part, Reports {
     await this.merges.wait(signal, inMs ?? EXPIRE_EVERY_MS);
   }
 
-  /** False: the signal came first, or there is no room for another batch. */
+  /** Collects until up to date. Returns false if aborted, or if the batch limit is reached. */
   private async collect(signal: AbortSignal): Promise<boolean> {
     while (this.files.batches.length < BATCHES_MAX) {
       try {
@@ -189,22 +193,22 @@ export class Usage implements Part, Reports {
     return false;
   }
 
-  private keepDoing(trouble: string, round: (signal: AbortSignal) => Promise<void>): void {
-    this.background.run(trouble, async (signal) => {
+  private repeat(failureMessage: string, round: (signal: AbortSignal) => Promise<void>): void {
+    this.background.run(failureMessage, async (signal) => {
       for (let failures = 0; !signal.aborted; ) {
         try {
           await round(signal);
           failures = 0;
         } catch (error) {
           signal.throwIfAborted();
-          this.deps.logger.warn({ err: error }, trouble);
+          this.deps.logger.warn({ err: error }, failureMessage);
           await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
         }
       }
     });
   }
 
-  /** A stop ends this work and waits for it. */
+  /** Runs work as a background task, so that `stop` aborts and awaits it. */
   private tracked<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.background.signal.throwIfAborted();
@@ -212,7 +216,7 @@ export class Usage implements Part, Reports {
     });
   }
 
-  /** What is read here is there for a query beside the stopped program. The rest is read after the next start. */
+  /** Collects briefly at shutdown, so that offline queries see recent data. The rest is read after the next start. */
   private async end(): Promise<void> {
     await this.background.stop();
     if (this.unsubscribe === undefined) return;
@@ -223,7 +227,7 @@ export class Usage implements Part, Reports {
       const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
       if (!this.collector.hasGaps) await this.files.save({ wholeAtBoot: boot });
     } catch (error) {
-      logger.debug({ err: error }, 'the last usage records are left to the next start');
+      logger.debug({ err: error }, 'failed to collect usage records at shutdown; deferred to the next start');
     }
   }
 }

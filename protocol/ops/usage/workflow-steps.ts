@@ -1,13 +1,13 @@
 /**
- * Which jobs belong to a run of a workflow. A job does not name its run: its id follows from the run and the step, as
- * node/workflows/invocations/progress.ts makes it. So the ids are worked out from the number of steps.
+ * Finds the jobs of a workflow invocation. A job does not reference its invocation, but its id is derived from the
+ * invocation and step (see node/workflows/invocations/), so the ids can be computed from the step count.
  */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import type { WorkflowVersionRecord } from '../../account/records.js';
 import { derivedId } from '../../wire/ids.js';
 
-/** More steps than any workflow has, and more jobs than any step has. */
+/** Upper limit on the steps of a workflow and on the jobs of a step, well above real values. */
 export const MARKS_MAX = 100_000;
 const DEFINITION_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -28,8 +28,8 @@ export async function stepsAt(version: WorkflowVersionRecord, path: readonly num
   const parts = version.definition ?? [];
   if (parts.length < version.parts) return undefined;
   try {
-    const packed = Buffer.from(parts.join(''), 'base64');
-    const bytes = await promisify(gunzip)(packed, { maxOutputLength: DEFINITION_BYTES_MAX });
+    const compressed = Buffer.from(parts.join(''), 'base64');
+    const bytes = await promisify(gunzip)(compressed, { maxOutputLength: DEFINITION_BYTES_MAX });
     let inner = JSON.parse(bytes.toString()) as Definition | undefined;
     for (const step of path) inner = inner?.steps?.[step]?.subworkflow;
     return Math.min(Object.keys(inner?.steps ?? {}).length, MARKS_MAX);

@@ -1,8 +1,8 @@
 <script setup lang="ts">
-/** Bars that lie, with their names above them, because names of tools are long. The series keep the order of the legend. */
+/** A horizontal bar chart. Labels are above the bars, because tool names are long. Series are in legend order. */
 import { computed, useTemplateRef } from 'vue';
 import { useWidth } from '../size.js';
-import { inUnit, type Unit } from '../words.js';
+import { formatWithUnit, type Unit } from '../words.js';
 
 const props = defineProps<{
   title: string;
@@ -21,12 +21,13 @@ const most = computed(
 const groupPx = computed(() => PX.name + props.series.length * PX.bar + PX.gap);
 const lengthOf = (value: number | null | undefined) =>
   Math.max(1, ((value ?? 0) / most.value) * (width.value - PX.value));
-const valueAt = (value: number | null | undefined) => (typeof value === 'number' ? inUnit(value, props.unit) : '–');
+const valueAt = (value: number | null | undefined) =>
+  typeof value === 'number' ? formatWithUnit(value, props.unit) : '–';
 
-/** The end of a tool's id says more than its beginning. */
+/** Truncates a label from the left, because the end of a tool id is the most informative part. */
 function fitted(name: string): string {
-  const room = Math.floor(width.value / PX.letter);
-  return name.length > room ? `…${name.slice(1 - room)}` : name;
+  const maxChars = Math.floor(width.value / PX.letter);
+  return name.length > maxChars ? `…${name.slice(1 - maxChars)}` : name;
 }
 </script>
 

@@ -1,5 +1,5 @@
 <script setup lang="ts">
-/** Asks before something that cannot be undone. The browser's own dialog holds the focus and closes on Escape. */
+/** A confirmation dialog for irreversible actions. The native dialog traps the focus and closes on Escape. */
 import { useId, useTemplateRef } from 'vue';
 import { useAction } from '../asking.js';
 import ProblemNote from './problem-note.vue';

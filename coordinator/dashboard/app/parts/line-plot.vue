@@ -1,8 +1,8 @@
 <script setup lang="ts">
-/** Lines over time. Each series has its own dashes as well as its own colour, and a null leaves a gap. */
+/** A line chart over time. Each series has its own dash pattern and colour, and a null leaves a gap. */
 import { computed, ref, useTemplateRef } from 'vue';
 import { useWidth } from '../size.js';
-import { inUnit, type Unit } from '../words.js';
+import { formatWithUnit, type Unit } from '../words.js';
 
 const props = defineProps<{
   title: string;
@@ -18,7 +18,7 @@ const EDGE = { left: 62, right: 8, top: 10, bottom: 24 };
 const width = useWidth(useTemplateRef('box'));
 const pointed = ref<number>();
 
-/** Steps of 1, 2 or 5 times a power of ten. */
+/** Y-axis ticks, in steps of 1, 2 or 5 times a power of ten. */
 const ticks = computed(() => {
   const most = props.series.flatMap(({ values }) => values).reduce<number>((a, b) => Math.max(a, b ?? 0), 0) || 1;
   const power = 10 ** Math.floor(Math.log10(most / 4));
@@ -51,7 +51,7 @@ function point({ offsetX }: PointerEvent): void {
 }
 
 const lines = computed(() => props.series.map(({ values }) => pathOf(values)));
-/** A value without neighbours has no line, so it always gets a dot. Later series have smaller dots, so that equal values all show. */
+/** Point markers. Isolated values always get one. Later series have smaller dots, so that equal values stay visible. */
 const dots = computed(() =>
   props.series.flatMap(({ values }, series) =>
     values.flatMap((value, index) => {
@@ -65,7 +65,8 @@ const latest = computed(() =>
   Math.max(0, ...props.series.map(({ values }) => values.findLastIndex((value) => value !== null))),
 );
 const shown = computed(() => pointed.value ?? latest.value);
-const valueAt = (value: number | null | undefined) => (typeof value === 'number' ? inUnit(value, props.unit) : '–');
+const valueAt = (value: number | null | undefined) =>
+  typeof value === 'number' ? formatWithUnit(value, props.unit) : '–';
 </script>
 
 <template>
@@ -90,7 +91,7 @@ const valueAt = (value: number | null | undefined) => (typeof value === 'number'
       <title>{{ title }}</title>
       <g v-for="tick in ticks" :key="tick">
         <path class="rule" :d="`M${EDGE.left} ${yOf(tick)}H${width - EDGE.right}`" />
-        <text :x="EDGE.left - 8" :y="yOf(tick) + 4" text-anchor="end">{{ inUnit(tick, unit) }}</text>
+        <text :x="EDGE.left - 8" :y="yOf(tick) + 4" text-anchor="end">{{ formatWithUnit(tick, unit) }}</text>
       </g>
       <text v-if="times.length === 1" :x="xOf(0)" :y="height - 4" text-anchor="middle">{{ when(times[0] ?? 0) }}</text>
       <template v-else>

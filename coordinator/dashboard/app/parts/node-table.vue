@@ -1,9 +1,9 @@
 <script setup lang="ts">
-/** All nodes are searched and sorted, and one page of them is drawn. That keeps an update cheap in a large network. */
+/** A searchable, sortable table of nodes. Only one page is rendered, which keeps updates cheap in a large network. */
 import { computed, ref, watch } from 'vue';
 import type { NodeRow } from '../../../watch/views.js';
 import { nodes } from '../live.js';
-import { STANDINGS, standingOf, WORST_FIRST } from '../standing.js';
+import { getNodeStatus, NODE_STATUS_STYLES, STATUSES_BY_SEVERITY } from '../standing.js';
 import NodeLine from './node-line.vue';
 
 const PAGE_ROWS = 25;
@@ -14,7 +14,11 @@ interface Column {
   value: (node: NodeRow) => string | number;
   look?: string;
 }
-const STATE: Column = { title: 'State', value: (node) => WORST_FIRST.indexOf(standingOf(node)), look: 'state-column' };
+const STATE: Column = {
+  title: 'State',
+  value: (node) => STATUSES_BY_SEVERITY.indexOf(getNodeStatus(node)),
+  look: 'state-column',
+};
 const COLUMNS: Column[] = [
   { title: 'Name', value: (node) => node.name, look: 'name-column' },
   STATE,
@@ -39,7 +43,7 @@ function sortBy({ title, look }: Column): void {
 }
 
 function matches(node: NodeRow, words: string): boolean {
-  const state = `${STANDINGS[standingOf(node)].label} ${node.isBehind ? 'behind' : ''}`;
+  const state = `${NODE_STATUS_STYLES[getNodeStatus(node)].label} ${node.isBehind ? 'behind' : ''}`;
   return (
     `${node.name} ${state} ${node.version}`.toLowerCase().includes(words) || node.peerId.toLowerCase().startsWith(words)
   );

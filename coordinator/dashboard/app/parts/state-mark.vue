@@ -1,7 +1,7 @@
 <script setup lang="ts">
-import type { Mark } from '../standing.js';
+import type { StatusBadge } from '../standing.js';
 
-defineProps<{ mark: Mark }>();
+defineProps<{ mark: StatusBadge }>();
 </script>
 
 <template>

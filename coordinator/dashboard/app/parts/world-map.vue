@@ -1,30 +1,30 @@
 <script setup lang="ts">
 /**
- * Nodes by state, and the ways of visitors to them. Land and ways are layers of their own, so an update paints only markers. The
- * table of nodes and the list of ways say the same for the keyboard and for screen readers.
+ * A map of the nodes and traffic flows. Land and flows are separate layers, so an update repaints only markers. The
+ * node table and the list of flows give the same information to keyboard and screen reader users.
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
-import type { NodeRow, Way } from '../../../watch/views.js';
+import type { NodeRow, TrafficFlow } from '../../../watch/views.js';
 import { labelTexts, placeLabels } from '../labels.js';
 import { useWidth } from '../size.js';
-import { STANDINGS, type Standing, standingOf, WORST_FIRST } from '../standing.js';
+import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../standing.js';
 import { counted } from '../words.js';
 import {
   BORDERS,
-  type Crowd,
-  crowdsOf,
+  clusterNodes,
+  fitViewToPoints,
+  getWorldView,
   LAND,
+  type NodeCluster,
   type Point,
   project,
   SCALE_MAX,
   type View,
-  viewOver,
-  wholeView,
 } from '../world.js';
 import StateMark from './state-mark.vue';
 
-const props = defineProps<{ nodes: ReadonlyMap<string, NodeRow>; ways: readonly Way[] }>();
-/** A network in one town still shows the countries around it. */
+const props = defineProps<{ nodes: ReadonlyMap<string, NodeRow>; ways: readonly TrafficFlow[] }>();
+/** Maximum initial zoom, so that a network in one town is shown with the surrounding countries. */
 const FIRST_SCALE_MAX = 5;
 const FULL_NAMES_MAX = 8;
 const DRAG_PX = 4;
@@ -43,7 +43,7 @@ const height = computed(() => Math.round(Math.min(440, Math.max(210, width.value
 const chosen = shallowRef<View>();
 const fitting = computed<View>((before) => {
   const points = [...props.nodes.values()].flatMap(({ location }) => (location ? [project(location)] : []));
-  const next = viewOver(points, width.value, height.value, FIRST_SCALE_MAX);
+  const next = fitViewToPoints(points, width.value, height.value, FIRST_SCALE_MAX);
   return before && JSON.stringify(before) === JSON.stringify(next) ? before : next;
 });
 const view = computed(() => chosen.value ?? fitting.value);
@@ -53,32 +53,33 @@ function onScreen([x, y]: Point): Point {
   return [Math.round((x - left) * scale + width.value / 2), Math.round((y - top) * scale + height.value / 2)];
 }
 
-const rankOf = (standing: Standing) => WORST_FIRST.indexOf(standing);
+const rankOf = (standing: NodeDisplayStatus) => STATUSES_BY_SEVERITY.indexOf(standing);
 
-function worstFirst({ members }: Crowd): NodeRow[] {
-  return members.map(({ node }) => node).sort((a, b) => rankOf(standingOf(a)) - rankOf(standingOf(b)));
+function worstFirst({ members }: NodeCluster): NodeRow[] {
+  return members.map(({ node }) => node).sort((a, b) => rankOf(getNodeStatus(a)) - rankOf(getNodeStatus(b)));
 }
 
-function titleOf(crowd: Crowd): string {
-  const members = worstFirst(crowd);
-  const lines = members.slice(0, 8).map((node) => `${node.name}: ${STANDINGS[standingOf(node)].label}`);
+function titleOf(cluster: NodeCluster): string {
+  const members = worstFirst(cluster);
+  const lines = members.slice(0, 8).map((node) => `${node.name}: ${NODE_STATUS_STYLES[getNodeStatus(node)].label}`);
   return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
 }
 
-/** "1/9" says that one of nine nodes is in the state that the marker shows. */
-function countOf({ members, standing }: Crowd): string {
-  const alike = members.filter(({ node }) => standingOf(node) === standing).length;
+/** Returns a cluster's count label. "1/9" means that one of nine nodes has the status that the marker shows. */
+function countOf({ members, standing }: NodeCluster): string {
+  const alike = members.filter(({ node }) => getNodeStatus(node) === standing).length;
   return alike === members.length ? String(alike) : `${alike}/${members.length}`;
 }
 
-const crowds = computed(() => crowdsOf(props.nodes.values(), view.value.scale));
+const clusters = computed(() => clusterNodes(props.nodes.values(), view.value.scale));
 const markers = computed(() =>
-  crowds.value
-    .map((crowd) => ({ crowd, at: onScreen(crowd.at), mark: STANDINGS[crowd.standing] }))
+  clusters.value
+    .map((cluster) => ({ cluster, at: onScreen(cluster.at), mark: NODE_STATUS_STYLES[cluster.standing] }))
     .filter(({ at: [x, y] }) => x >= 0 && y >= 0 && x <= width.value && y <= height.value)
-    // Markers of nodes in trouble get their labels first, and then those of many nodes.
+    // Label unhealthy nodes first, and then larger clusters.
     .sort(
-      ({ crowd: a }, { crowd: b }) => rankOf(a.standing) - rankOf(b.standing) || b.members.length - a.members.length,
+      ({ cluster: a }, { cluster: b }) =>
+        rankOf(a.standing) - rankOf(b.standing) || b.members.length - a.members.length,
     ),
 );
 
@@ -87,21 +88,21 @@ if (ruler) ruler.font = LABEL_FONT;
 const widthOf = (text: string) => Math.ceil(ruler?.measureText(text).width ?? text.length * 7);
 
 const labels = computed(() => {
-  const labelled = markers.value.map(({ at, crowd }) => ({
+  const labelled = markers.value.map(({ at, cluster }) => ({
     at,
     texts: labelTexts(
-      worstFirst(crowd).map(({ name }) => name),
+      worstFirst(cluster).map(({ name }) => name),
       markers.value.length > FULL_NAMES_MAX,
     ),
   }));
   const counts = markers.value
-    .filter(({ crowd }) => crowd.members.length > 1)
-    .map(({ at: [x, y], crowd }) => ({ x: x + 8, y: y - 19, width: widthOf(countOf(crowd)), height: 12 }));
+    .filter(({ cluster }) => cluster.members.length > 1)
+    .map(({ at: [x, y], cluster }) => ({ x: x + 8, y: y - 19, width: widthOf(countOf(cluster)), height: 12 }));
   const covered = [...counts, { x: 0, y: height.value - TOOLS_PX.height, ...TOOLS_PX }];
   return placeLabels(labelled, { width: width.value, height: height.value, covered }, widthOf);
 });
 const markerOf = computed(
-  () => new Map(crowds.value.flatMap(({ at, members }) => members.map(({ node }) => [node.peerId, at]))),
+  () => new Map(clusters.value.flatMap(({ at, members }) => members.map(({ node }) => [node.peerId, at]))),
 );
 const arcs = computed(() =>
   props.ways.flatMap(({ from, to, visitors }) => {
@@ -122,16 +123,16 @@ const arcs = computed(() =>
 );
 const legend = computed(() => {
   const counts = new Map<string, number>();
-  for (const node of props.nodes.values()) counts.set(standingOf(node), (counts.get(standingOf(node)) ?? 0) + 1);
-  return WORST_FIRST.filter((one) => counts.has(one)).map((one) => ({
-    ...STANDINGS[one],
-    label: `${STANDINGS[one].label} ${counts.get(one)}`,
+  for (const node of props.nodes.values()) counts.set(getNodeStatus(node), (counts.get(getNodeStatus(node)) ?? 0) + 1);
+  return STATUSES_BY_SEVERITY.filter((one) => counts.has(one)).map((one) => ({
+    ...NODE_STATUS_STYLES[one],
+    label: `${NODE_STATUS_STYLES[one].label} ${counts.get(one)}`,
   }));
 });
 const unplaced = computed(() => [...props.nodes.values()].filter(({ location }) => location === null).length);
 
 function zoom(factor: number): void {
-  const whole = wholeView(width.value, height.value);
+  const whole = getWorldView(width.value, height.value);
   const scale = Math.min(SCALE_MAX, view.value.scale * factor);
   chosen.value = scale <= whole.scale ? whole : { ...view.value, scale };
 }
@@ -157,11 +158,11 @@ function steer(event: KeyboardEvent): void {
   shift(view.value, step);
 }
 
-function enter({ members }: Crowd): void {
+function enter({ members }: NodeCluster): void {
   if (drag?.isMoved) return;
   if (members.length === 1) location.hash = `#/nodes/${members[0]?.node.peerId}`;
   else
-    chosen.value = viewOver(
+    chosen.value = fitViewToPoints(
       members.map(({ point }) => point),
       width.value,
       height.value,
@@ -187,21 +188,21 @@ function enter({ members }: Crowd): void {
     <svg
       class="markers"
       role="img"
-      aria-label="Map of the nodes and of the ways of visitors"
+      aria-label="Map of the nodes and visitor traffic"
       @pointerdown="press"
       @pointermove="move"
     >
       <g
         v-for="(one, index) in markers"
-        :key="one.crowd.members[0]?.node.peerId"
+        :key="one.cluster.members[0]?.node.peerId"
         class="marker"
         :transform="`translate(${one.at})`"
-        @pointerup="enter(one.crowd)"
+        @pointerup="enter(one.cluster)"
       >
-        <title>{{ titleOf(one.crowd) }}</title>
+        <title>{{ titleOf(one.cluster) }}</title>
         <circle r="10" />
         <path :class="one.mark.tone" :d="one.mark.shape" />
-        <text v-if="one.crowd.members.length > 1" x="8" y="-10">{{ countOf(one.crowd) }}</text>
+        <text v-if="one.cluster.members.length > 1" x="8" y="-10">{{ countOf(one.cluster) }}</text>
         <text v-if="labels[index]" class="label" :x="labels[index].x" :y="labels[index].y">
           {{ labels[index].text }}
         </text>
@@ -220,6 +221,6 @@ function enter({ members }: Crowd): void {
       Visitors</span
     >
     <span v-if="labels.includes(undefined)" class="quiet">Zoom in for more names</span>
-    <span v-if="unplaced" class="quiet">{{ counted(unplaced, 'node') }} without a place</span>
+    <span v-if="unplaced" class="quiet">{{ counted(unplaced, 'node') }} without a location</span>
   </div>
 </template>

@@ -1,16 +1,16 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
-import type { GameView, Grade } from '../../../watch/views.js';
-import { useAction, useAnswer } from '../asking.js';
+import type { GameDayCheckResult, GameDayView } from '../../../watch/views.js';
+import { useAction, useApiQuery } from '../asking.js';
 import { nodes, now, summary } from '../live.js';
 import ConfirmDialog from '../parts/confirm-dialog.vue';
 import ProblemNote from '../parts/problem-note.vue';
 import StateMark from '../parts/state-mark.vue';
-import { ask } from '../session.js';
-import { type Mark, SHAPES } from '../standing.js';
-import { atMoment, inTime } from '../words.js';
+import { requestJson } from '../session.js';
+import { SHAPES, type StatusBadge } from '../standing.js';
+import { formatDateTime, inTime } from '../words.js';
 
-const VERDICTS: Record<Grade['verdict'], Mark> = {
+const VERDICTS: Record<GameDayCheckResult['verdict'], StatusBadge> = {
   kept: { label: 'Kept', tone: 'good', shape: SHAPES.tick },
   broken: { label: 'Broken', tone: 'bad', shape: SHAPES.cross },
   waiting: { label: 'Watching', tone: 'plain', shape: SHAPES.ring },
@@ -18,12 +18,14 @@ const VERDICTS: Record<Grade['verdict'], Mark> = {
 };
 
 const {
-  answer,
-  problem: lookProblem,
+  response,
+  problem: loadProblem,
   refresh,
-} = useAnswer<{ game: GameView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), { everyMs: 1000 });
+} = useApiQuery<{ game: GameDayView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), {
+  everyMs: 1000,
+});
 const { problem, act } = useAction();
-const game = computed(() => answer.value?.game);
+const game = computed(() => response.value?.game);
 const serving = computed(() =>
   [...nodes.value.values()].filter(({ state, presence }) => state === 'serving' && presence === 'alive'),
 );
@@ -33,12 +35,12 @@ const dialog = useTemplateRef('dialog');
 
 async function begin(): Promise<void> {
   const { node, kind, seconds } = form.value;
-  await ask('POST', 'game-day', { node, fault: kind === 'cut' ? { kind, seconds } : { kind } });
+  await requestJson('POST', 'game-day', { node, fault: kind === 'cut' ? { kind, seconds } : { kind } });
   await refresh();
 }
 
 async function end(): Promise<void> {
-  await ask('DELETE', 'game-day');
+  await requestJson('DELETE', 'game-day');
   await refresh();
 }
 </script>
@@ -46,18 +48,18 @@ async function end(): Promise<void> {
 <template>
   <h1>Game day</h1>
   <section v-if="!summary?.isGameDay" class="card">
-    <h2>Game days are switched off</h2>
+    <h2>Game days are disabled</h2>
     <p>
-      On a game day you kill a node or cut it off, and this page grades whether the network keeps its promises. The
+      A game day is a failure drill: you kill or disconnect a node, and this page checks the network's guarantees. The
       fault is real, so it is for test networks only.
     </p>
     <p>
-      To allow it, set <code>dashboard.gameDay</code> on the coordinator, and <code>network.gameDay</code> on each node
-      that takes part.
+      To enable game days, set <code>dashboard.gameDay</code> on the coordinator, and <code>network.gameDay</code> on
+      each node that takes part.
     </p>
   </section>
   <form v-else-if="game?.isOver !== false" class="card" @submit.prevent="dialog?.open()">
-    <p>Make one node fail for real, and see whether the network keeps its promises.</p>
+    <p>Inject a real failure into one node, and check whether the network keeps its guarantees.</p>
     <div class="row fields">
       <label>
         Node
@@ -69,8 +71,8 @@ async function end(): Promise<void> {
       <label>
         Fault
         <select v-model="form.kind">
-          <option value="cut">Cut it off</option>
-          <option value="kill">Kill it</option>
+          <option value="cut">Disconnect the node</option>
+          <option value="kill">Kill the node</option>
         </select>
       </label>
       <label v-if="form.kind === 'cut'"
@@ -79,15 +81,15 @@ async function end(): Promise<void> {
       <button type="submit" class="primary">Begin…</button>
     </div>
   </form>
-  <ProblemNote :text="problem || lookProblem" />
+  <ProblemNote :text="problem || loadProblem" />
   <section v-if="game" class="card">
     <div class="row spread">
       <div>
-        <h2>{{ game.name }} was {{ game.fault === 'kill' ? 'killed' : `cut off for ${game.seconds} seconds` }}</h2>
+        <h2>{{ game.name }} was {{ game.fault === 'kill' ? 'killed' : `disconnected for ${game.seconds} seconds` }}</h2>
         <p class="quiet">
           {{
             game.isOver
-              ? `This game day is over. It began on ${atMoment(game.startedAt)}.`
+              ? `This game day is over. It began on ${formatDateTime(game.startedAt)}.`
               : `It began ${inTime(now - game.startedAt)} ago.`
           }}
         </p>
@@ -106,16 +108,17 @@ async function end(): Promise<void> {
   </section>
   <ConfirmDialog
     ref="dialog"
-    :title="form.kind === 'kill' ? `Kill ${name}?` : `Cut ${name} off?`"
-    :verb="form.kind === 'kill' ? 'Kill it' : 'Cut it off'"
+    :title="form.kind === 'kill' ? `Kill ${name}?` : `Disconnect ${name}?`"
+    :verb="form.kind === 'kill' ? 'Kill the node' : 'Disconnect the node'"
     :work="begin"
   >
     <p v-if="form.kind === 'kill'">
-      Its process ends at once. It stays down until its service manager or its administrator starts it again.
+      The node's process exits immediately. It stays down until its service manager or its administrator starts it
+      again.
     </p>
     <p v-else>
-      It loses every connection to the coordinator and to other nodes. After {{ form.seconds }} s it comes back by
-      itself.
+      The node loses every connection to the coordinator and to other nodes. After {{ form.seconds }} s it reconnects
+      automatically.
     </p>
     <p>Its users are moved to other nodes.</p>
   </ConfirmDialog>

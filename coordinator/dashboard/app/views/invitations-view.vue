@@ -1,28 +1,28 @@
 <script setup lang="ts">
 import { computed, ref, shallowRef } from 'vue';
 import type { InvitationView } from '../../../watch/views.js';
-import { useAction, useAnswer } from '../asking.js';
+import { useAction, useApiQuery } from '../asking.js';
 import { now, summary } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
-import { ask } from '../session.js';
-import { atMoment } from '../words.js';
+import { requestJson } from '../session.js';
+import { formatDateTime } from '../words.js';
 
 const {
-  answer,
+  response,
   problem: listProblem,
   refresh,
-} = useAnswer<InvitationView[]>(() => 'invitations', { again: () => summary.value?.lastEvent });
+} = useApiQuery<InvitationView[]>(() => 'invitations', { again: () => summary.value?.lastEvent });
 const { problem, act } = useAction();
-const newestFirst = computed(() => answer.value?.toReversed() ?? []);
+const newestFirst = computed(() => response.value?.toReversed() ?? []);
 const form = ref({ name: '', at: '', days: '' });
-const made = shallowRef<{ name: string; command: string; expiresAt: number }>();
+const created = shallowRef<{ name: string; command: string; expiresAt: number }>();
 const isCopied = ref(false);
 
 async function invite(): Promise<void> {
   const { name, at, days } = form.value;
   const wanted = { name, at: at || undefined, days: days ? Number(days) : undefined };
-  const { line, expiresAt } = await ask<{ line: string; expiresAt: number }>('POST', 'invitations', wanted);
-  made.value = { name, command: `galaxy-node join '${line}'`, expiresAt };
+  const { line, expiresAt } = await requestJson<{ line: string; expiresAt: number }>('POST', 'invitations', wanted);
+  created.value = { name, command: `galaxy-node join '${line}'`, expiresAt };
   isCopied.value = false;
   form.value = { name: '', at: '', days };
   await refresh();
@@ -30,14 +30,14 @@ async function invite(): Promise<void> {
 
 async function copy(): Promise<void> {
   if (!isSecureContext)
-    throw new Error('The browser lets only https pages copy. Select the command and copy it by hand.');
-  await navigator.clipboard.writeText(made.value?.command ?? '');
+    throw new Error('The clipboard is available only over HTTPS. Select the command and copy it manually.');
+  await navigator.clipboard.writeText(created.value?.command ?? '');
   isCopied.value = true;
 }
 
 async function withdraw({ id, expiresAt }: InvitationView): Promise<void> {
-  await ask('DELETE', `invitations/${id}`);
-  if (made.value?.expiresAt === expiresAt) made.value = undefined;
+  await requestJson('DELETE', `invitations/${id}`);
+  if (created.value?.expiresAt === expiresAt) created.value = undefined;
   await refresh();
 }
 </script>
@@ -67,23 +67,23 @@ async function withdraw({ id, expiresAt }: InvitationView): Promise<void> {
     </div>
     <ProblemNote :text="problem" />
   </form>
-  <section v-if="made" class="card">
-    <h2>Send this command to {{ made.name }}</h2>
+  <section v-if="created" class="card">
+    <h2>Send this command to {{ created.name }}</h2>
     <p role="status">
-      It works once, until {{ atMoment(made.expiresAt) }}. Whoever has it can join under this name. It is not shown
-      again.
+      The command works once, until {{ formatDateTime(created.expiresAt) }}. Anyone who has it can join under this name.
+      It is not shown again.
     </p>
-    <pre class="secret">{{ made.command }}</pre>
+    <pre class="secret">{{ created.command }}</pre>
     <div class="row end"><button type="button" @click="act(copy)">{{ isCopied ? 'Copied' : 'Copy' }}</button></div>
   </section>
   <section class="card">
-    <h2>Made so far</h2>
+    <h2>Existing invitations</h2>
     <ProblemNote :text="listProblem" />
     <table v-if="newestFirst.length">
       <thead>
         <tr>
           <th scope="col">Institution</th>
-          <th scope="col" class="wide">Made</th>
+          <th scope="col" class="wide">Created</th>
           <th scope="col">State</th>
           <th scope="col" class="number">Action</th>
         </tr>
@@ -91,10 +91,10 @@ async function withdraw({ id, expiresAt }: InvitationView): Promise<void> {
       <tbody>
         <tr v-for="one in newestFirst" :key="one.id">
           <th scope="row">{{ one.name }}</th>
-          <td class="wide">{{ atMoment(one.createdAt) }}</td>
+          <td class="wide">{{ formatDateTime(one.createdAt) }}</td>
           <td>
             <a v-if="one.usedBy" :href="`#/nodes/${one.usedBy}`">Used</a>
-            <span v-else>{{ one.expiresAt > now ? `Open until ${atMoment(one.expiresAt)}` : 'Expired' }}</span>
+            <span v-else>{{ one.expiresAt > now ? `Open until ${formatDateTime(one.expiresAt)}` : 'Expired' }}</span>
           </td>
           <td class="number">
             <button
@@ -109,6 +109,6 @@ async function withdraw({ id, expiresAt }: InvitationView): Promise<void> {
         </tr>
       </tbody>
     </table>
-    <p v-else-if="answer" class="empty">There are no invitations.</p>
+    <p v-else-if="response" class="empty">There are no invitations.</p>
   </section>
 </template>

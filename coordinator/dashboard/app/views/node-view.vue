@@ -1,27 +1,35 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
 import type { DrainStep, NodeView } from '../../../watch/views.js';
-import { useAnswer } from '../asking.js';
+import { useApiQuery } from '../asking.js';
 import { nodes } from '../live.js';
 import ConfirmDialog from '../parts/confirm-dialog.vue';
 import EventList from '../parts/event-list.vue';
 import LinePlot from '../parts/line-plot.vue';
 import ProblemNote from '../parts/problem-note.vue';
 import StateMark from '../parts/state-mark.vue';
-import { ask } from '../session.js';
-import { reasonOf, STANDINGS, standingOf } from '../standing.js';
-import { atMoment, atPlace, atTime, inBytes, inNumber, inUnit, sentence } from '../words.js';
+import { requestJson } from '../session.js';
+import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
+import {
+  capitalise,
+  formatCoordinates,
+  formatCount,
+  formatDateTime,
+  formatTimeOfDay,
+  formatWithUnit,
+  inBytes,
+} from '../words.js';
 
 const props = defineProps<{ peer: string }>();
 const node = computed(() => nodes.value.get(props.peer));
 const span = ref('hour');
-const { answer, problem } = useAnswer<NodeView>(() => node.value && `nodes/${props.peer}?span=${span.value}`, {
+const { response, problem } = useApiQuery<NodeView>(() => node.value && `nodes/${props.peer}?span=${span.value}`, {
   everyMs: 2000,
 });
 const STEPS_MIN = 30;
-// The plots begin where the figures do, so that the first minutes after a start can be read.
+// Start the charts at the first data point, so that the first minutes after startup are legible.
 const load = computed(() => {
-  const { from = 0, stepMs = 0, running = [], queued = [], atRiskBytes = [] } = answer.value?.load ?? {};
+  const { from = 0, stepMs = 0, running = [], queued = [], atRiskBytes = [] } = response.value?.load ?? {};
   const first = Math.max(
     0,
     Math.min(
@@ -38,49 +46,53 @@ const load = computed(() => {
     atRisk: [{ name: 'At risk', values: atRiskBytes.slice(first) }],
   };
 });
-const when = (ms: number) => (span.value === 'hour' ? atTime(ms).slice(0, 5) : atMoment(ms));
+const when = (ms: number) => (span.value === 'hour' ? formatTimeOfDay(ms).slice(0, 5) : formatDateTime(ms));
 
 const facts = computed(() => {
   if (node.value === undefined) return [];
   const { version, isBehind, location, publicUrl, urlVerified, urlReason, lastHeardMs, awayUntilMs, receipt } =
     node.value;
   return [
-    ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${inNumber(node.value.queued)} waiting`],
-    ['Accounts', inNumber(node.value.accounts)],
+    ['Jobs', `${node.value.running} running in ${node.value.slots} slots, ${formatCount(node.value.queued)} waiting`],
+    ['Accounts', formatCount(node.value.accounts)],
     ['At risk', inBytes(node.value.atRiskBytes)],
     ['Free', inBytes(node.value.freeBytes)],
     ['Version', version && `${version}${isBehind ? ' (behind)' : ''}`],
-    ['Place', location ? atPlace(location) : 'Not given'],
-    ['Reached', urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`],
-    ['Last heard', lastHeardMs && atMoment(lastHeardMs)],
-    ['Expected back', awayUntilMs && atMoment(awayUntilMs)],
+    ['Location', location ? formatCoordinates(location) : 'Unknown'],
+    ['Access', urlVerified ? `At ${publicUrl}` : `Through the coordinator: ${urlReason}`],
+    ['Last seen', lastHeardMs && formatDateTime(lastHeardMs)],
+    ['Expected back', awayUntilMs && formatDateTime(awayUntilMs)],
     ['Receipt', receipt && `Number ${receipt}`],
     ['PeerId', props.peer],
   ].filter(([, value]) => value);
 });
 
 function leftOf({ state, left, unit }: DrainStep): string {
-  return state === 'going' ? `${inUnit(left, unit)} left` : sentence(state);
+  return state === 'going' ? `${formatWithUnit(left, unit)} left` : capitalise(state);
 }
 
 const dialog = useTemplateRef('dialog');
-const said = ref({ name: '', reason: '' });
-const revoke = () => ask('POST', `nodes/${props.peer}/revoke`, said.value);
+const revocation = ref({ name: '', reason: '' });
+const revoke = () => requestJson('POST', `nodes/${props.peer}/revoke`, revocation.value);
 </script>
 
 <template>
   <template v-if="node">
     <div class="row">
       <h1>{{ node.name }}</h1>
-      <span class="pill"><StateMark :mark="STANDINGS[standingOf(node)]" /></span>
+      <span class="pill"><StateMark :mark="NODE_STATUS_STYLES[getNodeStatus(node)]" /></span>
     </div>
-    <p v-if="reasonOf(node)" class="note" :class="STANDINGS[standingOf(node)].tone">{{ sentence(reasonOf(node)) }}.</p>
+    <p v-if="getStatusReason(node)" class="note" :class="NODE_STATUS_STYLES[getNodeStatus(node)].tone">
+      {{ capitalise(getStatusReason(node)) }}.
+    </p>
     <ProblemNote :text="problem" />
-    <section v-if="answer?.drain" class="card">
+    <section v-if="response?.drain" class="card">
       <h2>Drain</h2>
-      <p>{{ answer.drain.say }} <span class="quiet">Watched since {{ atMoment(answer.drain.since) }}.</span></p>
+      <p>
+        {{ response.drain.say }} <span class="quiet">Monitored since {{ formatDateTime(response.drain.since) }}.</span>
+      </p>
       <div class="steps">
-        <label v-for="step in answer.drain.steps" :key="step.what">
+        <label v-for="step in response.drain.steps" :key="step.what">
           {{ step.what }}
           <progress
             :max="step.total || 1"
@@ -99,7 +111,7 @@ const revoke = () => ask('POST', `nodes/${props.peer}/revoke`, said.value);
             <option value="day">Last day</option>
           </select>
         </div>
-        <template v-if="answer">
+        <template v-if="response">
           <LinePlot
             title="Jobs over time"
             unit="count"
@@ -119,7 +131,7 @@ const revoke = () => ask('POST', `nodes/${props.peer}/revoke`, said.value);
         </template>
       </section>
       <section class="card">
-        <h2>Facts</h2>
+        <h2>Details</h2>
         <dl class="facts">
           <template v-for="fact in facts" :key="String(fact[0])">
             <dt>{{ fact[0] }}</dt>
@@ -135,14 +147,15 @@ const revoke = () => ask('POST', `nodes/${props.peer}/revoke`, said.value);
       <h2>Timeline</h2>
       <EventList :limit="20" :node="peer" />
     </section>
-    <ConfirmDialog ref="dialog" :title="`Revoke ${node.name}?`" verb="Revoke for ever" :work="revoke">
+    <ConfirmDialog ref="dialog" :title="`Revoke ${node.name}?`" verb="Revoke permanently" :work="revoke">
       <p>
-        The node is shut out at once, and this cannot be undone. Data that only this node has stays there. To keep that
-        data, ask its administrator to drain it first.
+        The node is removed from the network immediately, and this cannot be undone. Data that only this node has stays
+        there. To keep that data, ask its administrator to drain it first.
       </p>
-      <label>Reason, which every member sees <input v-model="said.reason" required maxlength="500"></label>
+      <label>Reason, which every member sees <input v-model="revocation.reason" required maxlength="500"></label>
       <label
-        >Type the node's name to confirm <input v-model="said.name" required maxlength="200" autocomplete="off"></label
+        >Type the node's name to confirm
+        <input v-model="revocation.name" required maxlength="200" autocomplete="off"></label
       >
     </ConfirmDialog>
   </template>

@@ -1,14 +1,14 @@
 <script setup lang="ts">
-/** Whether all is well comes first, in one sentence. */
+/** The overview page. Its headline summarises the network's health in one sentence. */
 import { computed } from 'vue';
-import { lineProblem, nodes, summary, ways } from '../live.js';
+import { connectionError, nodes, summary, ways } from '../live.js';
 import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
-import { standingOf } from '../standing.js';
-import { atPlace, counted, inBytes, inNumber } from '../words.js';
+import { getNodeStatus } from '../standing.js';
+import { counted, formatCoordinates, formatCount, inBytes } from '../words.js';
 
-const WAYS_LISTED = 20;
+const FLOWS_LISTED = 20;
 
 const totals = computed(() => {
   const sums = {
@@ -23,7 +23,7 @@ const totals = computed(() => {
     atRisk: 0,
   };
   for (const node of nodes.value.values()) {
-    const standing = standingOf(node);
+    const standing = getNodeStatus(node);
     sums.accounts += node.accounts;
     if (standing === 'revoked' || standing === 'drained') continue;
     sums.members += 1;
@@ -41,23 +41,23 @@ const totals = computed(() => {
 
 const headline = computed(() => {
   const { members, serving, lost, troubled } = totals.value;
-  if (lineProblem.value) return 'The state of the network is not known';
-  if (members === 0) return 'The network has no node yet';
-  if (serving === 0) return 'No node serves users';
-  if (lost > 0) return `${counted(lost, 'node does', 'nodes do')} not answer`;
+  if (connectionError.value) return 'The state of the network is not known';
+  if (members === 0) return 'The network has no nodes yet';
+  if (serving === 0) return 'No node is serving users';
+  if (lost > 0) return `${counted(lost, 'node is', 'nodes are')} not responding`;
   if (troubled > 0) return `${counted(troubled, 'node has', 'nodes have')} a problem`;
-  return summary.value?.notices.length ? 'The coordinator needs a look' : 'All is well';
+  return summary.value?.notices.length ? 'The coordinator needs attention' : 'All is well';
 });
 
 const figures = computed(() => {
   const { members, serving, running, slots, queued, accounts, atRisk } = totals.value;
   const { bytes = 0, freeBytes = 0 } = summary.value?.repository ?? {};
   return [
-    { name: 'Nodes serving', value: inNumber(serving), more: `of ${inNumber(members)}` },
-    { name: 'Jobs running', value: inNumber(running), more: `in ${inNumber(slots)} slots` },
-    { name: 'Jobs waiting', value: inNumber(queued), more: 'for a slot' },
-    { name: 'Accounts', value: inNumber(accounts), more: 'in the network' },
-    { name: 'At risk', value: inBytes(atRisk), more: 'without all copies' },
+    { name: 'Nodes serving', value: formatCount(serving), more: `of ${formatCount(members)}` },
+    { name: 'Jobs running', value: formatCount(running), more: `in ${formatCount(slots)} slots` },
+    { name: 'Jobs waiting', value: formatCount(queued), more: 'for a slot' },
+    { name: 'Accounts', value: formatCount(accounts), more: 'in the network' },
+    { name: 'At risk', value: inBytes(atRisk), more: 'not fully replicated' },
     { name: 'Repository', value: inBytes(bytes), more: `${inBytes(freeBytes)} free` },
   ];
 });
@@ -86,8 +86,8 @@ const figures = computed(() => {
       <details v-if="ways.length">
         <summary>Where visitors came from in the last 30 to 60 minutes</summary>
         <ul class="ways">
-          <li v-for="(way, index) in ways.slice(0, WAYS_LISTED)" :key="index">
-            About {{ counted(way.visitors, 'visitor') }} from around {{ atPlace(way.from) }} went to
+          <li v-for="(way, index) in ways.slice(0, FLOWS_LISTED)" :key="index">
+            About {{ counted(way.visitors, 'visitor') }} from around {{ formatCoordinates(way.from) }} went to
             {{ nodes.get(way.to)?.name }}.
           </li>
         </ul>
@@ -95,7 +95,7 @@ const figures = computed(() => {
     </section>
     <section class="card glance">
       <div class="row spread">
-        <h2>Lately</h2>
+        <h2>Recent events</h2>
         <a href="#/events">All events</a>
       </div>
       <EventList :limit="8" is-glance />

@@ -1,27 +1,27 @@
 <script setup lang="ts">
 import { ref, shallowRef } from 'vue';
 import type { ReceiptView } from '../../../watch/views.js';
-import { useAction, useAnswer } from '../asking.js';
+import { useAction, useApiQuery } from '../asking.js';
 import { nodes } from '../live.js';
 import ProblemNote from '../parts/problem-note.vue';
-import { ask } from '../session.js';
-import { atMoment, counted, inBytes, inNumber } from '../words.js';
+import { requestJson } from '../session.js';
+import { counted, formatCount, formatDateTime, inBytes } from '../words.js';
 
 const drained = () => [...nodes.value.values()].filter(({ receipt }) => receipt !== null).length;
-const { answer, problem: listProblem } = useAnswer<ReceiptView[]>(() => 'receipts', { again: drained });
+const { response, problem: listProblem } = useApiQuery<ReceiptView[]>(() => 'receipts', { again: drained });
 const { problem, act } = useAction();
 const text = ref('');
 const valid = shallowRef<ReceiptView>();
 
 async function download(number: number): Promise<void> {
-  const receipt = await ask<{ text: string }>('GET', `receipts/${number}`);
+  const receipt = await requestJson<{ text: string }>('GET', `receipts/${number}`);
   const href = `data:application/octet-stream,${encodeURIComponent(`${receipt.text}\n`)}`;
   Object.assign(document.createElement('a'), { href, download: `drain-${number}.receipt` }).click();
 }
 
 async function verify(): Promise<void> {
   valid.value = undefined;
-  valid.value = await ask<ReceiptView>('POST', 'receipts/verify', { text: text.value });
+  valid.value = await requestJson<ReceiptView>('POST', 'receipts/verify', { text: text.value });
 }
 
 async function take({ target }: Event): Promise<void> {
@@ -36,9 +36,9 @@ async function take({ target }: Event): Promise<void> {
 <template>
   <h1>Receipts</h1>
   <section class="card">
-    <p>A receipt is the coordinator's signed word that others hold all that a drained node held.</p>
+    <p>A receipt is the coordinator's signed confirmation that all data of a drained node is stored elsewhere.</p>
     <ProblemNote :text="listProblem" />
-    <table v-if="answer?.length">
+    <table v-if="response?.length">
       <thead>
         <tr>
           <th scope="col">Node</th>
@@ -51,11 +51,11 @@ async function take({ target }: Event): Promise<void> {
         </tr>
       </thead>
       <tbody>
-        <tr v-for="one in answer" :key="one.number">
+        <tr v-for="one in response" :key="one.number">
           <th scope="row">{{ one.name }} <p class="quiet">Receipt {{ one.number }}</p></th>
-          <td>{{ atMoment(one.issuedAt) }}</td>
-          <td class="number wide">{{ inNumber(one.accounts) }}</td>
-          <td class="number wide">{{ inNumber(one.blobs) }}</td>
+          <td>{{ formatDateTime(one.issuedAt) }}</td>
+          <td class="number wide">{{ formatCount(one.accounts) }}</td>
+          <td class="number wide">{{ formatCount(one.blobs) }}</td>
           <td class="number wide">{{ inBytes(one.bytes) }}</td>
           <td class="number wide">{{ one.copiesLeast }}</td>
           <td class="number">
@@ -70,7 +70,7 @@ async function take({ target }: Event): Promise<void> {
         </tr>
       </tbody>
     </table>
-    <p v-else-if="answer" class="empty">No node has been drained yet.</p>
+    <p v-else-if="response" class="empty">No node has been drained yet.</p>
   </section>
   <form class="card" @submit.prevent="act(verify)">
     <h2>Verify a receipt</h2>
@@ -79,7 +79,7 @@ async function take({ target }: Event): Promise<void> {
     <div class="row end"><button type="submit" class="primary">Verify</button></div>
     <ProblemNote :text="problem" />
     <p v-if="valid" class="note good" role="status">
-      Valid. This coordinator signed it on {{ atMoment(valid.issuedAt) }}. {{ valid.name }} was drained with
+      Valid. This coordinator signed it on {{ formatDateTime(valid.issuedAt) }}. {{ valid.name }} was drained with
       {{ counted(valid.accounts, 'account') }} and {{ counted(valid.blobs, 'file') }} ({{ inBytes(valid.bytes) }}).
     </p>
   </form>

@@ -1,25 +1,25 @@
 <script setup lang="ts">
-/** A named report as a plot, with its table beside it. What the report says about its plot decides how it is drawn. */
+/** Shows a usage report as a chart and a table. The report's `plot` field selects the chart type. */
 import { computed, ref } from 'vue';
 import type { Cell, ReportInfo, Table } from '../../../../protocol/ops/usage/report.js';
-import { useAnswer } from '../asking.js';
+import { useApiQuery } from '../asking.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';
 import ProblemNote from '../parts/problem-note.vue';
-import { columnTitle, inNumber, inUnit } from '../words.js';
+import { columnTitle, formatCount, formatWithUnit } from '../words.js';
 
 const PERIODS = { 1: 'Last day', 7: 'Last 7 days', 30: 'Last 30 days', 90: 'Last 90 days', 365: 'Last year' };
 const ROWS_MAX = 500;
 
-const { answer: reports, problem: listProblem } = useAnswer<ReportInfo[]>(() => 'reports');
+const { response: reports, problem: listProblem } = useApiQuery<ReportInfo[]>(() => 'reports');
 const chosen = ref('');
 const days = ref('30');
 const report = computed(() => reports.value?.find(({ name }) => name === chosen.value) ?? reports.value?.[0]);
 const {
-  answer: table,
+  response: table,
   problem,
   isBusy,
-} = useAnswer<Table>(
+} = useApiQuery<Table>(
   () => report.value && `reports/${encodeURIComponent(report.value.name)}${days.value && `?days=${days.value}`}`,
 );
 
@@ -36,7 +36,7 @@ const plot = computed(() => {
     name: columnTitle(name),
     values: rows.map((row) => row[columns.indexOf(name)]).map((cell) => (typeof cell === 'number' ? cell : null)),
   }));
-  // One day makes no line, so each of its figures gets a named bar.
+  // A single day cannot be drawn as a line, so show each of its values as a bar.
   const [first] = rows;
   if (kind === 'lines' && first !== undefined && rows.length === 1) {
     const day = { name: dayOf(timeOf(first)), values: series.flatMap(({ values }) => values) };
@@ -52,7 +52,7 @@ const dayOf = (ms: number) => new Date(ms).toISOString().slice(0, 10);
 function shown(cell: Cell, column: number): string {
   if (typeof cell !== 'number') return String(cell ?? '–');
   const { y = [], unit = 'count' } = report.value?.plot ?? {};
-  return y.includes(table.value?.columns[column] ?? '') ? inUnit(cell, unit) : inNumber(cell);
+  return y.includes(table.value?.columns[column] ?? '') ? formatWithUnit(cell, unit) : formatCount(cell);
 }
 </script>
 
@@ -85,7 +85,7 @@ function shown(cell: Cell, column: number): string {
     </div>
     <p v-if="isBusy" class="empty" role="status">The report is running…</p>
     <ProblemNote v-else-if="problem" :text="problem" />
-    <p v-else-if="!table?.rows.length" class="empty">There is nothing in this period.</p>
+    <p v-else-if="!table?.rows.length" class="empty">There is no data for this period.</p>
     <div v-else-if="plot" class="halves">
       <BarPlot
         v-if="plot.kind === 'bars'"
@@ -103,7 +103,7 @@ function shown(cell: Cell, column: number): string {
         :when="dayOf"
         :height="320"
       />
-      <section class="scrolls" aria-label="The figures" :tabindex="0">
+      <section class="scrolls" aria-label="Report data" :tabindex="0">
         <table>
           <thead>
             <tr>

@@ -3,8 +3,8 @@ import { ref, shallowRef } from 'vue';
 import type { RoutingView } from '../../../watch/views.js';
 import { useAction } from '../asking.js';
 import ProblemNote from '../parts/problem-note.vue';
-import { ask } from '../session.js';
-import { atPlace, counted, sentence } from '../words.js';
+import { requestJson } from '../session.js';
+import { capitalise, counted, formatCoordinates } from '../words.js';
 
 const address = ref('');
 const route = shallowRef<RoutingView>();
@@ -12,7 +12,7 @@ const { problem, act } = useAction();
 
 async function explain(): Promise<void> {
   route.value = undefined;
-  route.value = await ask<RoutingView>('POST', 'routing', { address: address.value });
+  route.value = await requestJson<RoutingView>('POST', 'routing', { address: address.value });
 }
 </script>
 
@@ -20,8 +20,8 @@ async function explain(): Promise<void> {
   <h1>Routing</h1>
   <form class="card" @submit.prevent="act(explain)">
     <p>
-      See where a new visitor would be sent at this moment, and why. A user who has signed in goes to her home instead.
-      A browser also times a few nodes, and its timings replace the distances shown here.
+      See where a new visitor would be sent at this moment, and why. Signed-in users go to their home node instead.
+      Browsers also measure their latency to a few nodes, which overrides the distances shown here.
     </p>
     <div class="row fields">
       <label
@@ -33,9 +33,9 @@ async function explain(): Promise<void> {
     <ProblemNote :text="problem" />
   </form>
   <section v-if="route" class="card" aria-live="polite">
-    <h2>{{ route.ranked[0] ? `The visitor goes to ${route.ranked[0].name}` : 'No node can take the visitor' }}</h2>
-    <p v-if="route.location">The visitor is at {{ atPlace(route.location) }} ({{ route.locationReason }}).</p>
-    <p v-else>The visitor's place is unknown ({{ route.locationReason }}), so only the load decides.</p>
+    <h2>{{ route.ranked[0] ? `The visitor goes to ${route.ranked[0].name}` : 'No node can accept the visitor' }}</h2>
+    <p v-if="route.location">The visitor is at {{ formatCoordinates(route.location) }} ({{ route.locationReason }}).</p>
+    <p v-else>The visitor's location is unknown ({{ route.locationReason }}), so only the load decides.</p>
     <table v-if="route.ranked.length">
       <thead>
         <tr>
@@ -48,7 +48,7 @@ async function explain(): Promise<void> {
         <tr v-for="one in route.ranked" :key="one.peerId">
           <th scope="row"><a class="plain-link" :href="`#/nodes/${one.peerId}`">{{ one.name }}</a></th>
           <td class="number">{{ one.costMs.toFixed(0) }} ms</td>
-          <td>{{ sentence(one.why) }}</td>
+          <td>{{ capitalise(one.why) }}</td>
         </tr>
       </tbody>
     </table>
@@ -56,7 +56,7 @@ async function explain(): Promise<void> {
     <template v-if="route.reasons.length">
       <h3>Also considered</h3>
       <ul>
-        <li v-for="(reason, index) in route.reasons" :key="index">{{ sentence(reason) }}</li>
+        <li v-for="(reason, index) in route.reasons" :key="index">{{ capitalise(reason) }}</li>
       </ul>
     </template>
   </section>
