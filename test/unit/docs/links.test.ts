@@ -68,6 +68,23 @@ describe('what the documents point to', () => {
     expect(broken).toEqual([]);
   });
 
+  it('lists every page in an index', () => {
+    const indexed = links
+      .filter(({ file }) => /^docs\/.*README\.md$/.test(file))
+      .map(({ file, target }) => join(dirname(file), target.replace(/#.*/, '')));
+    expect(filesBelow('docs', '.md').filter((page) => !indexed.includes(page))).toEqual(['docs/README.md']);
+  });
+
+  it('has every page and heading that a message or comment names', () => {
+    const sources = ['bin', 'coordinator', 'node', 'protocol'].flatMap((folder) => filesBelow(folder, '.ts'));
+    const broken = [...sources, ...filesBelow('docs', '.yml'), ...filesBelow('docs', '.conf')].flatMap((file) =>
+      [...textOf(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
+        .filter(([, page = '', anchor]) => !documents.includes(page) || (anchor && !anchors(page).has(anchor)))
+        .map(([target]) => `${file} → ${target}`),
+    );
+    expect(broken).toEqual([]);
+  });
+
   it('a source file that is named in backquotes is there', () => {
     const named = documents
       .filter((file) => !file.startsWith('docs/design/decisions/'))

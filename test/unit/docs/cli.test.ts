@@ -1,0 +1,29 @@
+import { it } from 'vitest';
+import { allCommands, type CommandInfo, commandTree } from '../../../bin/cli/help/command-tree.js';
+import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
+import { createNodeProgram } from '../../../bin/node-commands/program.js';
+import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
+
+function renderCommand(command: CommandInfo): string {
+  const name = command.path.join(' ');
+  const parameters = [...command.arguments, ...command.flags]
+    .filter(({ term, about }) => about !== '' && !term.endsWith('--help'))
+    .map(({ term, about }) => [`\`${term.replaceAll('|', '\\|')}\``, cell(about)]);
+  const subcommands = command.commands.map(({ path }) => `[${path.at(-1)}](#${path.join('-')})`);
+  return [
+    `${'#'.repeat(command.path.length + 1)} ${name}`,
+    cell(command.about),
+    `    ${name} ${command.usage}`,
+    subcommands.length > 0 && `Commands: ${subcommands.join(', ')}`,
+    parameters.length > 0 && table(['Argument or flag', 'Description'], parameters),
+    command.more && `\`\`\`text\n${command.more}\n\`\`\``,
+  ]
+    .filter(Boolean)
+    .join('\n\n');
+}
+
+it('the command reference matches the help of both programs', () => {
+  const programs = [createNodeProgram(), createCoordinatorProgram()];
+  const commands = programs.flatMap((program) => allCommands(commandTree(program, {})));
+  expectSection('docs/reference/cli.md', 'commands', commands.map(renderCommand).join('\n\n'));
+});
