@@ -1,6 +1,6 @@
 /**
- * A dataset's UUID, derived from its id (RFC 9562, version 8), because an id is already unique network-wide and two
- * random sources for one thing would have to be kept in step.
+ * Derives a dataset's UUID (RFC 9562, version 8) from its id, which is already unique across the network, so that no
+ * second identifier has to be stored.
  */
 import { hash } from 'node:crypto';
 
@@ -8,7 +8,7 @@ export function uuidOf(id: string): string {
   return uuidFrom(`galaxy-dataset-uuid:${id}`);
 }
 
-/** The same text gives the same UUID. */
+/** Derives a deterministic version 8 UUID from a string. */
 export function uuidFrom(text: string): string {
   const hex = hash('sha256', text);
   const variant = ((Number.parseInt(hex.charAt(16), 16) & 0x3) | 0x8).toString(16);

@@ -20,11 +20,11 @@ import {
 import { Budget } from '../../protocol/runtime/input/limits.js';
 import { DOCUMENT_DEPTH_MAX, tooDeep } from '../../protocol/runtime/json-bounds.js';
 
-/** The library takes about half a second to write this much. */
+/** Size limits for serialising with the YAML library, which takes about half a second for this much. */
 const WRITTEN_LINES_MAX = 40_000;
 const WRITTEN_CHARS_MAX = 2 * 2 ** 20;
 
-/** These types have no JSON form, and an ordered map is checked in quadratic time. */
+/** YAML tags that are disabled: they have no JSON equivalent, and validating an ordered map takes quadratic time. */
 const UNSUPPORTED_TAG = /:(?:binary|omap|pairs|set)$/;
 const OPTIONS = {
   uniqueKeys: false,
@@ -35,13 +35,14 @@ const OPTIONS = {
 type Fail = (message: string, offset: number | undefined) => never;
 
 /**
+ * Parses user-supplied YAML within resource limits.
  * @param what names the document at the start of an error message.
- * @throws `input/over-limit`, `json/too-deep`, or an ordinary error if the text is not YAML.
+ * @throws `input/over-limit`, `json/too-deep`, or a `SyntaxError` if the text is not YAML.
  */
 export function parseUserYaml(text: string, what: string): unknown {
   const budget = new Budget('yaml', what);
   budget.check('characters', text.length);
-  // A block of text is a single token, but the library handles each of its lines.
+  // Count lines separately: a block scalar is one token, but the library processes each of its lines.
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) budget.spend('lines');
   const fail: Fail = (message, offset = 0) => {
     const lines = text.slice(0, offset).split('\n');
@@ -52,7 +53,9 @@ export function parseUserYaml(text: string, what: string): unknown {
   return document?.toJS({ maxAliasCount: -1 }) ?? null;
 }
 
-/** A very large value is written as JSON, which is valid YAML and far cheaper to produce. */
+/**
+ * Serialises a value as YAML. Very large values are written as JSON, which is valid YAML and far cheaper to produce.
+ */
 export function stringifyUserYaml(value: object): string {
   const json = JSON.stringify(value);
   const isLarge =
@@ -85,7 +88,7 @@ function compose(tokens: Iterable<CST.Token>, fail: Fail): Document | undefined 
   for (const token of tokens) {
     if (token.type === 'error') fail(token.message, token.offset);
     const [earlier] = composer.next(token);
-    if (earlier !== undefined) fail('A second document begins', token.offset);
+    if (earlier !== undefined) fail('Unexpected second YAML document', token.offset);
     if (first !== undefined) fail(first.message, first.offset);
   }
   const [document] = composer.end();
@@ -95,7 +98,7 @@ function compose(tokens: Iterable<CST.Token>, fail: Fail): Document | undefined 
 
 /** Checks the keys, and counts the document as if every alias were written out. */
 function checkNodes(root: unknown, budget: Budget, fail: Fail): void {
-  /** An anchor has no size until its node ends. */
+  /** The expanded size of each anchor. Undefined until the anchor's node has been fully traversed. */
   const anchors = new Map<string, { size?: number }>();
   const sizeOf = (node: unknown): number => {
     if (isPair(node)) return sizeOf(node.key) + sizeOf(node.value);

@@ -1,14 +1,15 @@
 /**
- * Which inputs take a datatype as it is. Galaxy decides that by Python's classes, which may have several bases or serve
- * several extensions. The table of datatypes has one parent for each, which also decides how a file is inspected.
+ * Determines which input formats accept a datatype without conversion. Galaxy uses Python classes, which can have
+ * several bases or serve several extensions; our datatype table has one parent each, so the extra relations are listed
+ * here.
  */
 import type { Datatype } from './datatypes.js';
 
 /**
- * Format of an input → the datatypes, with their descendants, that it takes besides its own descendants.
- * Galaxy also takes `vcf_bgzip` as `tabular`. That is left out, because a text tool would read the compressed bytes.
+ * Additional datatypes (and their subtypes) that each input format accepts. Unlike in Galaxy, `tabular` does not accept
+ * `vcf_bgzip`, because a text tool would read compressed bytes.
  */
-const ALSO_TAKES: Readonly<Record<string, readonly string[]>> = {
+const ALSO_ACCEPTS: Readonly<Record<string, readonly string[]>> = {
   'unsorted.bam': ['bam', 'qname_sorted.bam'],
   'qname_input_sorted.bam': ['qname_sorted.bam'],
   bedstrict: ['bed6', 'bed12'],
@@ -29,7 +30,7 @@ const ALSO_TAKES: Readonly<Record<string, readonly string[]>> = {
   txt: ['prj'],
   'vcf.gz': ['vcf_bgzip'],
   yaml: ['param'],
-  // Each of these shares its class with the other datatype.
+  // In Galaxy, each of these formats has the same Python class as the datatype that it accepts.
   allegro_descent: ['tabular'],
   allegro_ihaplo: ['tabular'],
   mldist: ['mothur.square.dist'],
@@ -41,13 +42,15 @@ const ALSO_TAKES: Readonly<Record<string, readonly string[]>> = {
   xsd: ['xml'],
 };
 
-/** The formats under which an input takes a dataset of `extension`, that extension included. */
+/** Lists the input formats that accept a dataset of `extension`, including that extension. */
 export function acceptedAs(types: { get(extension: string): Datatype | undefined }, extension: string): string[] {
   const lineage = [extension, ...(types.get(extension)?.parents ?? [])];
   // Tabix files descend from `interval`, but a text tool needs them decompressed.
   if (lineage.includes('interval_tabix.gz')) return [extension, 'interval_tabix.gz', 'data'];
-  const others = Object.keys(ALSO_TAKES).filter((format) => ALSO_TAKES[format]?.some((one) => lineage.includes(one)));
-  // Compression keeps the relation: `gff3.gz` is a `tabular.gz`.
+  const others = Object.keys(ALSO_ACCEPTS).filter((format) =>
+    ALSO_ACCEPTS[format]?.some((one) => lineage.includes(one)),
+  );
+  // Compressed variants inherit like their plain types: `gff3.gz` is a `tabular.gz`.
   const [, plain, suffix] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];
   const compressed = types.get(plain ?? '')?.parents.map((parent) => `${parent}.${suffix}`) ?? [];
   return [...lineage, ...others, ...compressed.filter((format) => types.get(format))];

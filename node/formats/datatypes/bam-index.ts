@@ -14,14 +14,14 @@ const SUMMARY_BIN = 37_450;
 const UNMAPPED = 4;
 /** The CIGAR operations M, D, N, = and X advance on the reference. */
 const ON_REFERENCE = new Set([0, 2, 3, 7, 8]);
-/** These bound the memory and the time that one file takes. */
+/** Limits on the memory and time spent indexing one file. */
 const ENTRIES_MAX = 4_000_000;
 const INFLATION_MAX = 100;
 const INFLATION_FREE_BYTES = 2 ** 20;
 
 class NotIndexable extends Error {}
 
-/** Undefined if the file is damaged, is not sorted by coordinate, or exceeds a limit. */
+/** Builds a BAI index. Returns undefined if the file is corrupt, is not sorted by coordinate, or exceeds a limit. */
 export async function bamIndex(file: AsyncIterable<Uint8Array>): Promise<Buffer | undefined> {
   const source = blocksOf(file);
   try {

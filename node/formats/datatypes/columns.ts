@@ -1,7 +1,6 @@
 /**
- * The columns of a table and what is in them, by Galaxy's rules: the first line of a file is taken for a header, so its
- * words make no column a text unless there is nothing else in it; `NA`, `nan` and `inf` are numbers. Tools offer columns by
- * these types. Also the fields of one line, for whoever shows a table.
+ * Splits table rows and detects column types by Galaxy's rules. The first line is treated as a possible header and only
+ * decides the type of otherwise empty columns. `NA`, `nan` and `inf` count as numbers.
  */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { readRow } from './sniffing/csv.js';
@@ -10,35 +9,37 @@ export type ColumnType = 'int' | 'float' | 'list' | 'str';
 
 export interface TableForm {
   delimiter: string;
-  /** Lines that begin so are no rows. */
+  /** Matches comment lines, which are not data rows. */
   comment: RegExp;
-  /** `always`: the first row holds the names, and nothing else. `perhaps`: the file's first line may. */
+  /** Whether the first row is a header: `always` (it holds the column names), `perhaps` or `never`. */
   header: 'always' | 'perhaps' | 'never';
 }
 
-/** As many rows as Galaxy looks at. */
+/** Maximum number of rows examined for column types, the same as in Galaxy. */
 const ROWS_MAX = 100_000;
-/** Types and names of that many columns are kept: they travel in the account log. */
+/** Maximum number of columns whose types and names are recorded, because metadata is replicated in the account log. */
 const COLUMNS_MAX = 250;
 const COLUMN_NAME_CHARS = 100;
 
-const WHOLE = /^\s*[+-]?\d+\s*$/;
+const INTEGER = /^\s*[+-]?\d+\s*$/;
 const DECIMAL = /^\s*(?:[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)|na)\s*$/i;
-/** From the narrowest: a column has the widest type of its fields. */
+/** Column types from narrowest to widest. A column gets the widest type of its fields. */
 const WIDTHS: readonly ColumnType[] = ['int', 'float', 'list', 'str'];
 
 export function typeOfField(field: string, delimiter: string): ColumnType | undefined {
   if (field === '') return undefined;
-  if (WHOLE.test(field)) return 'int';
+  if (INTEGER.test(field)) return 'int';
   if (DECIMAL.test(field)) return 'float';
   return delimiter !== ',' && field.includes(',') ? 'list' : 'str';
 }
 
-/** `text`: the beginning of a table; `truncated`: there is more, and its last line may be a part. */
+/**
+ * Detects the column count, types and names from the start of a table. If `truncated`, the last line may be incomplete.
+ */
 export function columnMetadata(text: string, truncated: boolean, form: TableForm): JsonObject {
   const { delimiter } = form;
-  const seen = new Types(delimiter);
-  let first: Types | undefined;
+  const seen = new ColumnTypeTracker(delimiter);
+  let first: ColumnTypeTracker | undefined;
   let names: string[] | undefined;
   let columns = 0;
   let rows = 0;
@@ -47,11 +48,11 @@ export function columnMetadata(text: string, truncated: boolean, form: TableForm
       if (names === undefined && !line.startsWith('##')) names = splitFields(line.slice(1), delimiter);
       continue;
     }
-    // Half a line counts only when there is no other.
+    // Ignore a truncated last line, unless it is the only row.
     if (isCut && rows > 0) break;
     columns = Math.max(columns, fields.length);
     if (rows === 0 && isHeader(fields, isFirst, form)) {
-      first = new Types(delimiter);
+      first = new ColumnTypeTracker(delimiter);
       first.add(fields);
       if (form.header === 'always') names = fields;
     } else seen.add(fields);
@@ -69,13 +70,13 @@ export function columnMetadata(text: string, truncated: boolean, form: TableForm
   };
 }
 
-/** Galaxy takes the file's first line for one; below comments it is one when there is no number in it. */
+/** Whether a row is the header. As in Galaxy, the file's first line is; a row after comments must contain only text. */
 function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: TableForm): boolean {
   if (header !== 'perhaps') return header === 'always';
   return isFirst || (fields.length > 1 && fields.every((field) => typeOfField(field, delimiter) === 'str'));
 }
 
-class Types {
+class ColumnTypeTracker {
   private readonly widths: number[] = [];
 
   constructor(private readonly delimiter: string) {}
@@ -83,10 +84,10 @@ class Types {
   add(fields: readonly string[]): void {
     const count = Math.min(fields.length, COLUMNS_MAX);
     for (let i = 0; i < count; i++) {
-      const held = this.widths[i] ?? -1;
-      if (held === WIDTHS.length - 1) continue;
+      const current = this.widths[i] ?? -1;
+      if (current === WIDTHS.length - 1) continue;
       const type = typeOfField(fields[i] ?? '', this.delimiter);
-      this.widths[i] = type === undefined ? held : Math.max(held, WIDTHS.indexOf(type));
+      this.widths[i] = type === undefined ? current : Math.max(current, WIDTHS.indexOf(type));
     }
   }
 
@@ -96,14 +97,14 @@ class Types {
 }
 
 interface Row {
-  /** Undefined: a comment. */
+  /** The row's fields. Undefined for a comment line. */
   fields?: string[];
   line: string;
   isFirst: boolean;
   isCut: boolean;
 }
 
-/** Rows and comments, without blank lines. */
+/** Yields a table's rows and comment lines, skipping blank lines. */
 export function* rowsOf(text: string, truncated: boolean, { delimiter, comment }: TableForm): Generator<Row> {
   const plain = text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
   let isFirst = true;
@@ -115,7 +116,7 @@ export function* rowsOf(text: string, truncated: boolean, { delimiter, comment }
     if (comment.test(line)) yield { line, isFirst, isCut: isCut() };
     else if (line.trim() !== '') {
       let fields: string[];
-      // A quoted field may hold line ends: then the record takes more than this line.
+      // A quoted field may contain newlines, so the record can span several lines.
       if (hasQuotes(line, delimiter)) ({ fields, end: next } = readRow(plain, at, { delimiter, quote: '"' }));
       else fields = line.split(delimiter);
       yield { fields, line, isFirst, isCut: isCut() };
@@ -124,12 +125,12 @@ export function* rowsOf(text: string, truncated: boolean, { delimiter, comment }
   }
 }
 
-/** Between tabs quotes are letters as any. */
+/** Whether a line needs quote-aware parsing. In tab-separated data, quotes are ordinary characters. */
 function hasQuotes(line: string, delimiter: string): boolean {
   return delimiter !== '\t' && line.includes('"');
 }
 
-/** The fields of one line; of a record that goes on below it, those that begin here. */
+/** Splits one line into fields. For a multi-line record, returns only the fields that start on this line. */
 export function splitFields(line: string, delimiter: string): string[] {
   return hasQuotes(line, delimiter) ? readRow(line, 0, { delimiter, quote: '"' }).fields : line.split(delimiter);
 }

@@ -1,18 +1,21 @@
 /**
- * Datatypes that are several files under names that their tools expect, as Galaxy's registry has them. Such a dataset is a
- * page that lists them, with the files beside it. Pure.
+ * Galaxy's composite datatypes, which consist of several files with fixed names. The primary file of such a dataset is
+ * an HTML page that lists them. No I/O.
  */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 export interface CompositeFile {
-  /** `%s` stands for the base name, which whoever uploads may choose. */
+  /** The file name, in which `%s` is replaced by the base name chosen at upload. */
   name: string;
   description: string;
   optional: boolean;
   isBinary: boolean;
 }
 
-/** `NAME: description`; `?` behind a name: it may be missing; `!`: it is text. */
+/**
+ * The files of each composite datatype, as `NAME: description`. `?` after a name marks it optional, and `!` marks it as
+ * text.
+ */
 const TYPES: Record<string, string[]> = {
   velvet: ['Sequences!: Sequences', 'Roadmaps!: Roadmaps', 'Log!?: Log'],
   imzml: ['imzml!: The metadata', 'ibd: The mass spectra'],
@@ -37,7 +40,7 @@ const TYPES: Record<string, string[]> = {
 
 const KNOWN = new Map(Object.entries(TYPES).map(([extension, lines]) => [extension, lines.map(parsed)]));
 
-/** In the order in which they are asked for; undefined: the datatype is one file. */
+/** Returns a composite datatype's files in upload form order, or undefined if the datatype is not composite. */
 export function compositeFiles(extension: string): readonly CompositeFile[] | undefined {
   return KNOWN.get(extension);
 }
@@ -48,18 +51,21 @@ function parsed(line: string): CompositeFile {
 }
 
 /**
- * Which of its files each of those given is: by the ending of its name, else in order. A sentence when there are too many, or
- * one is missing.
+ * Matches uploaded files to the files of a composite datatype, by extension and then by order. Returns a problem if
+ * there are too many or a required one is missing.
  */
 export function assignFiles(
   files: readonly CompositeFile[],
   given: readonly string[],
   base: string,
 ): { names: string[] } | { problem: string } {
-  if (given.length > files.length) return { problem: `it has ${files.length} files, and ${given.length} were named` };
+  if (given.length > files.length)
+    return {
+      problem: `it has at most ${files.length} ${files.length === 1 ? 'file' : 'files'}, but ${given.length} were given`,
+    };
   const free = new Set(files);
   const chosen = given.map((name) => {
-    const found = [...free].find((file) => endingOf(file.name) === endingOf(name));
+    const found = [...free].find((file) => getExtension(file.name) === getExtension(name));
     if (found) free.delete(found);
     return found;
   });
@@ -73,7 +79,7 @@ export function assignFiles(
   return { names: all.map(({ name }) => name.replace('%s', () => base)) };
 }
 
-function endingOf(name: string): string {
+function getExtension(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1).toLowerCase();
 }
 

@@ -1,4 +1,4 @@
-/** The datatypes as the rest of the node asks for them. Holds no state; one is enough for a process. */
+/** The datatype registry, which implements `Datatypes`. It is immutable, so one instance per process suffices. */
 import { acceptedAs } from './accepted-as.js';
 import type { Datatype, Datatypes, InspectLimits } from './datatypes.js';
 import { DATATYPE_TABLE, type TableRow } from './datatypes-table.js';
@@ -6,7 +6,7 @@ import { INSPECT_DEFAULTS, inspectFile, unpackedType } from './inspect.js';
 import { sniffFile } from './sniff.js';
 import { validateFile } from './validation.js';
 
-/** Not known yet: decided when the bytes are there. */
+/** Placeholder extensions, which mean that the datatype is detected once the content exists. */
 const UNDECIDED = new Set(['', 'auto', '_sniff_']);
 
 export function createDatatypes(defaults: InspectLimits = INSPECT_DEFAULTS): Datatypes {

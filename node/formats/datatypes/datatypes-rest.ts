@@ -1,9 +1,8 @@
 /**
- * The rest of Galaxy's registry, in short: tools name these types and sniffing finds many of them, so their names, what
- * they are kinds of and their EDAM terms are known here; MIME types are those of their parents.
- *
- * Each line: the parent, the module of its classes, then types as `extension:Class:format:data`, the last two being
- * numbers in EDAM. What has no class of its own is a subclass by its name alone.
+ * The less common datatypes of Galaxy's registry in compact form, with names, parents and EDAM terms. MIME types are
+ * inherited.
+ * Each line has the parent, the Python module, and datatypes as `extension:Class:format:data`, where the last two are
+ * EDAM numbers. An omitted class name is derived from the extension.
  */
 const REST = `
 # Texts
@@ -242,8 +241,8 @@ export interface ShortRow {
   displayInUpload: boolean;
 }
 
-/** Types that Galaxy keeps packed as they are, besides those of the long table. */
-const PACKED: Record<string, string> = {
+/** Datatypes that have compressed variants in Galaxy, in addition to those in datatypes-table.ts. */
+const COMPRESSED: Record<string, string> = {
   gz: 'paf taf gfa1 gfa2 axt fasta gtf tar nii1 nii2 gii colab.tar maf mtx 4dn_pairs 4dn_pairsam embl',
   bz2: 'axt fasta fastq fastqsanger fastqsolexa fastqillumina fastqcssanger gff3 maf tar',
 };
@@ -253,15 +252,15 @@ export const REST_ROWS: readonly ShortRow[] = [
     const [parent = '', module = '', ...types] = line.split(' ');
     return parent === '' || parent === '#' ? [] : types.map((type) => shortRow(type, parent, module));
   }),
-  ...Object.entries(PACKED).flatMap(([suffix, extensions]) =>
+  ...Object.entries(COMPRESSED).flatMap(([suffix, extensions]) =>
     extensions.split(' ').map((extension) => ({
-      ...shortRow(`${extension}.${suffix}`, packedParent(extension, suffix), 'binary'),
+      ...shortRow(`${extension}.${suffix}`, compressedParent(extension, suffix), 'binary'),
     })),
   ),
 ];
 
 function shortRow(type: string, parent: string, module: string): ShortRow {
-  const [extension = '', name = ownName(extension), format = '', data = ''] = type.split(':');
+  const [extension = '', name = defaultClassName(extension), format = '', data = ''] = type.split(':');
   return {
     extension,
     className: `${module === 'emboss' ? 'data' : module}.${name}`,
@@ -272,11 +271,13 @@ function shortRow(type: string, parent: string, module: string): ShortRow {
   };
 }
 
-/** Reads of a known encoding are reads, packed or not. */
-function packedParent(extension: string, suffix: string): string {
+/**
+ * Returns a compressed datatype's parent: FASTQ variants descend from compressed `fastq`, others from `gz` or `bz2`.
+ */
+function compressedParent(extension: string, suffix: string): string {
   return /^fastq./.test(extension) ? `fastq.${suffix}` : suffix;
 }
 
-function ownName(extension: string): string {
+function defaultClassName(extension: string): string {
   return extension.replace(/(?:^|[._-])(.)/g, (_, first: string) => first.toUpperCase());
 }

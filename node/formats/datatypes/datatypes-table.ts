@@ -1,7 +1,6 @@
 /**
- * The datatypes this node knows, by Galaxy's names: extension, class, the extension it is a kind of, MIME type,
- * description, EDAM format and data. What is not here is treated as `data`. Classes and EDAM terms are Galaxy's, so that
- * its client, its tools and exported histories mean the same thing by them.
+ * The known datatypes: extension, class, parent, MIME type, description and EDAM terms. Unknown extensions are treated
+ * as `data`. Names and terms match Galaxy's, for compatibility with its client, tools and exported histories.
  */
 import { REST_ROWS } from './datatypes-rest.js';
 
@@ -22,7 +21,7 @@ type Row = [
   parent: string | undefined,
   mimetype: string,
   description: string,
-  /** EDAM's numbers: 1932 is format_1932. */
+  /** The EDAM term number: 1932 means format_1932. */
   edamFormat?: number,
   edamData?: number,
 ];
@@ -36,10 +35,10 @@ const DOCX = `${OFFICE}.wordprocessingml.document`;
 
 const ROWS: Row[] = [
   ['data', 'data.Data', undefined, BYTES, 'Any data', 1915, 6],
-  ['binary', 'binary.Binary', 'data', BYTES, 'Binary data of no known kind', 2333, 6],
+  ['binary', 'binary.Binary', 'data', BYTES, 'Generic binary data', 2333, 6],
   ['txt', 'data.Text', 'data', PLAIN, 'Plain text', 2330, 6],
   ['markdown', 'text.Markdown', 'txt', 'text/markdown', 'Markdown text'],
-  ['html', 'text.Html', 'txt', 'text/html', 'A page for the browser', 2331, 2048],
+  ['html', 'text.Html', 'txt', 'text/html', 'HTML page', 2331, 2048],
   ['json', 'text.Json', 'txt', 'application/json', 'JavaScript Object Notation', 3464, 6],
   ['ipynb', 'text.Ipynb', 'json', 'application/json', 'Jupyter notebook', 3464],
   ['biom1', 'text.Biom1', 'json', 'application/json', 'Biological observation matrix, version 1', 3746],
@@ -50,12 +49,12 @@ const ROWS: Row[] = [
   ['phyloxml', 'xml.Phyloxml', 'xml', 'application/xml', 'Phylogenetic tree as XML', 3159, 872],
   ['mzml', 'proteomics.MzML', 'xml', 'application/xml', 'Mass spectra as XML', 3244, 2536],
   ['tabular', 'tabular.Tabular', 'txt', PLAIN, 'Columns separated by tabs', 3475, 1234],
-  ['tsv', 'tabular.TSV', 'tabular', 'text/tab-separated-values', 'Columns separated by tabs, names first', 3475, 1234],
+  ['tsv', 'tabular.TSV', 'tabular', 'text/tab-separated-values', 'Tab-separated values with a header', 3475, 1234],
   ['csv', 'tabular.CSV', 'txt', 'text/csv', 'Columns separated by commas', 3752, 1234],
   ['interval', 'interval.Interval', 'tabular', PLAIN, 'Genomic intervals', 3475, 3002],
   ['bed', 'interval.Bed', 'interval', PLAIN, 'Genomic intervals, chromosome, start and end first', 3003, 3002],
-  ['bed6', 'interval.BedStrict', 'bed', PLAIN, 'BED of six columns', 3585, 3002],
-  ['bed12', 'interval.BedStrict', 'bed', PLAIN, 'BED of twelve columns', 3586, 3002],
+  ['bed6', 'interval.BedStrict', 'bed', PLAIN, 'BED with six columns', 3585, 3002],
+  ['bed12', 'interval.BedStrict', 'bed', PLAIN, 'BED with twelve columns', 3586, 3002],
   ['bedgraph', 'interval.BedGraph', 'interval', PLAIN, 'Values along a genome', 3583, 3002],
   ['bedpe', 'interval.BedPE', 'interval', PLAIN, 'Pairs of genomic intervals', 3003, 3002],
   ['gff', 'interval.Gff', 'tabular', PLAIN, 'General feature format', 2305, 1255],
@@ -107,7 +106,7 @@ const ROWS: Row[] = [
   ['tabix', 'binary.Binary', 'binary', BYTES, 'Index of a block compressed table', 3616],
   ['bigbed', 'binary.BigBed', 'binary', BYTES, 'Genomic intervals, indexed', 3004, 3002],
   ['bigwig', 'binary.BigWig', 'binary', BYTES, 'Values along a genome, indexed', 3006, 3002],
-  ['twobit', 'binary.TwoBit', 'binary', BYTES, 'Sequences in two bits a base', 3009, 2044],
+  ['twobit', 'binary.TwoBit', 'binary', BYTES, 'Sequences in 2bit format', 3009, 2044],
   ['sff', 'binary.Sff', 'binary', BYTES, 'Standard flowgram format', 3284, 2044],
   ['ab1', 'binary.Ab1', 'binary', BYTES, 'Sequencer trace', 3000, 924],
   ['scf', 'binary.Scf', 'binary', BYTES, 'Sequencer trace', 1632, 924],
@@ -120,7 +119,7 @@ const ROWS: Row[] = [
   ['netcdf', 'binary.NetCDF', 'binary', BYTES, 'Array data', 3650],
   ['npz', 'binary.Npz', 'zip', 'application/zip', 'NumPy arrays'],
   ['sqlite', 'binary.SQlite', 'binary', 'application/x-sqlite3', 'SQLite database', 3621, 6],
-  ['parquet', 'binary.Parquet', 'binary', BYTES, 'Columns, compressed'],
+  ['parquet', 'binary.Parquet', 'binary', BYTES, 'Apache Parquet table'],
   ['xlsx', 'binary.ExcelXls', 'binary', XLSX, 'Spreadsheet', 3620, 6],
   ['docx', 'binary.Docx', 'binary', DOCX, 'Word document', 3506, 6],
   ['pdf', 'images.Pdf', 'data', 'application/pdf', 'Portable document', 3508, 2968],
@@ -150,7 +149,7 @@ const ROWS: Row[] = [
   ['pdb.gz', 'molecules.PDBGz', 'gz', GZIP, 'Protein structure', 1476, 1460],
 ];
 
-/** Indexes and the like: made by tools, not uploaded. */
+/** Datatypes that the upload form does not offer, such as indexes that tools create. */
 const NOT_UPLOADED = new Set(['crai', 'tabix', 'data']);
 
 const LONG_ROWS: readonly TableRow[] = ROWS.map(
@@ -159,7 +158,7 @@ const LONG_ROWS: readonly TableRow[] = ROWS.map(
     className: `galaxy.datatypes.${className}`,
     parent,
     mimetype,
-    // Each `x.gz` is an `x`.
+    // A `.gz` datatype has the description of its plain form, marked as compressed.
     description: extension.endsWith('.gz') ? `${description}, compressed` : description,
     edamFormat: edamTerm('format', edamFormat),
     edamData: edamTerm('data', edamData),
@@ -169,7 +168,7 @@ const LONG_ROWS: readonly TableRow[] = ROWS.map(
 
 export const DATATYPE_TABLE: readonly TableRow[] = withRest(LONG_ROWS);
 
-/** What a type does not say of itself its parent says. */
+/** Adds the compactly listed datatypes, which inherit their MIME type and missing EDAM terms from their parents. */
 function withRest(known: readonly TableRow[]): TableRow[] {
   const rows = new Map(known.map((row) => [row.extension, row]));
   const rest = new Map(REST_ROWS.map((row) => [row.extension, row]));

@@ -1,6 +1,6 @@
 /**
- * Datatypes: names, what the client and BioBlend are told of them, sniffing, metadata and peeks. Reads only through the
- * path it is given; the first pass over a large file is bounded.
+ * This folder implements Galaxy's datatypes: the registry, sniffing, metadata and peeks. This file declares the
+ * interfaces. Inspection reads only the given file, up to a size limit.
  */
 
 import type { Validation } from '../../../protocol/account/content.js';
@@ -12,33 +12,33 @@ export interface Datatype {
   mimetype: string;
   /** Galaxy's class name, for `data_type`. */
   className: string;
-  /** Extensions it is a kind of, nearest first (`bed` → `interval`, `tabular`, `txt`, `data`). */
+  /** The ancestor datatypes, nearest first (`bed` → `interval`, `tabular`, `txt`, `data`). */
   parents: string[];
   displayInUpload: boolean;
   edamFormat?: string;
   edamData?: string;
 }
 
-/** How much of a file is counted; past it the size stands for the counts. */
+/** Limits on how much of a file is read to count lines. Beyond them, the file size is shown instead. */
 export interface InspectLimits {
-  /** Larger files are not counted. */
+  /** Maximum size of a file whose lines are counted. */
   countedBytesMax: number;
-  /** The same for what a gzip file decompresses to: a small file may hold terabytes. */
+  /** Maximum decompressed size for counting lines, since a small gzip file can expand to terabytes. */
   decompressedBytesMax: number;
   /** Also checks the file against its datatype, up to `countedBytesMax` of text. */
   validates?: boolean;
-  /** Is given each part of a text that is counted, in UTF-8: who wants to know more of it needs no pass of his own. */
+  /** Receives each UTF-8 chunk while lines are counted, so that callers need no second pass over the file. */
   onText?: (part: Uint8Array) => void;
 }
 
-/** What looking at the bytes gave. */
+/** The result of inspecting a file's content. */
 export interface Inspection {
   extension: string;
   state: 'ok' | 'empty';
   peek: string;
   blurb: string;
   metadata: JsonObject;
-  /** What is wrong with the bytes, in a sentence: they are damaged, or end too early. */
+  /** A message that describes why the content is corrupt or truncated. */
   fault?: string;
   validation?: Validation;
 }
@@ -48,8 +48,11 @@ export interface Datatypes {
   get(extension: string): Datatype | undefined;
   /** Whether a dataset of `extension` fits an input that accepts `formats`. */
   accepts(formats: readonly string[], extension: string): boolean;
-  /** Extension from the bytes: html, json, fasta, fastqsanger(.gz), bed, tabular, txt, else data. */
+  /** Detects a file's datatype from its content, falling back to `txt` or `data`. */
   sniff(file: string): Promise<string>;
-  /** Peek, counts, columns and their types. `extension` `auto` or `_sniff_` sniffs first. */
+  /**
+   * Computes a file's peek, counts and column metadata. Sniffs the datatype first if `extension` is `auto` or
+   * `_sniff_`.
+   */
   inspect(file: string, extension: string, limits?: InspectLimits): Promise<Inspection>;
 }

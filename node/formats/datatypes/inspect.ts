@@ -1,6 +1,6 @@
 /**
- * What the history shows of a file: its first lines, a few words, and the datatype's metadata. Counts stream through the
- * file once, with constant memory; what they cost is bounded, and past the bound the words give the size instead.
+ * Computes what the history shows for a dataset: its peek, blurb and metadata. Lines are counted in one streaming pass
+ * with constant memory; above the size limit, the blurb shows the file size instead.
  */
 
 import { createReadStream } from 'node:fs';
@@ -26,9 +26,9 @@ export const INSPECT_DEFAULTS: InspectLimits = {
 };
 
 const PREFIX_BYTES = 256 * 1024;
-/** So much of a table is read: what a column holds is seen in many rows, and a header may be longer than a usual prefix. */
+/** Number of bytes read to detect column types, which needs many rows and may have to get past a long header. */
 const TABLE_BYTES = 16 * 1024 * 1024;
-/** Unpacking it is slow, so that less of it is counted. */
+/** A lower line-counting limit for bzip2, which is slow to decompress. */
 const BZIP2_COUNTED_BYTES = 128 * 1024 * 1024;
 const PEEK_LINES = 5;
 const PEEK_LINE_CHARS = 256;
@@ -36,7 +36,7 @@ const PEEK_BYTES_MAX = 4096;
 
 export interface Kind {
   extension: string;
-  /** The type itself and all that it is a kind of; of a packed one (`bed.gz`), those of what is in it (`bed`). */
+  /** The datatype and its ancestors. For a compressed type (`bed.gz`), those of its uncompressed form (`bed`). */
   lineage: readonly string[];
 }
 
@@ -51,8 +51,8 @@ export async function inspectFile(file: string, kind: Kind, options: InspectLimi
     return { extension, state: 'ok', peek: binaryPeek(kind), blurb: niceSize(size), metadata };
   }
   const base = unpackedType(extension);
-  const packing = base === extension ? undefined : await packingOf(file);
-  const prefix = await beginningOf(file, packing, PREFIX_BYTES);
+  const packing = base === extension ? undefined : await detectFileCompression(file);
+  const prefix = await readStart(file, packing, PREFIX_BYTES);
   const form = prefix && textForm(prefix.bytes);
   if (!prefix || !form || !(is('txt') || packing || extension === 'data')) {
     return { extension, state: 'ok', peek: binaryPeek(kind), blurb: niceSize(size), metadata: {} };
@@ -71,7 +71,7 @@ export async function inspectFile(file: string, kind: Kind, options: InspectLimi
     }
   }
   if (table) {
-    const more = prefix.truncated ? await beginningOf(file, packing, TABLE_BYTES) : undefined;
+    const more = prefix.truncated ? await readStart(file, packing, TABLE_BYTES) : undefined;
     const rows = more ? decodeText(more.bytes) : text;
     Object.assign(metadata, columnMetadata(rows, more?.truncated ?? false, table));
   }
@@ -82,22 +82,22 @@ export async function inspectFile(file: string, kind: Kind, options: InspectLimi
   return { extension, state: 'ok', peek: peekOf(text), blurb, metadata, ...(fault ? { fault } : {}) };
 }
 
-/** `bed` of `bed.gz`; the type itself when it is none that is packed. */
+/** Removes the compression suffix from a datatype, if any: `bed.gz` becomes `bed`. */
 export function unpackedType(extension: string): string {
   return extension.replace(/(?<=.)(?:\.gz|\.bz2|_bgzip)$/, '');
 }
 
-/** A file may be named after a packing that it has not. */
-async function packingOf(file: string): Promise<Packing | undefined> {
+/** Detects compression from the content, because the datatype may claim a compression that the file does not have. */
+async function detectFileCompression(file: string): Promise<Packing | undefined> {
   const packing = compressionOf((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
   return packing === 'xz' ? undefined : packing;
 }
 
-function beginningOf(file: string, packing: Packing | undefined, bytesMax: number): Promise<Prefix | undefined> {
+function readStart(file: string, packing: Packing | undefined, bytesMax: number): Promise<Prefix | undefined> {
   return packing ? readPackedPrefix(file, packing, bytesMax) : readPrefix(file, bytesMax);
 }
 
-/** Undefined: it has no columns. */
+/** Returns a datatype's delimiter, comment and header conventions, or undefined if it is not tabular. */
 function tableForm(is: (type: string) => boolean, text: string): TableForm | undefined {
   if (is('csv')) return { delimiter: csvDelimiter(text), comment: /^#/, header: 'always' };
   if (is('sam')) return { delimiter: '\t', comment: /^@/, header: 'never' };
@@ -112,25 +112,25 @@ function binaryPeek({ extension }: Kind): string {
 }
 
 function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts): string {
-  if (is('fasta')) return `${commas(counts.headers)} sequences`;
-  if (is('fastq')) return `${commas(Math.floor((counts.lines - counts.blanks) / 4))} sequences`;
+  if (is('fasta')) return formatCount(counts.headers, 'sequence');
+  if (is('fastq')) return formatCount(Math.floor((counts.lines - counts.blanks) / 4), 'sequence');
   if (base === 'html') return 'HTML file';
   if (base === 'json') return 'JavaScript Object Notation (JSON)';
   if (base === 'xml') return 'XML data';
   if (base === 'bed' || base === 'interval') {
-    const regions = `${commas(counts.lines - counts.comments - counts.blanks)} regions`;
-    return counts.comments > 0 ? `${regions}, ${commas(counts.comments)} comments` : regions;
+    const regions = formatCount(counts.lines - counts.comments - counts.blanks, 'region');
+    return counts.comments > 0 ? `${regions}, ${formatCount(counts.comments, 'comment')}` : regions;
   }
-  // Blank lines are no part of a table.
-  const unit = `${commas(is('tabular') || is('csv') ? counts.lines - counts.blanks : counts.lines)} lines`;
-  return is('tabular') && counts.comments > 0 ? `${unit}, ${commas(counts.comments)} comments` : unit;
+  // Blank lines are not counted in tables.
+  const unit = formatCount(is('tabular') || is('csv') ? counts.lines - counts.blanks : counts.lines, 'line');
+  return is('tabular') && counts.comments > 0 ? `${unit}, ${formatCount(counts.comments, 'comment')}` : unit;
 }
 
-function commas(number: number): string {
-  return String(number).replace(/\B(?=(\d{3})+$)/g, ',');
+function formatCount(count: number, noun: string): string {
+  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/** The first lines as plain text; the door makes HTML of it. */
+/** Returns the first lines as plain text. The API layer renders them as HTML. */
 function peekOf(text: string): string {
   const lines = text.split(/\r\n|\n|\r/, PEEK_LINES + 1);
   if (lines.length > PEEK_LINES || lines.at(-1) === '') lines.pop();
@@ -145,17 +145,17 @@ function printableLine(line: string): string {
   return replaceControlCharacters(short, '?', '\t\n');
 }
 
-interface Counted {
+interface CountOptions {
   packing: Packing | undefined;
   form: TextForm;
   size: number;
   comment: string;
 }
 
-/** No counts: the file is larger than what is counted, or broken, and then `fault` says how. */
+/** Counts a file's lines. Returns no counts if it exceeds the limit, and `fault` if its compressed data is corrupt. */
 async function countLines(
   file: string,
-  { packing, form, size, comment }: Counted,
+  { packing, form, size, comment }: CountOptions,
   options: InspectLimits,
 ): Promise<{ counts?: LineCounts; fault?: string }> {
   if (size > options.countedBytesMax) return {};
@@ -181,7 +181,7 @@ async function countLines(
   }
 }
 
-/** Which column is what, counted from 1, by Galaxy's names. */
+/** Returns Galaxy's column metadata (1-based) for a BED file with this many columns. */
 function bedColumns(columns: number): JsonObject {
   return {
     chromCol: 1,

@@ -4,7 +4,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 export const inspectionErrors = defineErrors('datasets', {
   'not-seen': {
     kind: 'unavailable',
-    say: 'The content of this dataset could not be looked at: {reason}.',
+    say: 'The content of this dataset could not be inspected: {reason}.',
     mend: 'Try again in a moment, or choose the datatype yourself.',
   },
 });

@@ -1,7 +1,7 @@
-/** Which column of an interval file holds what, counted from 1, by Galaxy's rules. Tools and converters read by these. */
+/** Detects the chromosome, start, end, strand and name columns (1-based) of an interval file by Galaxy's rules. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 
-const USUAL = { chromCol: 1, startCol: 2, endCol: 3 };
+const DEFAULT_COLUMNS = { chromCol: 1, startCol: 2, endCol: 3 };
 
 /** Column titles, among them those of UCSC's tables and of BioMart. An earlier title wins. */
 const TITLES = {
@@ -22,12 +22,13 @@ const TITLES = {
   ],
 };
 
-/** `text` is the beginning of the file. Its first comment or row decides. */
+/** Detects the column assignments of an interval file from the first comment or data row in `text`. */
 export function intervalColumns(text: string): JsonObject {
   const first = text.split(/[\r\n]+/, 100).find((line) => line.startsWith('#') || line.split('\t').length > 2) ?? '';
   const cells = first.replace(/^#+/, '').split('\t');
-  if (!first.startsWith('#')) return /^[-+.]$/.test(cells[5] ?? '') ? { ...USUAL, strandCol: 6 } : USUAL;
-  const columns: JsonObject = { ...USUAL };
+  if (!first.startsWith('#'))
+    return /^[-+.]$/.test(cells[5] ?? '') ? { ...DEFAULT_COLUMNS, strandCol: 6 } : DEFAULT_COLUMNS;
+  const columns: JsonObject = { ...DEFAULT_COLUMNS };
   for (const [name, titles] of Object.entries(TITLES)) {
     const title = titles.find((one) => cells.includes(one));
     if (title !== undefined) columns[name] = cells.indexOf(title) + 1;

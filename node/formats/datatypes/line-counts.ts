@@ -1,9 +1,9 @@
-/** Lines and what kind they are, counted in one pass over a file with constant memory. */
+/** Counts total, comment, blank and FASTA header lines in one pass, with constant memory. */
 
 export interface LineCounts {
   lines: number;
   comments: number;
-  /** Nothing but blanks in them. */
+  /** Number of lines that are empty or contain only whitespace. */
   blanks: number;
   /** Lines that begin with `>`. */
   headers: number;
@@ -14,7 +14,7 @@ const GREATER = 62;
 
 export class LineCounter {
   private readonly counts: LineCounts = { lines: 0, comments: 0, blanks: 0, headers: 0 };
-  /** `blank`: only blanks so far in this line. */
+  /** Position in the current line. `blank` means that only whitespace has been seen so far. */
   private within: 'start' | 'blank' | 'line' = 'start';
   private readonly comment: number;
 
@@ -51,7 +51,7 @@ export class LineCounter {
   }
 }
 
-/** Space, tab, vertical tab, form feed, carriage return. */
+/** Whether a byte is a space, tab, vertical tab, form feed or carriage return. */
 function isBlank(byte: number): boolean {
   return byte === 32 || byte === 9 || (byte > 10 && byte < 14);
 }

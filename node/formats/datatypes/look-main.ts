@@ -1,4 +1,4 @@
-/** The thread in which datasets are looked at while a request waits: one file after the other, and nothing else. */
+/** Entry point of the worker thread that sniffs and inspects files for API requests, one at a time. */
 
 import { parentPort } from 'node:worker_threads';
 import { reasonText } from '../../../protocol/runtime/errors.js';
@@ -7,7 +7,7 @@ import type { LookAnswer, LookRequest } from './look-thread.js';
 
 const datatypes = createDatatypes();
 
-async function answer({ file, inspect }: LookRequest): Promise<LookAnswer> {
+async function handle({ file, inspect }: LookRequest): Promise<LookAnswer> {
   try {
     if (inspect === undefined) return { extension: await datatypes.sniff(file) };
     return { inspection: await datatypes.inspect(file, inspect.extension, inspect.limits) };
@@ -16,4 +16,4 @@ async function answer({ file, inspect }: LookRequest): Promise<LookAnswer> {
   }
 }
 
-parentPort?.on('message', async (request: LookRequest) => parentPort?.postMessage(await answer(request)));
+parentPort?.on('message', async (request: LookRequest) => parentPort?.postMessage(await handle(request)));

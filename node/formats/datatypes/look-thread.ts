@@ -1,7 +1,6 @@
 /**
- * Looks at files without holding up the node: what a file is, and what its columns hold, takes up to a second of
- * reckoning over some megabytes, in which no other user's request would be answered. Little text is looked at on the
- * spot, which is quicker than a thread begins.
+ * Sniffs and inspects files in a worker thread, because that can block the event loop for up to a second. Small files
+ * are handled inline, which is faster than starting a thread.
  */
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -12,7 +11,7 @@ import { compressionOf, readPrefix } from './prefix.js';
 
 export interface LookRequest {
   file: string;
-  /** Absent: only the datatype is asked for. */
+  /** Options for a full inspection. If absent, the datatype is only sniffed. */
   inspect?: { extension: string; limits: InspectLimits | undefined };
 }
 
@@ -24,43 +23,43 @@ export interface LookOptions {
   wallMs?: number;
 }
 
-/** Files that are no longer, and not packed, are looked at in the node's own thread. */
-const LITTLE_BYTES = 32 * 1024;
+/** Uncompressed files up to this size are inspected on the main thread. */
+const INLINE_BYTES_MAX = 32 * 1024;
 const WALL_MS = 60_000;
 const RESOURCES = { maxOldGenerationSizeMb: 1024 };
 
-type Looking = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
+type Inspector = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 
-/** Errors of `sniff` and `inspect`: `datasets/not-seen`. */
+/** Wraps `datatypes` so that large files are handled in a worker thread. Its methods can throw `datasets/not-seen`. */
 export function lookInThread(
-  { datatypes, clock }: { datatypes: Looking; clock: Pick<Clock, 'after'> },
+  { datatypes, clock }: { datatypes: Inspector; clock: Pick<Clock, 'after'> },
   { entry = fileURLToPath(new URL('./look-main.js', import.meta.url)), wallMs = WALL_MS }: LookOptions = {},
-): Looking {
+): Inspector {
   const thread = new Thread<LookRequest, LookAnswer>({ clock }, { entry, wallMs, resourceLimits: RESOURCES });
-  const ask = async (request: LookRequest) => {
-    const answer = await thread.ask(request);
-    if (typeof answer === 'string') throw inspectionErrors('not-seen', { reason: answer });
-    if ('fault' in answer) throw inspectionErrors('not-seen', { reason: answer.fault });
-    return answer;
+  const send = async (request: LookRequest) => {
+    const response = await thread.ask(request);
+    if (typeof response === 'string') throw inspectionErrors('not-seen', { reason: response });
+    if ('fault' in response) throw inspectionErrors('not-seen', { reason: response.fault });
+    return response;
   };
   return {
     get: (extension) => datatypes.get(extension),
     async sniff(file) {
-      if (await isLittle(file)) return datatypes.sniff(file);
-      const answer = await ask({ file });
-      if ('extension' in answer) return answer.extension;
-      throw new Error('the thread answered another question');
+      if (await isSmall(file)) return datatypes.sniff(file);
+      const response = await send({ file });
+      if ('extension' in response) return response.extension;
+      throw new Error('unexpected response from the inspection thread');
     },
     async inspect(file, extension, limits) {
-      if (await isLittle(file)) return datatypes.inspect(file, extension, limits);
-      const answer = await ask({ file, inspect: { extension, limits } });
-      if ('inspection' in answer) return answer.inspection;
-      throw new Error('the thread answered another question');
+      if (await isSmall(file)) return datatypes.inspect(file, extension, limits);
+      const response = await send({ file, inspect: { extension, limits } });
+      if ('inspection' in response) return response.inspection;
+      throw new Error('unexpected response from the inspection thread');
     },
   };
 }
 
-async function isLittle(file: string): Promise<boolean> {
-  const { bytes, truncated } = await readPrefix(file, LITTLE_BYTES);
+async function isSmall(file: string): Promise<boolean> {
+  const { bytes, truncated } = await readPrefix(file, INLINE_BYTES_MAX);
   return !truncated && compressionOf(bytes) === undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The beginning of a file, packed or not, and how it is compressed, before anybody asks for its type. Reads at most 1 MiB
- * unless told, whatever the size of the file or of what it decompresses to.
+ * Reads the start of a plain or compressed file, and detects its compression. Returns at most 1 MiB by default,
+ * regardless of the file's size or compression ratio.
  */
 import { open } from 'node:fs/promises';
 import { type Packing, unpack } from '../archives/unpack.js';
@@ -11,7 +11,7 @@ export const PREFIX_BYTES_MAX = 1024 * 1024;
 
 export interface Prefix {
   bytes: Buffer;
-  /** There is more than these bytes. */
+  /** Whether the file continues after these bytes. */
   truncated: boolean;
 }
 
@@ -19,7 +19,7 @@ export async function readPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Pro
   const handle = await open(file, 'r');
   try {
     const { size } = await handle.stat();
-    // One byte more than there is, or is wanted, says whether there is more.
+    // Read one extra byte to detect truncation.
     const buffer = Buffer.alloc(Math.min(bytesMax, size) + 1);
     let length = 0;
     while (length < buffer.length) {
@@ -33,7 +33,7 @@ export async function readPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Pro
   }
 }
 
-/** The beginning of what a packed file holds; undefined when none of it can be unpacked. */
+/** Reads the start of a compressed file's content. Undefined if nothing can be decompressed. */
 export async function readPackedPrefix(
   file: string,
   packing: Packing,
@@ -57,10 +57,10 @@ export function readGzipPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Promi
   return readPackedPrefix(file, 'gzip', bytesMax);
 }
 
-/** So many of its first bytes say how a file is compressed. */
+/** Number of leading bytes needed to detect a file's compression. */
 export const COMPRESSION_HEAD_BYTES = 6;
 
-/** Undefined: in none of these ways. */
+/** Detects gzip, bzip2 or xz from the magic bytes. Undefined for anything else. */
 export function compressionOf(head: Buffer): Packing | 'xz' | undefined {
   if (head[0] === 0x1f && head[1] === 0x8b) return 'gzip';
   const text = head.subarray(0, COMPRESSION_HEAD_BYTES).toString('latin1');

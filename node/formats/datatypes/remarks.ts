@@ -1,26 +1,26 @@
 /**
- * What a person should know of a text that she uploaded, because tools will read something else in it than she does: one
- * sentence with the cause and the mend for each. Nothing here changes the text. Pure.
+ * Generates warnings, each with its cause and fix, about uploaded text that tools will not read as the user expects.
+ * The text is never modified. No I/O.
  */
 import { rowsOf, splitFields, typeOfField } from './columns.js';
 import { answerOf } from './server-answers.js';
 import { csvDelimiter } from './sniffing/csv.js';
 
 export interface RemarkedText {
-  /** Its beginning; `truncated`: there is more. */
+  /** The start of the file. `truncated` is true if the file is longer. */
   text: string;
   truncated: boolean;
-  /** The type that it was found to be. */
+  /** The detected datatype. */
   extension: string;
-  /** What the file was called. */
+  /** The uploaded file's name. */
   name: string;
 }
 
-/** A page under such a name is what it says. */
+/** File names for which HTML content is expected and needs no warning. */
 const NAMED_AS_PAGE = /\.(?:html?|xhtml|txt|md)(?:\.\w+)?$|^[^.]*$/i;
-const LINES_LOOKED_AT = 1000;
+const LINES_MAX = 1000;
 const SHOWN_CHARS = 40;
-/** A column is one of numbers when at least so many of its fields are, and these are none. */
+/** A column counts as mostly numeric with at least `NUMBERS_MIN` numbers and at most `ODD_MAX` other values. */
 const NUMBERS_MIN = 2;
 const ODD_MAX = 2;
 const QUOTED = /^\s*"[^"]*"\s*$/;
@@ -31,13 +31,15 @@ export function remarksOn(given: RemarkedText): string[] {
   const { extension, name } = given;
   if (extension === 'html') {
     if (NAMED_AS_PAGE.test(name)) return [];
-    return [`${name} is an HTML page: the address it came from may have asked to sign in, or answered with an error.`];
+    return [
+      `${name} is an HTML page. The site it came from may have returned a sign-in or error page instead of the data.`,
+    ];
   }
   if (extension === 'xml' && !/\.xml$/i.test(name) && answerOf(given.text) === 'error') {
-    return [`${name} is an XML document that speaks of an error: the address it came from may have answered with it.`];
+    return [`${name} is an XML error message. The site it came from may have returned an error instead of the data.`];
   }
-  if (extension === 'txt') return separated(given);
-  if (extension === 'tabular' || extension === 'csv' || extension === 'tsv') return oddFields(given);
+  if (extension === 'txt') return checkSeparators(given);
+  if (extension === 'tabular' || extension === 'csv' || extension === 'tsv') return checkNumericColumns(given);
   return [];
 }
 
@@ -53,44 +55,44 @@ interface Line {
   text: string;
 }
 
-/** Nothing in it but what may separate fields. */
-const HOLLOW = /^[\s,;|]*$/;
+/** Matches lines that contain only whitespace and separators. */
+const ONLY_SEPARATORS = /^[\s,;|]*$/;
 const NO_ROW = /^(?:#|track\b|browser\b)/;
 
-/** A table that was taken for plain text: because of its separator, or of lines that do not belong to it. */
-function separated({ text, truncated }: Pick<RemarkedText, 'text' | 'truncated'>): string[] {
-  const all = text.split('\n', LINES_LOOKED_AT).map((line, index): Line => ({ number: index + 1, text: line }));
+/** Warns about a table that was detected as plain text because of its separator or of stray lines. */
+function checkSeparators({ text, truncated }: Pick<RemarkedText, 'text' | 'truncated'>): string[] {
+  const all = text.split('\n', LINES_MAX).map((line, index): Line => ({ number: index + 1, text: line }));
   if (truncated) all.pop();
-  const lines = all.filter((line) => !HOLLOW.test(line.text));
+  const lines = all.filter((line) => !ONLY_SEPARATORS.test(line.text));
   for (const [separator, name] of SEPARATORS) {
     const rows = lines.map((line) => splitFields(line.text, separator));
     const usual = mostFrequent(rows.map((row) => row.length));
     const fitting = rows.filter((row) => row.length === usual);
     if (usual < 2 || fitting.length < 3 || fitting.length < lines.length * 0.6) continue;
-    // Prose has commas too, but blanks behind them.
+    // Rule out prose, where commas are followed by spaces.
     const isTight = fitting.every((row) => row.every((field) => !field.startsWith(' ')));
     if (separator === ',' && usual < 3 && !isTight) continue;
     const odd = lines.find((_, index) => rows[index]?.length !== usual);
     if (odd !== undefined) {
       return [
-        `Most lines have ${usual} columns separated by ${name}, but not line ${odd.number} (${shown(odd.text)}): it was taken for plain text. Remove what does not belong to the table and upload it again.`,
+        `Most lines have ${usual} columns separated by ${name}, but line ${odd.number} (${quote(odd.text)}) does not, so the file was detected as plain text. Remove the lines that are not part of the table and upload it again.`,
       ];
     }
     if (separator === '\t' || (separator === ',' && !isTight)) return [];
     if (separator === ',') {
       return [
-        `It has ${usual} columns separated by commas, but nothing in them tells a line of names from the others, so it was taken for plain text. If it is a table, change its datatype to csv.`,
+        `The file has ${usual} columns separated by commas but no recognisable header, so it was detected as plain text. If it is a table, change its datatype to csv.`,
       ];
     }
     return [
-      `Its ${usual} columns are separated by ${name}, which tools do not read as a table. Save it with tabs or commas and upload it again.`,
+      `The file's ${usual} columns are separated by ${name}, which tools do not read as a table. Save it with tabs or commas and upload it again.`,
     ];
   }
-  return spaced(lines.map((line) => line.text));
+  return checkSpaceSeparated(lines.map((line) => line.text));
 }
 
-/** Columns of numbers between blanks, as in a BED that was copied from a page. */
-function spaced(lines: readonly string[]): string[] {
+/** Warns about space-separated numeric columns, as in BED data copied from a web page. */
+function checkSpaceSeparated(lines: readonly string[]): string[] {
   const rows = lines.filter((line) => !NO_ROW.test(line)).map((line) => line.trim().split(/ +/));
   const [first = []] = rows;
   if (
@@ -105,7 +107,7 @@ function spaced(lines: readonly string[]): string[] {
   const isOfPlaces = [1, 2].every((column) => numbers(column).length === rows.length);
   if (!isOfNumbers && !isOfPlaces) return [];
   return [
-    `Its ${first.length} columns are separated by blanks, which tools do not read as a table. Upload it again with "Convert spaces to tabs" chosen.`,
+    `The file's ${first.length} columns are separated by spaces, which tools do not read as a table. Upload it again with "Convert spaces to tabs" selected.`,
   ];
 }
 
@@ -117,14 +119,14 @@ function mostFrequent(numbers: readonly number[]): number {
 
 interface Column {
   numbers: number;
-  /** The first number with a comma in it, when every field is a number but for that. */
+  /** The column's first number that has a decimal comma. */
   comma?: { row: number; field: string };
   words: number;
   odd: { row: number; field: string }[];
 }
 
-/** Fields without a number in a column of numbers: units, totals, errors of a spreadsheet, decimal commas. */
-function oddFields({ text, truncated, extension }: RemarkedText): string[] {
+/** Warns about non-numeric values in numeric columns: units, totals, spreadsheet errors and decimal commas. */
+function checkNumericColumns({ text, truncated, extension }: RemarkedText): string[] {
   const delimiter = extension === 'csv' ? csvDelimiter(text) : '\t';
   const columns: Column[] = [];
   let names: readonly string[] | undefined;
@@ -133,7 +135,7 @@ function oddFields({ text, truncated, extension }: RemarkedText): string[] {
   for (const { fields, isCut } of rowsOf(text, truncated, { delimiter, comment: /^#/, header: 'perhaps' })) {
     if (fields === undefined || isCut) continue;
     row += 1;
-    if (row > LINES_LOOKED_AT) break;
+    if (row > LINES_MAX) break;
     last = fields;
     if (names === undefined) {
       names = fields;
@@ -151,16 +153,16 @@ function oddFields({ text, truncated, extension }: RemarkedText): string[] {
   }
   if (delimiter === '\t' && last.length > 1 && last.every((field) => QUOTED.test(field))) {
     return [
-      'Its fields are in quotes, which tools take for a part of each value. Save it without them and upload it again.',
+      'The values are in quotes, which tools treat as part of each value. Save the file without quotes and upload it again.',
     ];
   }
   if (names?.length === 1 && last.length > 1) {
     return [
-      `Row 1 (${shown(names[0] ?? '')}) has one column and the others more, and tools read it as data. Remove it.`,
+      `Row 1 (${quote(names[0] ?? '')}) has only one column, unlike the other rows, and tools will read it as data. Remove that row.`,
     ];
   }
   const total = truncated ? undefined : last.find((field) => TOTAL.test(field));
-  if (total !== undefined) return [`Row ${row} holds a total (${shown(total)}), which tools read as data.`];
+  if (total !== undefined) return [`Row ${row} contains a total (${quote(total)}), which tools will read as data.`];
   const found = columns.findIndex(
     (column) =>
       column !== undefined &&
@@ -169,57 +171,64 @@ function oddFields({ text, truncated, extension }: RemarkedText): string[] {
       column.numbers >= NUMBERS_MIN &&
       column.numbers >= column.odd.length * 2,
   );
-  const called = (column: number) => {
+  const columnLabel = (column: number) => {
     const name = names?.[column]?.trim();
-    return `Column ${column + 1}${name ? ` (${shown(name)})` : ''}`;
+    return `Column ${column + 1}${name ? ` (${quote(name)})` : ''}`;
   };
   const decimal = columns.findIndex((column) => column?.comma !== undefined && column.words === 0);
   const comma = columns[decimal]?.comma;
   if (comma !== undefined) {
     return [
-      `${called(decimal)} has numbers with a comma, as ${shown(comma.field)} in row ${comma.row}, which tools do not read as numbers. Save it with decimal points and upload it again.`,
+      `${columnLabel(decimal)} has decimal commas, such as ${quote(comma.field)} in row ${comma.row}, which tools do not read as numbers. Save the file with decimal points and upload it again.`,
     ];
   }
   const odd = columns[found]?.odd[0];
   if (odd === undefined) {
     return delimiter === ';'
       ? [
-          'Its columns are separated by semicolons, which not every tool for CSV reads. Convert it to tabular for those.',
+          'The columns are separated by semicolons, which some CSV tools cannot read. Convert the dataset to tabular for those tools.',
         ]
       : [];
   }
-  return [`${called(found)} is taken for text, not for numbers, because of ${shown(odd.field)} in row ${odd.row}.`];
+  return [
+    `${columnLabel(found)} is treated as text rather than numbers, because of ${quote(odd.field)} in row ${odd.row}.`,
+  ];
 }
 
-function shown(text: string): string {
+function quote(text: string): string {
   const short = [...text.trim()].slice(0, SHOWN_CHARS).join('');
   return `"${short}${short.length < text.trim().length ? '…' : ''}"`;
 }
 
-/** Said instead of all else of a text that is not in the format of its type. */
+/** Returns a warning if the text does not match its declared datatype. It replaces all other warnings. */
 export function formatRemark(text: string, kind: 'reads' | 'sequences' | 'intervals' | 'table'): string | undefined {
-  const lines = text.split('\n', LINES_LOOKED_AT).filter((line) => line.trim() !== '');
-  const advice = 'Choose the datatype that it has, or have it found.';
+  const lines = text.split('\n', LINES_MAX).filter((line) => line.trim() !== '');
+  const advice = 'Choose the correct datatype, or use Auto-detect.';
   if (kind === 'sequences') {
     const first = lines.find((line) => !/^[;#]/.test(line));
     if (first === undefined || first.trimStart().startsWith('>')) return undefined;
-    return `This is no FASTA: its first line (${shown(first)}) does not begin with ">". ${advice}`;
+    return `This is not a FASTA file: its first line (${quote(first)}) does not begin with ">". ${advice}`;
   }
   if (kind === 'table') {
-    return isJson(text) ? `This is no table but JSON, as servers send it with an error too. ${advice}` : undefined;
+    return isJson(text)
+      ? `This file is JSON, not a table; it may be an error message from a server. ${advice}`
+      : undefined;
   }
   if (kind === 'intervals') {
     const rows = lines.filter((line) => !NO_ROW.test(line));
     const [row] = rows;
     if (row === undefined || rows.some((line) => line.includes('\t'))) return undefined;
-    return spaced(rows)[0] ?? `This is no table of intervals: its first line (${shown(row)}) has no tabs. ${advice}`;
+    return (
+      checkSpaceSeparated(rows)[0] ??
+      `This is not an interval file: its first line (${quote(row)}) has no tabs. ${advice}`
+    );
   }
   const [first = '@'] = lines;
   if (!first.startsWith('@')) {
-    return `This is no FASTQ: its first line (${shown(first)}) does not begin with "@". ${advice}`;
+    return `This is not a FASTQ file: its first line (${quote(first)}) does not begin with "@". ${advice}`;
   }
   if (lines.length < 4 || lines.slice(2).some((line) => line.startsWith('+'))) return undefined;
-  return `This is no FASTQ: no line begins with "+", as the one between bases and qualities does. ${advice}`;
+  return `This is not a FASTQ file: it has no "+" line between the bases and the quality scores. ${advice}`;
 }
 
 function isJson(text: string): boolean {
@@ -232,13 +241,13 @@ function isJson(text: string): boolean {
   }
 }
 
-/** `end`: the end of a text, from the beginning of a line on. `isOpen`: its last line had no end when it came. */
+/** Warns if a file looks truncated. `end` holds its last lines; `isOpen` means that the upload had no final newline. */
 export function endRemarks(end: string, kind: 'reads' | 'table', isOpen: boolean): string[] {
   const lines = end.split('\n').filter((line) => line.trim() !== '');
   if (kind === 'table') {
     const [before, last] = lines.slice(-2).map((line) => line.split('\t').length);
     if (!isOpen || last === undefined || before === undefined || last >= before) return [];
-    return [`The last line has only ${last} of ${before} columns and no end: ${CUT_OFF}`];
+    return [`The last line has only ${last} of ${before} columns and no line break: ${CUT_OFF}`];
   }
   const [name = '', bases = '', plus = '', qualities = ''] = lines.slice(-4);
   const isWhole = name.startsWith('@') && plus.startsWith('+') && bases.length === qualities.length;

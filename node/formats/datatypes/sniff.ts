@@ -1,4 +1,4 @@
-/** What a file is, from its beginning. The rules are in `sniffing/`; here is what they need to see of the file. */
+/** Detects a file's datatype: reads a sample of the file and passes it to the rules in `sniffing/`. */
 import { open } from 'node:fs/promises';
 import { DATATYPE_TABLE } from './datatypes-table.js';
 import { compressionOf, readPackedPrefix, readPrefix } from './prefix.js';
@@ -11,14 +11,14 @@ import { tarMembers } from './sniffing/tar-members.js';
 import { zipMembers } from './sniffing/zip-members.js';
 
 const TAIL_BYTES = 28;
-const PACKED_NAMES = { gzip: 'gz', bzip2: 'bz2', xz: 'xz', zip: 'zip' } as const;
+const COMPRESSION_EXTENSIONS = { gzip: 'gz', bzip2: 'bz2', xz: 'xz', zip: 'zip' } as const;
 
 export async function sniffFile(file: string): Promise<string> {
   const sample = await readSample(file);
   if (sample.packing === undefined) return sniffSample(sample);
-  const kept = sniffPacked(sample);
-  if (kept !== undefined) return kept;
-  const name = PACKED_NAMES[sample.packing];
+  const compressedType = sniffPacked(sample);
+  if (compressedType !== undefined) return compressedType;
+  const name = COMPRESSION_EXTENSIONS[sample.packing];
   if (sample.packing === 'zip' || sample.packing === 'xz') return name;
   const inner = `${sniffSample(sample)}.${name}`;
   return DATATYPE_TABLE.some(({ extension }) => extension === inner) ? inner : name;
@@ -34,12 +34,12 @@ async function readSample(file: string): Promise<Sample> {
     const outside = { bytes, truncated, size, tail };
     if (isZip(bytes)) return new Sample({ ...outside, packing: 'zip', members: await zipMembers(file) });
     const packing = compressionOf(bytes);
-    if (packing === undefined) return await complete(outside, windowOf(handle));
+    if (packing === undefined) return await addStructure(outside, windowOf(handle));
     if (packing === 'xz') return new Sample({ ...outside, packing });
     const inner = await readPackedPrefix(file, packing);
-    // Nothing in it can be read: it only begins like a packed file.
+    // Decompression failed, so the magic bytes were a coincidence. Sniff the raw bytes.
     if (inner === undefined) return new Sample(outside);
-    return await complete({ ...outside, ...inner, packing }, windowOver(inner.bytes));
+    return await addStructure({ ...outside, ...inner, packing }, windowOver(inner.bytes));
   } finally {
     await handle.close();
   }
@@ -49,8 +49,8 @@ function isZip(bytes: Buffer): boolean {
   return ['PK\x03\x04', 'PK\x05\x06'].includes(bytes.toString('latin1', 0, 4));
 }
 
-/** With what files of some kinds say of themselves beyond their beginning. One that is damaged says nothing. */
-async function complete(parts: SampleParts, window: Window): Promise<Sample> {
+/** Builds a sample with the tar members, HDF5 tree or SQLite tables of the file. Corrupt structures are omitted. */
+async function addStructure(parts: SampleParts, window: Window): Promise<Sample> {
   const sample = new Sample(parts);
   if (sample.has(257, 'ustar')) return new Sample({ ...parts, members: await tarMembers(window) });
   if (sample.has(0, '\x89HDF\r\n\x1a\n')) {

@@ -1,67 +1,69 @@
 /**
- * How the bytes of a text are to be read. Datasets hold UTF-8, because tools expect it; what people bring is not always
- * so: Excel and Notepad begin a file with a mark, or write UTF-16, and older programs use the code page of their country.
- * Whatever reads text asks here.
+ * Detects and decodes text encodings. Tools expect UTF-8, but uploads from Excel or Notepad may have a BOM or use
+ * UTF-16, and older programs use regional code pages.
  */
 import { isAscii, isUtf8 } from 'node:buffer';
 
 export interface TextForm {
   encoding: 'utf-8' | 'utf-16le' | 'utf-16be' | 'utf-32le' | 'utf-32be';
-  /** The byte-order mark before the text. */
+  /** Length of the byte order mark (BOM), or 0 if there is none. */
   markBytes: number;
 }
 
-/** DOS ended files with it, and some programs still do. */
+/** The DOS end-of-file byte (Ctrl-Z), which some programs still append. */
 export const END_OF_TEXT = 0x1a;
-/** What is looked at for control characters, and for UTF-16 without a mark. */
-const LOOKED_BYTES = 64 * 1024;
+/** Number of bytes examined for control characters and for UTF-16 without a BOM. */
+const SAMPLE_BYTES = 64 * 1024;
 const LINE_END = 0x0a;
 const WESTERN = new TextDecoder('windows-1252');
 
-/** Undefined: it is no text. Code pages other than UTF-8 count as text; which one it is, the bytes do not say. */
+/** Detects a text's encoding and BOM, or returns undefined for binary data. Legacy code pages are reported as UTF-8. */
 export function textForm(bytes: Buffer): TextForm | undefined {
-  const marked = markOf(bytes);
+  const marked = detectBom(bytes);
   if (marked?.encoding === 'utf-8' || (marked === undefined && !bytes.includes(0))) {
     return hasFewControls(bytes) ? (marked ?? { encoding: 'utf-8', markBytes: 0 }) : undefined;
   }
-  return marked ?? unmarkedUtf16(bytes);
+  return marked ?? detectUtf16WithoutBom(bytes);
 }
 
-/** The longer ones first: that of UTF-32 begins with that of UTF-16. */
-const WIDE_MARKS: readonly [mark: Buffer, encoding: TextForm['encoding']][] = [
+/**
+ * UTF-32 and UTF-16 byte order marks. The longer ones come first, because the UTF-32LE BOM starts with the UTF-16LE
+ * one.
+ */
+const WIDE_BOMS: readonly [mark: Buffer, encoding: TextForm['encoding']][] = [
   [Buffer.from('fffe0000', 'hex'), 'utf-32le'],
   [Buffer.from('0000feff', 'hex'), 'utf-32be'],
   [Buffer.from('fffe', 'hex'), 'utf-16le'],
   [Buffer.from('feff', 'hex'), 'utf-16be'],
 ];
 
-function markOf(bytes: Buffer): TextForm | undefined {
+function detectBom(bytes: Buffer): TextForm | undefined {
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return { encoding: 'utf-8', markBytes: 3 };
-  const found = WIDE_MARKS.find(([mark]) => bytes.subarray(0, mark.length).equals(mark));
+  const found = WIDE_BOMS.find(([mark]) => bytes.subarray(0, mark.length).equals(mark));
   const form: TextForm | undefined = found && { encoding: found[1], markBytes: found[0].length };
-  // Other files begin with these bytes as well; no text is of rare signs alone.
-  const text = form && wide(bytes.subarray(0, LOOKED_BYTES), form);
+  // Binary files can start with these bytes too, so require printable text with at least one BMP character.
+  const text = form && decodeWide(bytes.subarray(0, SAMPLE_BYTES), form);
   return text !== undefined && isPrintable(text) && /^$|[^\u{10000}-\u{10ffff}]/u.test(text) ? form : undefined;
 }
 
-/** Every other byte is 0 where most characters are ASCII. */
-function unmarkedUtf16(bytes: Buffer): TextForm | undefined {
-  const looked = bytes.subarray(0, LOOKED_BYTES);
+/** Detects UTF-16 without a BOM: in mostly ASCII text, every other byte is 0. */
+function detectUtf16WithoutBom(bytes: Buffer): TextForm | undefined {
+  const sample = bytes.subarray(0, SAMPLE_BYTES);
   const zeros = [0, 0];
-  for (let i = 0; i < looked.length; i++) if (looked[i] === 0) zeros[i % 2] = (zeros[i % 2] ?? 0) + 1;
+  for (let i = 0; i < sample.length; i++) if (sample[i] === 0) zeros[i % 2] = (zeros[i % 2] ?? 0) + 1;
   const [even = 0, odd = 0] = zeros;
-  if (looked.length < 4 || Math.min(even, odd) > 0 || Math.max(even, odd) < looked.length / 4) return undefined;
+  if (sample.length < 4 || Math.min(even, odd) > 0 || Math.max(even, odd) < sample.length / 4) return undefined;
   const form: TextForm = { encoding: odd > 0 ? 'utf-16le' : 'utf-16be', markBytes: 0 };
-  return isPrintable(wide(looked, form)) ? form : undefined;
+  return isPrintable(decodeWide(sample, form)) ? form : undefined;
 }
 
-/** But for its last character, which may be half of one, or the end mark of DOS. */
+/** Whether text is printable. Ignores the last character, which may be incomplete or the DOS end-of-file marker. */
 function isPrintable(text: string): boolean {
   return !/[^\P{Cc}\t\n\r\f]|[\ufffd\ufffe\uffff]/u.test(text.slice(0, -1));
 }
 
-/** Without its mark, and without a part of a character at its end. */
-function wide(bytes: Buffer, { encoding }: TextForm): string {
+/** Decodes UTF-16 or UTF-32, dropping the BOM and any incomplete trailing code unit. */
+function decodeWide(bytes: Buffer, { encoding }: TextForm): string {
   const unit = encoding.startsWith('utf-32') ? 4 : 2;
   return decoderOf(encoding).decode(bytes.subarray(0, bytes.length - (bytes.length % unit)));
 }
@@ -74,7 +76,7 @@ function decoderOf(encoding: TextForm['encoding']): Decoder {
   return encoding === 'utf-32le' || encoding === 'utf-32be' ? new Utf32Decoder(encoding) : new TextDecoder(encoding);
 }
 
-/** `TextDecoder` knows no UTF-32, as the web has none. */
+/** A streaming UTF-32 decoder, because `TextDecoder` does not support UTF-32. */
 class Utf32Decoder implements Decoder {
   private rest = Buffer.alloc(0);
   private isBegun = false;
@@ -98,26 +100,23 @@ class Utf32Decoder implements Decoder {
 }
 
 function hasFewControls(bytes: Buffer): boolean {
-  const looked = bytes.subarray(0, LOOKED_BYTES);
+  const sample = bytes.subarray(0, SAMPLE_BYTES);
   let controls = 0;
-  for (const byte of looked)
+  for (const byte of sample)
     if (byte < 32 && byte !== 9 && byte !== 10 && byte !== 13 && byte !== 12 && byte !== 27) controls++;
-  if (looked.at(-1) === END_OF_TEXT) controls--;
-  return controls <= looked.length / 100;
+  if (sample.at(-1) === END_OF_TEXT) controls--;
+  return controls <= sample.length / 100;
 }
 
-/** No NUL but in UTF-16, few control characters. */
+/** Whether bytes are text: few control characters, and no NUL bytes except in UTF-16 or UTF-32. */
 export function isText(bytes: Buffer): boolean {
   return textForm(bytes) !== undefined;
 }
 
-/**
- * The beginning of a file as text, without its mark. Lines that are not UTF-8 are read as Windows' Western European code
- * page, so that people recognise them.
- */
+/** Decodes the start of a file, without its BOM. Lines that are not valid UTF-8 are decoded as Windows-1252. */
 export function decodeText(bytes: Buffer): string {
   const form = textForm(bytes) ?? { encoding: 'utf-8', markBytes: 0 };
-  if (form.encoding !== 'utf-8') return wide(bytes, form);
+  if (form.encoding !== 'utf-8') return decodeWide(bytes, form);
   const text = bytes.subarray(form.markBytes);
   const whole = text.subarray(0, wholeCharacters(text));
   return isUtf8(whole) ? whole.toString('utf8') : decodeLines(text);
@@ -125,7 +124,7 @@ export function decodeText(bytes: Buffer): string {
 
 function decodeLines(bytes: Buffer): string {
   const parts: string[] = [];
-  // Lines that are read in the same way are read at once.
+  // Decode consecutive lines with the same encoding in one call.
   let start = 0;
   let isWestern = false;
   const read = (end: number) => {
@@ -147,7 +146,7 @@ function decodeLines(bytes: Buffer): string {
   return parts.join('');
 }
 
-/** How many of the bytes are whole characters of UTF-8: the beginning of one may stand at the end of a part. */
+/** Returns the length of the bytes without any incomplete UTF-8 character at the end. */
 export function wholeCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const byte = bytes[bytes.length - back] as number;
@@ -159,12 +158,12 @@ export function wholeCharacters(bytes: Uint8Array): number {
   return bytes.length;
 }
 
-/** Parts of a text in UTF-8, whatever it is written in. */
+/** Transcodes a stream of text to UTF-8, without a BOM. */
 export async function* asUtf8(
   source: AsyncIterable<Buffer>,
   { encoding, markBytes }: TextForm,
 ): AsyncGenerator<Buffer> {
-  // The decoder leaves the mark out.
+  // A decoder strips the BOM itself; UTF-8 is passed through, so its BOM is skipped below.
   const decoder = encoding === 'utf-8' ? undefined : decoderOf(encoding);
   let skip = decoder ? 0 : markBytes;
   for await (const chunk of source) {

@@ -7,18 +7,18 @@ import { endsAsBgzf, unpack } from '../archives/unpack.js';
 import type { Kind } from './inspect.js';
 import { COMPRESSION_HEAD_BYTES, compressionOf, readPackedPrefix, readPrefix } from './prefix.js';
 
-/** Longer than the longest sequencing reads. */
+/** Maximum line length to validate, chosen to exceed the longest sequencing reads. */
 const LINE_CHARS_MAX = 16 * 1024 ** 2;
 const BAM_PREFIX_BYTES = 64 * 1024;
 /** Each pattern matches a character outside the range of quality scores (Cock et al. 2010, table 1). */
 const BAD_QUALITY = { fastqillumina: /[^@-~]/, fastqsolexa: /[^;-~]/, fastq: /[^!-~]/ };
 
-/** Returns the fault of the next line. It is called without a line at the end of the file. */
+/** Validates the next line and returns its problem, if any. Called without a line at the end of the file. */
 type LineCheck = (line?: string) => string | undefined;
 
 class TooLong extends Error {}
 
-/** A file that has more than `bytesMax` of text, and no fault before that, stays `unknown`. */
+/** Validates a file against its datatype. The state is `unknown` if `bytesMax` is reached without finding a problem. */
 export async function validateFile(file: string, { extension, lineage }: Kind, bytesMax: number): Promise<Validation> {
   const isBam = extension === 'bam' || extension.endsWith('.bam');
   const isVcf = lineage.includes('vcf') || extension === 'vcf_bgzip';
@@ -26,7 +26,7 @@ export async function validateFile(file: string, { extension, lineage }: Kind, b
   if (!check && !isBam) return { extension, state: 'unknown', message: 'This datatype has no validator.' };
   try {
     const fault = check ? await textFault(file, check, bytesMax) : await bamFault(file, extension);
-    return { extension, state: fault ? 'invalid' : 'ok', message: fault ?? 'The content fits the datatype.' };
+    return { extension, state: fault ? 'invalid' : 'ok', message: fault ?? 'The content is valid for this datatype.' };
   } catch (error) {
     if (error instanceof TooLong) return { extension, state: 'unknown', message: error.message };
     if (error instanceof PackedDataError)
@@ -47,7 +47,7 @@ async function textFault(file: string, check: LineCheck, bytesMax: number): Prom
   };
   for await (const chunk of chunks) {
     if (bytes > bytesMax || rest.length > LINE_CHARS_MAX)
-      throw new TooLong(`Only the first ${niceSize(bytes)} were checked. They have no fault.`);
+      throw new TooLong(`Only the first ${niceSize(bytes)} were checked. No problems were found.`);
     bytes += chunk.length;
     const lines = chunk.toString('latin1').split('\n');
     lines[0] = rest + lines[0];
@@ -99,6 +99,6 @@ async function bamFault(file: string, extension: string): Promise<string | undef
   const wanted = { bam: 'coordinate', 'qname_sorted.bam': 'queryname' }[extension];
   const order = /\tSO:(coordinate|queryname|unsorted)/.exec(header)?.[1];
   return wanted && order && order !== wanted
-    ? `The sort order is ${order}, and the datatype needs ${wanted}.`
+    ? `The sort order is ${order}, but the datatype requires ${wanted}.`
     : undefined;
 }

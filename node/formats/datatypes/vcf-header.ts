@@ -1,17 +1,14 @@
-/**
- * What the header of a VCF file says that tools and people ask for: whose genotypes it holds, and the sequences that its
- * positions lie on. `sample_names` is Galaxy's name; `contigs` are those that the header declares.
- */
+/** Extracts metadata from a VCF header: Galaxy's `sample_names`, and the declared `contigs`. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 
-/** Each: they travel in the account log. */
+/** Maximum number of sample or contig names, because metadata is replicated in the account log. */
 const NAMES_MAX = 250;
 const NAME_CHARS = 100;
-/** CHROM to FORMAT; what follows are samples. */
+/** Number of VCF columns before the samples (CHROM to FORMAT). */
 const FIXED_COLUMNS = 9;
 
-/** `text`: the file's beginning. A last line without an end may be cut and does not count. */
+/** Parses VCF metadata from the start of a file. An unterminated last line may be truncated and is ignored. */
 export function vcfMetadata(text: string): JsonObject {
   const contigs: string[] = [];
   let samples: string[] | undefined;
@@ -27,7 +24,7 @@ export function vcfMetadata(text: string): JsonObject {
   return { ...named('sample_names', samples), ...named('contigs', contigs.length > 0 ? contigs : undefined) };
 }
 
-/** More than the bound: none, because a part would look like all. */
+/** Returns the names as a metadata field, or nothing if there are too many: a partial list would be misleading. */
 function named(field: string, names: readonly string[] | undefined): JsonObject {
   if (names === undefined || names.length > NAMES_MAX) return {};
   return { [field]: names.map((name) => replaceControlCharacters(name.slice(0, NAME_CHARS), '?', '')) };

@@ -1,6 +1,6 @@
 /**
- * The smallest parts of expressions: names, literals, brackets, and what is appended to them. `$name.a.b(…)[…]` follows
- * Cheetah: dots after it look into dictionaries, a function without `(` is called, and after a call only a dot goes on.
+ * Parses the atoms of expressions (names, literals, brackets) and their postfix operators. `$name.a.b(…)[…]` follows
+ * Cheetah: dots also look up dictionary keys, functions are auto-called, and only a dot may follow a call.
  */
 import type { ParseContext } from './context.js';
 import { limitFault, syntaxFault, unsupported } from './errors.js';
@@ -10,7 +10,7 @@ import { OPERATOR_METHODS } from './operator-methods.js';
 import type { Argument, Clause, Expression, FormatField } from './syntax.js';
 import type { Value } from './values.js';
 
-/** What the atoms need of the parser of whole expressions. */
+/** The methods of the expression parser that the atom parser calls back into. */
 export interface AtomHost {
   readonly lexer: Lexer;
   readonly context: ParseContext;
@@ -19,7 +19,7 @@ export interface AtomHost {
   tupleFrom(first: Expression): Expression;
   parse(): Expression;
   clauses(): Clause[];
-  /** A parser of the same template over another range. */
+  /** Creates a parser for another range of the same template. */
   over(lexer: Lexer): { parse(): Expression };
 }
 
@@ -38,7 +38,7 @@ const CONSTANTS: ReadonlyMap<string, Value> = new Map<string, Value>([
 ]);
 
 export class Atoms {
-  /** Where a name stands that is meant with a `$`: first in `${…}`. */
+  /** Offset of a name that has an implicit `$`: the first name in `${…}`. */
   dollarAt = -1;
   private plain = false;
 
@@ -48,7 +48,7 @@ export class Atoms {
     return this.host.lexer;
   }
 
-  /** Within `work`, `$name` is a Python name: left of `=` and after `for`. */
+  /** Runs `work` with `$name` parsed as a plain Python name, as in assignment and `for` targets. */
   plainly<T>(work: () => T): T {
     const before = this.plain;
     this.plain = true;
@@ -68,7 +68,9 @@ export class Atoms {
       if (!this.plain && (token.dollar || token.start === this.dollarAt)) return this.chain(this.lexer.take());
       if (!token.dollar && KEYWORDS.has(token.name)) {
         const known = ['yield', 'await', 'async'].includes(token.name);
-        throw known ? unsupported(`'${token.name}'`, token.start) : syntaxFault(`'${token.name}' here`, token.start);
+        throw known
+          ? unsupported(`'${token.name}'`, token.start)
+          : syntaxFault(`unexpected '${token.name}'`, token.start);
       }
       this.lexer.take();
       const constant = CONSTANTS.get(token.name);
@@ -86,7 +88,7 @@ export class Atoms {
     throw syntaxFault(`expected a value, found ${this.lexer.found()}`, token.start);
   }
 
-  /** Python's own way to go on: `.name`, `(…)`, `[…]`, spaces allowed. */
+  /** Parses Python postfix operators (`.name`, `(…)`, `[…]`), which may be separated by spaces. */
   postfix(start: Expression): Expression {
     let value = start;
     for (let count = 0; ; count++) {
@@ -97,14 +99,21 @@ export class Atoms {
         this.lexer.take();
         const at = this.lexer.peek().start;
         const name = this.lexer.takeName('a name after the dot');
-        value = { kind: 'attribute', object: value, name: allowed(name, at), mapped: false, auto: false, at };
+        value = {
+          kind: 'attribute',
+          object: value,
+          name: checkAttributeName(name, at),
+          mapped: false,
+          auto: false,
+          at,
+        };
       } else if (token.text === '(') value = this.call(value);
       else if (token.text === '[') value = this.index(value);
       else return value;
     }
   }
 
-  /** `$name` and what follows it without a space. */
+  /** Parses `$name` and the attributes, calls and indexes that follow it without a space. */
   chain(token: Token): Expression {
     if (token.kind !== 'name') throw syntaxFault('expected a name', token.start);
     const { source, limit } = this.lexer;
@@ -123,12 +132,19 @@ export class Atoms {
       const name = NAME.exec(source)?.[0] ?? '';
       this.lexer.moveTo(dot + 1 + name.length);
       const auto = source[this.lexer.position] !== '(' || this.lexer.position >= limit;
-      value = { kind: 'attribute', object: value, name: allowed(name, dot + 1), mapped: true, auto, at: dot + 1 };
+      value = {
+        kind: 'attribute',
+        object: value,
+        name: checkAttributeName(name, dot + 1),
+        mapped: true,
+        auto,
+        at: dot + 1,
+      };
       value = this.brackets(value);
     }
   }
 
-  /** After a name: one call, or any brackets when the first is an index. */
+  /** Parses the brackets after a name: a single call, or any sequence of brackets that starts with an index. */
   private brackets(start: Expression): Expression {
     const { source, limit } = this.lexer;
     const next = () => (this.lexer.position < limit ? (source[this.lexer.position] ?? '') : '');
@@ -139,7 +155,7 @@ export class Atoms {
       if (count > CHAIN_MAX) throw tooLong(this.lexer.position);
       if (next() === '[') value = this.index(value);
       else if (next() === '(') value = this.call(value);
-      else if (next() === '{') throw syntaxFault("'{' after an index", this.lexer.position);
+      else if (next() === '{') throw syntaxFault("unexpected '{' after an index", this.lexer.position);
       else return value;
     }
   }
@@ -149,7 +165,7 @@ export class Atoms {
     const token = this.lexer.expect(open, '');
     this.lexer.enter();
     const result = work();
-    if (this.lexer.peek().kind === 'end') throw syntaxFault(`'${open}' without its '${close}'`, token.start);
+    if (this.lexer.peek().kind === 'end') throw syntaxFault(`'${open}' has no matching '${close}'`, token.start);
     this.lexer.expect(close, `for the '${open}'`);
     this.lexer.leave();
     return result;
@@ -281,7 +297,7 @@ export class Atoms {
     return entries;
   }
 
-  /** Python 2's `repr`. */
+  /** Parses Python 2's backtick syntax for `repr`. */
   private backticks(): Expression {
     const at = this.lexer.take().start;
     const value = this.host.parse();
@@ -290,7 +306,7 @@ export class Atoms {
     return { kind: 'call', callee, args: [{ value }], at };
   }
 
-  /** Strings beside each other are one. */
+  /** Parses a string literal, concatenating adjacent literals. */
   private string(): Expression {
     const at = this.lexer.peek().start;
     const parts: (string | FormatField)[] = [];
@@ -324,12 +340,12 @@ function tooLong(at: number): Error {
   return fault;
 }
 
-/** The last two are keys that Galaxy adds to repeats and conditionals. */
-const HARMLESS = new Set(['__name__', '__index__', '__current_case__']);
+/** Dunder attributes that templates may read. The last two are keys that Galaxy adds to repeats and conditionals. */
+const SAFE_DUNDERS = new Set(['__name__', '__index__', '__current_case__']);
 
-/** Python's doors into the interpreter itself. A few are harmless. */
-function allowed(name: string, at: number): string {
-  if (/^__.*__$/.test(name) && !HARMLESS.has(name) && !OPERATOR_METHODS.has(name))
+/** Rejects dunder attributes, which expose interpreter internals in Python, except for a few safe ones. */
+function checkAttributeName(name: string, at: number): string {
+  if (/^__.*__$/.test(name) && !SAFE_DUNDERS.has(name) && !OPERATOR_METHODS.has(name))
     throw unsupported(`the attribute '${name}'`, at);
   return name;
 }

@@ -1,6 +1,6 @@
 /**
- * The tree of a template under construction: what stands open, where the next statement goes, and the text that waits.
- * Cheetah indents Python lines; here the same rules hang statements into bodies, without recursion.
+ * Builds a template's syntax tree without recursion, tracking the open blocks and the pending text. Statements are
+ * nested by the rules that Cheetah uses to indent its generated Python.
  */
 import { limitFault, syntaxFault } from './errors.js';
 import type { Definition, Expression, Handler, TemplateNode } from './syntax.js';
@@ -12,13 +12,13 @@ export type BlockName = 'if' | 'unless' | 'for' | 'while' | 'repeat' | 'try' | '
 interface Block {
   name: BlockName;
   at: number;
-  /** Where its statements go at the moment. */
+  /** The list that the block's statements are currently appended to. */
   body: TemplateNode[];
   /** The statement that `#else`, `#except` and the like continue; undefined in a `#def`. */
   node: TemplateNode | undefined;
-  /** Text that waited outside when an outer `#def` began. */
+  /** The pending text that was set aside when a top-level `#def` began. */
   outside: string[];
-  /** Its `#else` has been read. */
+  /** Whether the block's `#else` or `#finally` has been parsed. */
   ended: boolean;
 }
 
@@ -37,7 +37,7 @@ export class Blocks {
     return this.stack.length;
   }
 
-  /** How many `#def` stand open. */
+  /** Number of `#def` blocks that are currently open. */
   get definitionDepth(): number {
     return this.stack.reduce((count, { name }) => count + (name === 'def' ? 1 : 0), 0);
   }
@@ -47,7 +47,7 @@ export class Blocks {
     this.pending.push(text);
   }
 
-  /** Takes away what waits of the current line: the white space before a directive. */
+  /** Removes the pending text of the current line, which is the whitespace before a directive. */
   dropLine(): void {
     const last = this.pending.at(-1);
     if (last === undefined) return;
@@ -70,7 +70,7 @@ export class Blocks {
     this.enter({ name, at: node.at, body, node, outside: [], ended: false });
   }
 
-  /** An outer `#def` stands for itself; one within another is a statement of it. */
+  /** Opens a `#def`. A top-level one is hoisted; a nested one becomes a statement of the enclosing function. */
   openDefinition(definition: Definition): void {
     const { at, body } = definition;
     if (this.definitionDepth > 0) {
@@ -93,7 +93,7 @@ export class Blocks {
 
   close(name: string, at: number): void {
     const block = this.stack.at(-1);
-    if (!block) throw syntaxFault(`'#end ${name}' without its beginning`, at);
+    if (!block) throw syntaxFault(`'#end ${name}' without a matching '#${name}'`, at);
     if (block.name !== name) throw syntaxFault(`expected '#end ${block.name}', found '#end ${name}'`, at);
     this.leave();
   }
@@ -104,7 +104,10 @@ export class Blocks {
     if (block?.name === 'def' && !block.node) this.pending = block.outside;
   }
 
-  /** `#else`, `#elif`, `#except`, `#finally`. `short`: on one line, after a statement that is closed already. */
+  /**
+   * Adds an `#else`, `#elif`, `#except` or `#finally` clause. `short` is the one-line form, which follows a closed
+   * statement.
+   */
   continue(
     word: string,
     at: number,
@@ -115,7 +118,7 @@ export class Blocks {
     const block = short ? undefined : this.stack.at(-1);
     const node = short ? this.body.at(-1) : block?.node;
     const body = node && continuation(word, node, details, block?.ended ?? false);
-    if (!node || !body) throw syntaxFault(`'#${word}' without its beginning`, at);
+    if (!node || !body) throw syntaxFault(`'#${word}' without a matching opening directive`, at);
     if (block) {
       block.body = body;
       block.ended ||= (word === 'else' && !details.test) || word === 'finally';
@@ -130,7 +133,7 @@ export class Blocks {
   }
 }
 
-/** The body that a continued statement goes on with; undefined when it cannot be continued so. */
+/** Returns the body for a new clause of a statement, or undefined if that clause is not allowed there. */
 function continuation(
   word: string,
   node: TemplateNode,

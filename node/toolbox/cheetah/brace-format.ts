@@ -1,4 +1,4 @@
-/** `"{}".format(x)`, `format(x, spec)` and the fields of f-strings: the format mini-language. */
+/** Python's format mini-language, used by `"{}".format(x)`, `format(x, spec)` and f-strings. */
 import { fixedText } from './decimal.js';
 import { PythonError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
@@ -94,7 +94,7 @@ function closing(text: string, open: number): number {
   );
 }
 
-/** `!s` and `!r` of a field. */
+/** Applies a format field's `!s`, `!r` or `!a` conversion. */
 export function converted(value: Value, how: string | undefined, meter: Meter): Value {
   if (how === undefined) return value;
   if (how === 's') return str(value, meter.python);
@@ -187,7 +187,7 @@ function floatBody(
   if (type === undefined) {
     if (precision === undefined) return str(new Float(number));
     const text = floatSpec(number, 'g', Math.max(1, precision), alternate);
-    // Without a type there is always a digit behind the point.
+    // Without a presentation type, Python always prints a digit after the decimal point.
     if (/[.einf]/.test(text)) return text;
     return `${text}.0`.length - 1 > Math.max(1, precision) + 1
       ? floatSpec(number, 'e', Math.max(0, precision - 1), false)
@@ -209,7 +209,7 @@ function grouped(text: string, mark: string, type: string | undefined, width: nu
   const every = type !== undefined && 'xXob'.includes(type) ? 4 : 3;
   let digits = whole;
   const join = (given: string) => given.replace(new RegExp(`\\B(?=(?:[0-9a-fA-F]{${every}})+$)`, 'g'), mark);
-  // Zeros that fill are grouped as well.
+  // Padding zeros get group separators too.
   while (join(digits).length + rest.length < width) digits = `0${digits}`;
   return join(digits) + rest;
 }

@@ -1,4 +1,4 @@
-/** Python's functions that templates may call. Each checks its own arguments; none reaches outside. */
+/** The Python built-in functions available to templates. Each validates its arguments, and none does I/O. */
 import { formatValue } from './brace-format.js';
 import { compare, sorted } from './compare.js';
 import { fixedText, scaled } from './decimal.js';
@@ -29,7 +29,7 @@ import {
   WEIGHT,
 } from './values.js';
 
-/** A name of Python's; `python`: the only version that has it. */
+/** A Python built-in. If `python` is set, it exists only in that major version. */
 export interface Builtin {
   value: Value;
   python?: 2 | 3;
@@ -41,8 +41,8 @@ function add(name: string, signature: string, body: Body, python?: 2 | 3): void 
   table.set(name, { value: define(name, signature, body), ...(python ? { python } : {}) });
 }
 
-/** Functions that take any number of values before the named ones. */
-function addOpen(
+/** Registers a built-in that takes any number of positional arguments. */
+function addVariadic(
   name: string,
   body: (values: Value[], named: ReadonlyMap<string, Value>, meter: Meter) => Value,
 ): void {
@@ -123,7 +123,7 @@ function absolute(given: Value): Value {
   return integer(number < 0 ? -number : number);
 }
 
-function based(name: string, radix: number, prefix: string): void {
+function addRadixFormatter(name: string, radix: number, prefix: string): void {
   add(name, 'number', ([given], meter) => {
     const value = plain(given ?? null, 0);
     const number = value instanceof Float ? undefined : numeric(value);
@@ -143,7 +143,7 @@ function attribute(object: Value, given: Value | undefined, name: string, meter:
   return meter.attribute(object, key);
 }
 
-function together(sources: readonly Value[]): () => Value[] | undefined {
+function zipIterators(sources: readonly Value[]): () => Value[] | undefined {
   const nexts = sources.map((source) => iterator(source));
   return () => {
     const items: Value[] = [];
@@ -156,10 +156,10 @@ function together(sources: readonly Value[]): () => Value[] | undefined {
   };
 }
 
-/** `map(f, a, b)`: Python 2 fills up the shorter ones with None and takes None for f. */
+/** Implements `map(f, a, b)`, stopping at the shortest iterable. Python 2 also accepts None for `f`. */
 function mapped([callee = null, ...sources]: Value[], meter: Meter): Value {
   if (sources.length === 0) throw typeError('map() must have at least two arguments.');
-  const next = together(sources);
+  const next = zipIterators(sources);
   return lazily('map', meter, () => {
     const items = next();
     if (!items) return undefined;
@@ -179,10 +179,10 @@ function filtered(callee: Value, source: Value, meter: Meter): Value {
     return undefined;
   };
   const found = lazily('filter', meter, kept);
-  // Python 2 keeps the type of texts and tuples.
-  const held = plain(source);
-  if (Array.isArray(found) && typeof held === 'string') return found.map(String).join('');
-  return Array.isArray(found) && held instanceof Tuple ? new Tuple(found) : found;
+  // In Python 2, filtering a string or tuple returns the same type.
+  const unwrapped = plain(source);
+  if (Array.isArray(found) && typeof unwrapped === 'string') return found.map(String).join('');
+  return Array.isArray(found) && unwrapped instanceof Tuple ? new Tuple(found) : found;
 }
 
 export function reduced(callee: Value, source: Value, start: Value | undefined, meter: Meter): Value {
@@ -210,9 +210,9 @@ add('any', 'iterable', ([items = null], meter) => {
   }
   return false;
 });
-based('bin', 2, '0b');
-based('hex', 16, '0x');
-based('oct', 8, '0o');
+addRadixFormatter('bin', 2, '0b');
+addRadixFormatter('hex', 16, '0x');
+addRadixFormatter('oct', 8, '0o');
 add('callable', 'object', ([value]) => value instanceof Callable);
 add('chr', 'i', ([code]) => character(code));
 add('unichr', 'i', ([code]) => character(code), 2);
@@ -255,9 +255,9 @@ add('iter', 'object', ([value = null]) =>
   value instanceof PyIterator ? value : new PyIterator(`${typeName(value)}_iterator`, iterator(value)),
 );
 add('len', 'object', ([value = null], meter) => lengthOf(value, meter));
-addOpen('map', (values, _, meter) => mapped(values, meter));
-addOpen('max', extreme('max', 1));
-addOpen('min', extreme('min', -1));
+addVariadic('map', (values, _, meter) => mapped(values, meter));
+addVariadic('max', extreme('max', 1));
+addVariadic('min', extreme('min', -1));
 add('next', 'iterator default?', ([given = null, otherwise]) => {
   if (!(given instanceof PyIterator)) throw typeError(`'${typeName(given)}' object is not an iterator`);
   const item = firstOf(given.next(), otherwise);
@@ -265,7 +265,7 @@ add('next', 'iterator default?', ([given = null, otherwise]) => {
   return item;
 });
 add('ord', 'c', ([given]) => {
-  const chars = Array.from(textOf(given, 'ord() expected string of length 1; it'));
+  const chars = Array.from(textOf(given, 'ord() argument'));
   if (chars.length !== 1) throw typeError(`ord() expected a character, but string of length ${chars.length} found`);
   return chars[0]?.codePointAt(0) ?? 0;
 });
@@ -324,8 +324,8 @@ add('sum', 'iterable start?', ([items = null, start = 0], meter) => {
   return total;
 });
 add('type', 'object', ([value = null]) => typeOf(value));
-addOpen('zip', (sources, _, meter) => {
-  const next = together(sources);
+addVariadic('zip', (sources, _, meter) => {
+  const next = zipIterators(sources);
   return lazily('zip', meter, () => {
     const items = next();
     if (items) meter.step();
@@ -339,7 +339,7 @@ for (const [name, value] of [...TYPES, ...EXCEPTIONS]) {
 }
 for (const name of ['IOError', 'EnvironmentError']) table.set(name, { value: EXCEPTIONS.get('OSError') ?? null });
 table.set('StandardError', { value: EXCEPTIONS.get('Exception') ?? null, python: 2 });
-// Cheetah's own modules import it, so it is there under Python 3 as well.
+// Cheetah imports `unicode` itself, so templates have it under Python 3 too.
 table.set('unicode', { value: STR });
 table.set('basestring', { value: BASESTRING, python: 2 });
 table.set('long', { value: INT, python: 2 });
@@ -354,7 +354,7 @@ for (const [name, value] of [
 
 export const BUILTINS: ReadonlyMap<string, Builtin> = table;
 
-/** Whether templates know a function of Python's by that name. */
+/** Whether the name is a Python built-in that templates can use. */
 export function isBuiltin(name: string): boolean {
   return BUILTINS.has(name);
 }

@@ -69,7 +69,7 @@ function sameNumber(a: number | bigint, b: number | bigint): boolean {
   return a === b || (typeof a !== typeof b && a >= b && a <= b);
 }
 
-/** What counts as a set: sets, and the keys and items of a dictionary. */
+/** Converts a set, or a dictionary's keys or items view, to a `PySet`. Undefined for other values. */
 export function asSet(value: Value, meter: Meter): PySet | undefined {
   if (value instanceof PySet) return value;
   if (!(value instanceof DictView) || value.kind === 'values') return undefined;
@@ -83,7 +83,7 @@ export function isSubset(left: PySet, right: PySet, meter: Meter): boolean {
   return true;
 }
 
-/** Negative, zero or positive, or NaN; throws for types that Python does not order. */
+/** Orders two values, returning a negative number, zero, a positive number or NaN. Throws for unorderable types. */
 export function compare(givenLeft: Value, givenRight: Value, meter: Meter, operator = '<', depth = 0): number {
   const left = plain(givenLeft, givenRight);
   const right = plain(givenRight, givenLeft);
@@ -104,7 +104,7 @@ export function compare(givenLeft: Value, givenRight: Value, meter: Meter, opera
   }
   const order = difference(left, right);
   if (order !== undefined) return order;
-  if (meter.python === 2) return compareForeign(left, right);
+  if (meter.python === 2) return compareMixedTypes(left, right);
   throw typeError(`'${operator}' not supported between instances of '${typeName(left)}' and '${typeName(right)}'`);
 }
 
@@ -113,24 +113,29 @@ function difference(left: Value, right: Value): number | undefined {
   return left.magnitude && right.magnitude ? left.magnitude() - right.magnitude() : undefined;
 }
 
-/** By code points, where JavaScript goes by UTF-16 units. */
+/** Compares strings by code point as Python does, rather than by UTF-16 unit. */
 function compareText(left: string, right: string, meter: Meter): number {
   const length = Math.min(left.length, right.length);
   chargeText(length, meter);
   let at = 0;
   while (at < length && left.charCodeAt(at) === right.charCodeAt(at)) at++;
   if (at === length) return left.length - right.length;
-  // Two characters that differ in their second halves only begin one unit before.
-  if (at > 0 && isHalf(left.charCodeAt(at)) && isHalf(right.charCodeAt(at)) && isFirstHalf(left.charCodeAt(at - 1)))
+  // If the strings first differ in a low surrogate, step back to the start of that character.
+  if (
+    at > 0 &&
+    isLowSurrogate(left.charCodeAt(at)) &&
+    isLowSurrogate(right.charCodeAt(at)) &&
+    isHighSurrogate(left.charCodeAt(at - 1))
+  )
     at--;
   return (left.codePointAt(at) ?? 0) - (right.codePointAt(at) ?? 0);
 }
 
-const isHalf = (unit: number) => unit >= 0xdc00 && unit <= 0xdfff;
-const isFirstHalf = (unit: number) => unit >= 0xd800 && unit <= 0xdbff;
+const isLowSurrogate = (unit: number) => unit >= 0xdc00 && unit <= 0xdfff;
+const isHighSurrogate = (unit: number) => unit >= 0xd800 && unit <= 0xdbff;
 
-/** Python 2 orders everything: None, then numbers, then by the name of the type. */
-function compareForeign(left: Value, right: Value): number {
+/** Orders values of different types as Python 2 does: None, then numbers, then by type name. */
+function compareMixedTypes(left: Value, right: Value): number {
   const rank = (value: Value) =>
     value === null ? '' : numeric(value) !== undefined ? ' ' : value instanceof Float ? ' ' : typeName(value);
   const [x, y] = [rank(left), rank(right)];
@@ -138,27 +143,27 @@ function compareForeign(left: Value, right: Value): number {
 }
 
 export function contains(container: Value, item: Value, meter: Meter): boolean {
-  const held = container instanceof TemplateObject ? (container.iterate() ?? container.plain(item)) : container;
-  if (typeof held === 'string') {
-    const part = plain(item, held);
+  const target = container instanceof TemplateObject ? (container.iterate() ?? container.plain(item)) : container;
+  if (typeof target === 'string') {
+    const part = plain(item, target);
     if (typeof part !== 'string') {
       throw typeError(`'in <string>' requires string as left operand, not ${typeName(item)}`);
     }
-    meter.step(1 + Math.floor(held.length / 1000));
-    return held.includes(part);
+    meter.step(1 + Math.floor(target.length / 1000));
+    return target.includes(part);
   }
   chargeKey(item, meter);
-  if (held instanceof Dict) return held.has(item);
-  if (held instanceof PySet) return held.has(item);
-  if (held instanceof DictView && held.kind === 'keys') return held.dict.has(item);
-  if (held instanceof Range) {
+  if (target instanceof Dict) return target.has(item);
+  if (target instanceof PySet) return target.has(item);
+  if (target instanceof DictView && target.kind === 'keys') return target.dict.has(item);
+  if (target instanceof Range) {
     const number = numeric(plain(item));
     if (typeof number !== 'number' || !Number.isInteger(number)) return false;
-    const index = (number - held.start) / held.step;
-    return Number.isInteger(index) && index >= 0 && index < held.length;
+    const index = (number - target.start) / target.step;
+    return Number.isInteger(index) && index >= 0 && index < target.length;
   }
-  if (held !== null && typeof held === 'object') {
-    const next = iterator(held);
+  if (target !== null && typeof target === 'object') {
+    const next = iterator(target);
     for (let one = next(); one !== undefined; one = next()) {
       meter.step();
       if (equal(one, item, meter)) return true;
@@ -206,7 +211,7 @@ function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, 
   return right.items.size < left.items.size && isSubset(right, left, meter);
 }
 
-/** A key is compared as a whole, and that of a tuple is made of all its items. */
+/** Charges the step cost of hashing a key, in proportion to the length of the string or tuple. */
 export function chargeKey(key: Value, meter: Meter): void {
   if (typeof key === 'string') chargeText(key.length, meter);
   else if (key instanceof Tuple) meter.step(1 + Math.floor(key.items.length / 10));

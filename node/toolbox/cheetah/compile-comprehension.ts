@@ -1,4 +1,4 @@
-/** Comprehensions → closures. Each runs in a frame of its own, as in Python 3. */
+/** Compiles comprehensions to closures. Each runs in its own frame, as in Python 3. */
 import type { Eval, ExpressionCompiler, Store } from './compile-expression.js';
 import { syntaxFault } from './errors.js';
 import { iterator, pulled } from './iterate.js';
@@ -30,7 +30,7 @@ export function compileComprehension(
   );
   const item = compiler.compile(e.item);
   const value = e.value && compiler.compile(e.value);
-  // Python 2's lists are made among the variables of the function itself.
+  // Python 2 list comprehensions share the variables of the enclosing function.
   const shared = python === 2 && e.of === 'list';
   const { at } = e;
   return (frame) => {

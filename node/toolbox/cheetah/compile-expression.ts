@@ -1,4 +1,4 @@
-/** Expressions → closures: built once, run many times. No code is generated, and none is evaluated. */
+/** Compiles expressions to reusable closures, without code generation or `eval`. */
 
 import { converted, formatValue } from './brace-format.js';
 import { holds } from './compare.js';
@@ -43,21 +43,21 @@ export class ExpressionCompiler {
       case 'index': {
         const [object, index] = [this.compile(e.object), this.compile(e.index)];
         return (frame) => {
-          const held = object(frame);
+          const operand = object(frame);
           const key = index(frame);
           frame.machine.step();
           frame.machine.at = at;
-          return itemOf(held, key, frame.machine);
+          return itemOf(operand, key, frame.machine);
         };
       }
       case 'slice': {
         const object = this.compile(e.object);
         const bounds = e.bounds.map((bound) => (bound ? this.compile(bound) : () => null));
         return (frame) => {
-          const held = object(frame);
+          const operand = object(frame);
           const values = bounds.map((bound) => bound(frame));
           frame.machine.at = at;
-          return sliceOf(held, values, frame.machine);
+          return sliceOf(operand, values, frame.machine);
         };
       }
       case 'list':
@@ -111,12 +111,12 @@ export class ExpressionCompiler {
     }
     const object = this.compile(e.object);
     return (frame) => {
-      const held = object(frame);
+      const operand = object(frame);
       const { machine } = frame;
       machine.step();
       machine.at = at;
-      if (!mapped) return pythonAttribute(held, attribute, machine);
-      const found = mappedAttribute(held, attribute, machine);
+      if (!mapped) return pythonAttribute(operand, attribute, machine);
+      const found = mappedAttribute(operand, attribute, machine);
       return auto ? autocall(found, machine) : found;
     };
   }
@@ -186,14 +186,14 @@ export class ExpressionCompiler {
       for (const { key, value } of runs) {
         frame.machine.step();
         if (key) {
-          const held = key(frame);
+          const operand = key(frame);
           const item = value(frame);
           frame.machine.at = at;
-          dict.set(held, item);
+          dict.set(operand, item);
         } else {
           const more = value(frame);
           if (!(more instanceof Dict)) throw typeError(`'${typeName(more)}' object is not a mapping`);
-          for (const [held, item] of more.entries.values()) dict.set(held, item);
+          for (const [operand, item] of more.entries.values()) dict.set(operand, item);
         }
       }
       return dict;
@@ -224,7 +224,7 @@ export class ExpressionCompiler {
     };
   }
 
-  /** Parameters whose defaults are worked out when the function is made. */
+  /** Compiles function parameters. Their defaults are evaluated when the function is defined. */
   parameters(parameters: readonly Parameter[]) {
     const runs = parameters.map(({ initial, ...rest }) => ({ ...rest, run: initial && this.compile(initial) }));
     return (frame: Frame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
@@ -282,10 +282,10 @@ export class ExpressionCompiler {
       const [value, spec] = [this.compile(part.value), this.format(part.spec, at)];
       return (frame: Frame) => {
         const { machine } = frame;
-        const held = converted(value(frame), part.conversion, machine);
+        const operand = converted(value(frame), part.conversion, machine);
         const how = spec(frame);
         machine.at = at;
-        return formatValue(held, how, machine);
+        return formatValue(operand, how, machine);
       };
     });
     return (frame) => {
@@ -325,8 +325,8 @@ function name(key: string, search: boolean, auto: boolean, at: number): Eval {
 
 function spreadNames(value: Value, named: Map<string, Value>): void {
   if (!(value instanceof Dict)) throw typeError(`argument after ** must be a mapping, not ${typeName(value)}`);
-  for (const [key, held] of value.entries.values()) {
+  for (const [key, operand] of value.entries.values()) {
     if (typeof key !== 'string') throw typeError('keywords must be strings');
-    named.set(key, held);
+    named.set(key, operand);
   }
 }

@@ -1,4 +1,4 @@
-/** Statements → closures, which say how they ended. */
+/** Compiles statements to closures that return their control flow outcome. */
 import type { Eval, ExpressionCompiler, Store } from './compile-expression.js';
 import { Fault, PythonError, syntaxFault, unsupported } from './errors.js';
 import { catches, exceptionOf, keyError, raised } from './exceptions.js';
@@ -12,7 +12,9 @@ import type { Definition, Target, TemplateNode } from './syntax.js';
 import { printed, str } from './text.js';
 import { Callable, truth, type Value } from './values.js';
 
-/** `return` has put its value into the frame; `stop` ends the function with what it has written. */
+/**
+ * How a statement finished. For `return`, the value is in the frame; `stop` exits the function with its output so far.
+ */
 export type Flow = 'next' | 'break' | 'continue' | 'return' | 'stop';
 export type Exec = (frame: Frame) => Flow;
 
@@ -53,10 +55,10 @@ export class StatementCompiler {
         return (frame) => {
           const { machine } = frame;
           machine.step();
-          const held = value(frame);
+          const evaluated = value(frame);
           extra?.(frame);
           machine.at = at;
-          if (held !== null) frame.out.write(printed(held, machine.python));
+          if (evaluated !== null) frame.out.write(printed(evaluated, machine.python));
           return 'next';
         };
       }
@@ -113,7 +115,7 @@ export class StatementCompiler {
       case 'delete':
         return this.delete(node.targets);
       case 'try':
-        return this.attempt(node, inLoop);
+        return this.tryStatement(node, inLoop);
       case 'raise':
         return this.raise(node);
       case 'assert': {
@@ -155,9 +157,9 @@ export class StatementCompiler {
     const store: Store = node.kind === 'for' ? this.expressions.store(node.target) : () => {};
     return (frame) => {
       const { machine } = frame;
-      const held = source(frame);
+      const evaluated = source(frame);
       machine.at = at;
-      const next = node.kind === 'for' ? iterator(held) : counter(wholeOf(held, '#repeat'));
+      const next = node.kind === 'for' ? iterator(evaluated) : counter(wholeOf(evaluated, '#repeat'));
       for (let item = next(); item !== undefined; item = next()) {
         machine.step();
         machine.at = at;
@@ -176,7 +178,7 @@ export class StatementCompiler {
     const target = global ? globalTarget(node.target) : node.target;
     const globally = global && target.kind === 'name';
     const store: Store = globally
-      ? (frame, held) => void frame.machine.globals.set(target.name, held)
+      ? (frame, evaluated) => void frame.machine.globals.set(target.name, evaluated)
       : this.expressions.store(target);
     const before: Eval | undefined = operator && this.current(target, global);
     return (frame) => {
@@ -187,11 +189,11 @@ export class StatementCompiler {
         return 'next';
       }
       const old = before(frame);
-      const held = value(frame);
+      const evaluated = value(frame);
       machine.at = at;
       store(
         frame,
-        augmented(operator, old, held, machine, () => iterate(held, machine)),
+        augmented(operator, old, evaluated, machine, () => iterate(evaluated, machine)),
       );
       return 'next';
     };
@@ -202,20 +204,20 @@ export class StatementCompiler {
       const { name, at } = target;
       if (!global) return (frame) => localName(frame, name, at);
       return (frame) => {
-        const held = frame.machine.globals.get(name);
+        const evaluated = frame.machine.globals.get(name);
         frame.machine.at = at;
-        if (held === undefined) throw keyError(name);
-        return held;
+        if (evaluated === undefined) throw keyError(name);
+        return evaluated;
       };
     }
     if (target.kind !== 'item')
-      throw syntaxFault('an augmented assignment to anything but a name or an item', target.at);
+      throw syntaxFault('an augmented assignment needs a name or an item as its target', target.at);
     const [object, index] = [this.expressions.compile(target.object), this.expressions.compile(target.index)];
     return (frame) => {
-      const held = object(frame);
+      const evaluated = object(frame);
       const key = index(frame);
       frame.machine.at = target.at;
-      return itemOf(held, key, frame.machine);
+      return itemOf(evaluated, key, frame.machine);
     };
   }
 
@@ -231,13 +233,13 @@ export class StatementCompiler {
           return 'next';
         };
       }
-      if (target.kind !== 'item') throw syntaxFault('#del of anything but a name or an item', at);
+      if (target.kind !== 'item') throw syntaxFault('#del needs a name or an item as its target', at);
       const [object, index] = [this.expressions.compile(target.object), this.expressions.compile(target.index)];
       return (frame) => {
-        const held = object(frame);
+        const evaluated = object(frame);
         const key = index(frame);
         frame.machine.at = at;
-        deleteItem(held, key, frame.machine);
+        deleteItem(evaluated, key, frame.machine);
         return 'next';
       };
     });
@@ -247,7 +249,7 @@ export class StatementCompiler {
     };
   }
 
-  private attempt(node: Extract<TemplateNode, { kind: 'try' }>, inLoop: boolean): Exec {
+  private tryStatement(node: Extract<TemplateNode, { kind: 'try' }>, inLoop: boolean): Exec {
     if (node.handlers.length === 0 && node.last.length === 0) {
       throw syntaxFault("'#try' without '#except' or '#finally'", node.at);
     }
@@ -286,7 +288,7 @@ export class StatementCompiler {
       try {
         flow = guarded(frame);
       } catch (error) {
-        // What ended the whole template is not to be held up.
+        // Skip `#finally` for fatal errors such as exceeded limits, which a template must not intercept.
         if (!(error instanceof PythonError)) throw error;
         error.offset ??= frame.machine.at;
         const ended = last(frame);
@@ -307,17 +309,17 @@ export class StatementCompiler {
     const { at } = node;
     return (frame) => {
       const { machine } = frame;
-      let held = value?.(frame);
-      if (message && held instanceof Callable)
-        held = held.call({ positional: [message(frame)], named: new Map() }, machine);
+      let evaluated = value?.(frame);
+      if (message && evaluated instanceof Callable)
+        evaluated = evaluated.call({ positional: [message(frame)], named: new Map() }, machine);
       machine.at = at;
-      if (held !== undefined) throw raised(held);
+      if (evaluated !== undefined) throw raised(evaluated);
       const handled = machine.handling.at(-1);
       throw handled instanceof Fault ? handled : new PythonError('RuntimeError', 'No active exception to reraise');
     };
   }
 
-  /** A function of the template: it has variables of its own and gives back what it writes. */
+  /** Compiles a top-level `#def`, which has its own variables and by default returns the text that it writes. */
   method(definition: Definition): (frame: Frame) => Callable {
     const { name } = definition;
     const body = this.body(definition.body);
@@ -343,7 +345,7 @@ export class StatementCompiler {
     };
   }
 
-  /** A function within a function: it sees the variables around it and writes where they write. */
+  /** Compiles a nested `#def`, which shares the variables and output of the enclosing function. */
   private closure(definition: Definition): Exec {
     const { name } = definition;
     const body = this.body(definition.body);
@@ -351,32 +353,32 @@ export class StatementCompiler {
     return (outer) => {
       const bound = parameters(outer);
       const { machine, out } = outer;
-      const made = new Callable(name, (args) => {
+      const callable = new Callable(name, (args) => {
         machine.enter();
         const frame: Frame = { machine, locals: bind(name, bound, args, false), parent: outer, out, returned: null };
         try {
-          if (body(frame) === 'stop') throw unsupported('#stop in a function within a function');
+          if (body(frame) === 'stop') throw unsupported('#stop in a nested function');
           return frame.returned;
         } finally {
           machine.leave();
         }
       });
-      outer.locals.set(name, made);
+      outer.locals.set(name, callable);
       return 'next';
     };
   }
 }
 
-/** `#set global $d['k']`: the dictionary is looked for where `#set global` put it. */
+/** Rewrites the target of `#set global $d['k']`, so that `d` is also looked up among the globals. */
 function globalTarget(target: Target): Target {
   if (target.kind !== 'item' || target.object.kind !== 'name') return target;
   return { ...target, object: { ...target.object, search: true } };
 }
 
-/** A variable that is changed must be one of the function itself. */
+/** Reads the target of an augmented assignment, which must be a local variable, as in Python. */
 function localName(frame: Frame, name: string, at: number): Value {
-  const held = frame.locals.get(name);
-  if (held !== undefined) return held;
+  const evaluated = frame.locals.get(name);
+  if (evaluated !== undefined) return evaluated;
   frame.machine.at = at;
   if (frame.machine.bareNames) return plainName(frame, name);
   throw new PythonError(

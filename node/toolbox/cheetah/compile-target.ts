@@ -1,4 +1,4 @@
-/** What values are assigned to: names, items, several at once. */
+/** Compiles assignment targets: names, items, attributes and unpacking. */
 
 import type { ExpressionCompiler, Store } from './compile-expression.js';
 import { unsupported, valueError } from './errors.js';
@@ -19,19 +19,19 @@ export function compileTarget(target: Target, compiler: ExpressionCompiler): Sto
     case 'item': {
       const [object, index] = [compiler.compile(target.object), compiler.compile(target.index)];
       return (frame, value) => {
-        const held = object(frame);
+        const container = object(frame);
         const key = index(frame);
         frame.machine.at = at;
-        storeItem(held, key, value, frame.machine);
+        storeItem(container, key, value, frame.machine);
       };
     }
     case 'attribute': {
       const object = compiler.compile(target.object);
       return (frame, value) => {
-        const held = object(frame);
+        const container = object(frame);
         frame.machine.at = at;
-        if (held instanceof TemplateObject && held.assign(target.name, value)) return;
-        throw unsupported(`setting the attribute '${target.name}' of a ${typeName(held)}`);
+        if (container instanceof TemplateObject && container.assign(target.name, value)) return;
+        throw unsupported(`setting the attribute '${target.name}' of a ${typeName(container)}`);
       };
     }
     case 'star':

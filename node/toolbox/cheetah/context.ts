@@ -1,8 +1,10 @@
-/** What the parsers of one template share: which Python it is, and which names it makes itself. */
+/** State shared by the parsers of one template: the Python version, and the names that it defines and uses. */
 import { unsupported } from './errors.js';
 
-/** Python functions that reach files, code or the interpreter itself. A template may still define its own of that name. */
-const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
+/**
+ * Forbidden built-ins, which expose files, code execution or internals. A template may still define these names itself.
+ */
+const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set([
   '__import__',
   'apply',
   'breakpoint',
@@ -40,36 +42,36 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
 ]);
 
 export class ParseContext {
-  private readonly made = new Set<string>();
+  private readonly defined = new Set<string>();
   private readonly used = new Set<string>();
   private readonly called: { name: string; at: number }[] = [];
-  /** False within a `#def` within a `#def`, where `$name` is a plain Python name. */
+  /** Whether `$name` uses Cheetah's search list. False in a nested `#def`, where it is a plain Python name. */
   search = true;
 
   constructor(readonly python: 2 | 3) {}
 
-  /** A name that the template sets, defines or imports somewhere. */
+  /** Records that the template assigns, defines or imports a name. */
   make(name: string): void {
-    this.made.add(name);
+    this.defined.add(name);
   }
 
-  /** A name that the template reads somewhere. */
+  /** Records that the template reads a name. */
   use(name: string): void {
     this.used.add(name);
   }
 
-  /** `name` as an import makes it: of `a.b` the template reads `a`. */
+  /** Whether the template reads an imported name. For `a.b`, it checks `a`. */
   uses(name: string): boolean {
     return this.used.has(name.split('.')[0] ?? name);
   }
 
   call(name: string, at: number): void {
-    if (REFUSED_FUNCTIONS.has(name)) this.called.push({ name, at });
+    if (FORBIDDEN_FUNCTIONS.has(name)) this.called.push({ name, at });
   }
 
-  /** Throws for the first call of a function that this interpreter will not have. `mayOpen` permits a call of `open`. */
+  /** Throws for the first call of a forbidden built-in. `mayOpen` can permit individual calls of `open`. */
   finish(mayOpen?: (at: number) => boolean): void {
-    const found = this.called.find(({ name, at }) => !this.made.has(name) && !(name === 'open' && mayOpen?.(at)));
+    const found = this.called.find(({ name, at }) => !this.defined.has(name) && !(name === 'open' && mayOpen?.(at)));
     if (found) throw unsupported(`${found.name}()`, found.at);
   }
 }

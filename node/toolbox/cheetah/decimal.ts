@@ -1,18 +1,18 @@
 /**
- * Floats as decimal digits, exactly: JavaScript's toFixed and toExponential round a tie upwards and stop at 100 digits,
- * Python rounds it to even. A double is a whole number times a power of two, so integers do it all.
+ * Formats floats exactly as Python does, using BigInt arithmetic. JavaScript's `toFixed` and `toExponential` round ties
+ * up and stop at 100 digits; Python rounds ties to even.
  */
 
-/** `x` (finite, not negative) times ten to the `digits`, rounded to a whole number, ties to even. */
+/** Returns `x * 10 ** digits` rounded to an integer, ties to even. `x` must be finite and non-negative. */
 export function scaled(x: number, digits: number): bigint {
   const [mantissa, exponent] = split(x);
-  let above = digits >= 0 ? mantissa * 10n ** BigInt(digits) : mantissa;
-  let below = digits >= 0 ? 1n : 10n ** BigInt(-digits);
-  if (exponent >= 0) above <<= BigInt(exponent);
-  else below <<= BigInt(-exponent);
-  const whole = above / below;
-  const twice = (above % below) * 2n;
-  return twice > below || (twice === below && whole % 2n === 1n) ? whole + 1n : whole;
+  let numerator = digits >= 0 ? mantissa * 10n ** BigInt(digits) : mantissa;
+  let denominator = digits >= 0 ? 1n : 10n ** BigInt(-digits);
+  if (exponent >= 0) numerator <<= BigInt(exponent);
+  else denominator <<= BigInt(-exponent);
+  const whole = numerator / denominator;
+  const twice = (numerator % denominator) * 2n;
+  return twice > denominator || (twice === denominator && whole % 2n === 1n) ? whole + 1n : whole;
 }
 
 function split(x: number): [mantissa: bigint, exponent: number] {
@@ -24,7 +24,7 @@ function split(x: number): [mantissa: bigint, exponent: number] {
   return power === 0 ? [fraction, -1074] : [fraction | 0x10000000000000n, power - 1075];
 }
 
-/** `%.{digits}f` of a finite, not negative number. */
+/** Formats a finite, non-negative number like `%.{digits}f`. */
 export function fixedText(x: number, digits: number): string {
   const text = scaled(x, digits)
     .toString()
@@ -32,7 +32,7 @@ export function fixedText(x: number, digits: number): string {
   return digits === 0 ? text : `${text.slice(0, -digits)}.${text.slice(-digits)}`;
 }
 
-/** The decimal exponent and digits + 1 digits of a finite, not negative number. */
+/** Returns the decimal exponent and the first `digits + 1` significant digits of a finite, non-negative number. */
 function significant(x: number, digits: number): { text: string; exponent: number } {
   if (x === 0) return { text: '0'.repeat(digits + 1), exponent: 0 };
   const exponent = Number(x.toExponential().split('e')[1]);
@@ -44,13 +44,13 @@ function exponentText(exponent: number): string {
   return `e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
 }
 
-/** `%.{digits}e`. */
+/** Formats a finite, non-negative number like `%.{digits}e`. */
 export function exponentialText(x: number, digits: number): string {
   const { text, exponent } = significant(x, digits);
   return `${text[0]}${digits > 0 ? `.${text.slice(1)}` : ''}${exponentText(exponent)}`;
 }
 
-/** `%.{precision}g`; `keep`: trailing zeros stay, as with the flag `#`. */
+/** Formats a number like `%.{precision}g`. `keep` retains trailing zeros, like the `#` flag. */
 export function generalText(x: number, precision: number, keep = false): string {
   const { text, exponent } = significant(x, precision - 1);
   const trim = (digits: string) => (keep || !digits.includes('.') ? digits : digits.replace(/\.?0+$/, ''));
@@ -63,7 +63,10 @@ export function generalText(x: number, precision: number, keep = false): string 
   return trim(text.length > exponent + 1 ? `${whole}.${text.slice(exponent + 1)}` : whole);
 }
 
-/** `repr(float)`: the shortest digits that give the number back; Python 2's `str` has at most twelve. */
+/**
+ * Formats a float like `repr`, with the shortest digits that round-trip. `short` uses at most twelve, like Python 2's
+ * `str`.
+ */
 export function floatText(value: number, short = false): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';

@@ -20,7 +20,7 @@ import {
 const table = new Map<string, Method<Dict>>();
 const method = registrar(table);
 
-/** Under Python 3 a view, under Python 2 a list. */
+/** Returns a dictionary's keys, values or items: a view in Python 3, a list in Python 2. */
 function view(self: Dict, kind: 'keys' | 'values' | 'items', meter: Meter): Value {
   if (meter.python === 3) return new DictView(kind, self);
   meter.size(self.size);
@@ -53,17 +53,17 @@ method('clear', '', (self) => {
 });
 method('setdefault', 'key default?', (self, [key = null, otherwise = null], meter) => {
   chargeKey(key, meter);
-  const held = self.get(key);
-  if (held !== undefined) return held;
+  const existing = self.get(key);
+  if (existing !== undefined) return existing;
   meter.fits(self.size + 1);
   self.set(key, otherwise);
   return otherwise;
 });
 method('pop', 'key default?', (self, [key = null, otherwise]) => {
-  const held = firstOf(self.get(key), otherwise);
-  if (held === undefined) throw keyError(key);
+  const existing = firstOf(self.get(key), otherwise);
+  if (existing === undefined) throw keyError(key);
   self.delete(key);
-  return held;
+  return existing;
 });
 method('popitem', 'last?', (self, [last], meter) => {
   meter.step(Math.ceil(self.size / 20));
@@ -105,7 +105,7 @@ method('elements', '', (self, _, meter) => {
   return all;
 });
 
-/** `dict(…)` and `update(…)`: pairs or a dictionary, then names. */
+/** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
 export function update(self: Dict, { positional, named }: Arguments, meter: Meter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
   const source = positional[0] === undefined ? null : plain(positional[0]);

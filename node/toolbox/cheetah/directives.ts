@@ -1,4 +1,4 @@
-/** Every directive: what it reads after its name, and what it hangs into the tree. */
+/** Parses Cheetah's `#directives` and adds their nodes to the syntax tree. */
 import type { BlockName } from './blocks.js';
 import { syntaxFault, unsupported } from './errors.js';
 import { ExpressionParser } from './expression.js';
@@ -8,7 +8,7 @@ import type { TemplateParser } from './parser.js';
 import { readAssignment, readStatement } from './simple-statement.js';
 import type { Definition, Expression, Handler, Import, TemplateNode } from './syntax.js';
 
-const REFUSED: ReadonlySet<string> = new Set([
+const UNSUPPORTED: ReadonlySet<string> = new Set([
   ...['@', 'arg', 'attr', 'block', 'breakpoint', 'cache', 'call', 'capture', 'closure', 'compiler'],
   ...['compiler-settings', 'defmacro', 'errorCatcher', 'extends', 'filter', 'i18n', 'implements'],
   ...['shBang', 'super', 'transform', 'yield'],
@@ -33,12 +33,15 @@ const KNOWN: ReadonlySet<string> = new Set([
   ],
   ...['try', 'unless', 'while'],
 ]);
-export const DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...REFUSED]);
+export const DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...UNSUPPORTED]);
 const ENDINGS = ['def', 'while', 'for', 'if', 'try', 'repeat', 'unless'] as const;
 
 export class Directives {
   readonly imports: Import[] = [];
-  /** Where the directive at hand starts, whether it stands alone on its line, where that line ends. */
+  /**
+   * Offset of the current directive. `clear` is whether only whitespace precedes it; `firstLineEnd` is the end of its
+   * line.
+   */
   private at = 0;
   private clear = false;
   private firstLineEnd = 0;
@@ -70,7 +73,7 @@ export class Directives {
   }
 
   read(word: string, at: number): void {
-    if (REFUSED.has(word)) throw unsupported(`the directive #${word}`, at);
+    if (UNSUPPORTED.has(word)) throw unsupported(`the directive #${word}`, at);
     const { template } = this;
     this.at = at;
     this.clear = template.clearBefore(at);
@@ -102,8 +105,8 @@ export class Directives {
     this.template.finishLine(this.clear, this.firstLineEnd);
   }
 
-  /** Whether text follows on the same line after a colon; then it is that of a one-line directive. */
-  private isShort(): boolean {
+  /** Whether this is a one-line directive, with its body after a colon on the same line. */
+  private isOneLine(): boolean {
     const { template } = this;
     if (template.source[template.position] !== ':' || template.position >= template.limit) return false;
     const rest = template.source.slice(template.position + 1, template.lineEnd(template.position)).trim();
@@ -131,9 +134,9 @@ export class Directives {
     template.blocks.leave();
   }
 
-  /** A directive with a body: on its line after a colon, or up to its `#end`. */
+  /** Parses the head of a block directive, whose body follows a colon or runs until `#end`. */
   private block(open: () => void): void {
-    if (this.isShort()) this.line(open, this.template.nextLine(this.template.position));
+    if (this.isOneLine()) this.line(open, this.template.nextLine(this.template.position));
     else {
       this.endOfHead();
       open();
@@ -202,7 +205,7 @@ export class Directives {
       }
     } else if (word === 'except') handler = this.handler();
     const details = { test, ...(handler ? { handler } : {}) };
-    if (this.isShort()) {
+    if (this.isOneLine()) {
       const end = template.nextLine(template.position);
       this.line(() => template.blocks.continue(word, at, true, details), end);
     } else {
@@ -229,15 +232,15 @@ export class Directives {
     const name = ENDINGS.find((ending) => template.source.startsWith(ending, template.position));
     if (!name) {
       const found = /^[A-Za-z-]*/.exec(template.source.slice(template.position, template.position + 30))?.[0];
-      throw syntaxFault(`'#end ${found}' ends nothing that there is`, at);
+      throw syntaxFault(`'#end ${found}' does not name a block directive`, at);
     }
     this.skipRest();
     this.finish();
     template.blocks.close(name, at);
-    this.chooseNames();
+    this.updateNameLookup();
   }
 
-  /** What stands behind a name that is all that counts. */
+  /** Skips the ignored remainder of a directive. */
   private skipRest(): void {
     this.expression((_, lexer) => lexer.skipRest());
   }
@@ -256,13 +259,13 @@ export class Directives {
       lexer.leave();
       return { name, parameters, body: [], at };
     });
-    if (this.isShort()) {
+    if (this.isOneLine()) {
       const { clear, firstLineEnd } = this;
       this.line(() => {
         blocks.openDefinition(head);
-        this.chooseNames();
+        this.updateNameLookup();
       }, firstLineEnd);
-      this.chooseNames();
+      this.updateNameLookup();
       template.finishLine(clear, firstLineEnd);
       return;
     }
@@ -271,11 +274,11 @@ export class Directives {
     this.firstLineEnd = template.lineEnd(template.position);
     this.finish();
     blocks.openDefinition(head);
-    this.chooseNames();
+    this.updateNameLookup();
   }
 
-  /** Within a function in a function, `$name` is a name of Python's. */
-  private chooseNames(): void {
+  /** Updates how `$name` is resolved: in a nested function, it is a plain Python name. */
+  private updateNameLookup(): void {
     this.template.context.search = this.template.blocks.definitionDepth < 2;
   }
 
@@ -299,7 +302,7 @@ export class Directives {
     this.finish();
   }
 
-  /** Imports stand before everything else, wherever they were written. */
+  /** Registers imports, which are hoisted to the top of the template. */
   bring(imports: readonly Import[]): void {
     for (const one of imports) {
       this.template.context.make(one.name);
@@ -320,7 +323,7 @@ export class Directives {
     const { template } = this;
     const { source, blocks } = template;
     template.skipBlanks();
-    if (this.isShort()) {
+    if (this.isOneLine()) {
       template.position++;
       template.skipBlanks(1);
       const end = Math.min(template.lineEnd(template.position), template.limit);
@@ -361,7 +364,7 @@ export class Directives {
     template.position = Math.min(template.nextLine(template.position), template.limit);
   }
 
-  /** Directives of one expression, or none. */
+  /** Parses a directive that has no body. */
   private simple(word: string): void {
     const node = this.statement(word);
     this.finish();

@@ -1,18 +1,18 @@
 /**
- * What goes wrong in a template, always with the place. This folder imports nothing of the rest of the node, so the
- * error is a class of its own; node/toolbox translates it.
+ * Template errors with source locations. This folder imports nothing from the rest of the node, so it has its own error
+ * class, which node/toolbox translates.
  */
 
 export type TemplateFault =
-  /** The language has it, this interpreter does not. Found when the template is compiled, where that is possible. */
+  /** Valid Cheetah or Python that this interpreter does not implement. Detected at compile time where possible. */
   | 'unsupported'
   | 'syntax'
-  /** A name, attribute, key or index that is not there. */
+  /** A name, attribute, key or index does not exist. */
   | 'missing'
   | 'type'
   /** The template's own `#raise` or `#assert`. */
   | 'raised'
-  /** One of this interpreter's own bounds; a template cannot catch it. */
+  /** An interpreter resource limit was exceeded. Templates cannot catch this. */
   | 'limit';
 
 export class TemplateError extends Error {
@@ -20,26 +20,26 @@ export class TemplateError extends Error {
     readonly fault: TemplateFault,
     readonly reason: string,
     readonly file: string,
-    /** From 1. */
+    /** The 1-based line number. */
     readonly line: number,
-    /** From 1, in characters of that line. */
+    /** The 1-based column, in characters. */
     readonly column = 1,
-    /** The text of that line, shortened when it is very long. */
+    /** The source line with the error, truncated if it is very long. */
     readonly sourceLine = '',
-    /** The Python exception that it is, when it is one: `KeyError`. */
+    /** The Python exception class, such as `KeyError`, if the error is a Python exception. */
     readonly pythonType?: string,
   ) {
     super(`${file}:${line}:${column}: ${reason}`);
     this.name = 'TemplateError';
   }
 
-  /** The same error where the text came from: a macro file, another line. */
+  /** Returns a copy of this error with another location, such as the macro file that the text came from. */
   movedTo(file: string, line: number): TemplateError {
     return new TemplateError(this.fault, this.reason, file, line, this.column, this.sourceLine, this.pythonType);
   }
 }
 
-/** Raised inside, before the place is known; `located` puts the place to it. */
+/** An internal error without a file and line. `located` converts it to a `TemplateError`. */
 export class Fault extends Error {
   constructor(
     readonly fault: TemplateFault,
@@ -52,13 +52,13 @@ export class Fault extends Error {
   }
 }
 
-/** A Python exception: what `#try` and `#except` can catch. */
+/** A Python exception, which `#try` and `#except` can catch. */
 export class PythonError extends Fault {
   constructor(
-    /** The name of its class; exceptions.ts knows the classes. */
+    /** The name of the exception class (see exceptions.ts). */
     readonly type: string,
     reason: string,
-    /** The exception object, when the template made it or asked for it. */
+    /** The Python exception object, once the template has raised or caught it. */
     public value?: object,
     fault?: TemplateFault,
   ) {
@@ -78,7 +78,7 @@ export const limitFault = (reason: string) => new Fault('limit', reason);
 export const unsupported = (what: string, offset?: number) => new Fault('unsupported', what, offset);
 export const syntaxFault = (reason: string, offset?: number) => new Fault('syntax', reason, offset);
 
-/** Where a template stands in its file. */
+/** The file and line where a template starts. */
 export interface Place {
   file: string;
   /** Line of the template's first character, from 1. */
@@ -106,7 +106,7 @@ function errorAt(
   return new TemplateError(fault, reason, place.file, line, at - start + 1, shown, pythonType);
 }
 
-/** Runs `work`; a fault inside becomes a TemplateError with its place. `at` tells the offset of what ran last. */
+/** Runs `work` and converts interpreter errors to a located `TemplateError`. `at` returns the current source offset. */
 export function located<T>(source: string, place: Place, at: () => number, work: () => T): T {
   try {
     return work();
@@ -116,7 +116,7 @@ export function located<T>(source: string, place: Place, at: () => number, work:
       const reason = type === undefined ? error.reason : error.reason === '' ? type : `${type}: ${error.reason}`;
       throw errorAt(source, place, error.offset ?? at(), error.fault, reason, type);
     }
-    // The bounds on nesting should be met first; this is the net below them.
+    // Catch stack overflows as a fallback; the nesting limits should normally trigger first.
     if (error instanceof RangeError && /call stack/i.test(error.message)) {
       throw errorAt(source, place, at(), 'limit', 'the template is nested too deeply');
     }

@@ -3,7 +3,7 @@ import { PythonError, typeError } from './errors.js';
 import { repr, str } from './text.js';
 import { Callable, PyObject, plain, Tuple, type Value } from './values.js';
 
-/** Each class and the one it derives from. */
+/** Maps each exception class to its base class. */
 const PARENTS: ReadonlyMap<string, string> = new Map([
   ['Exception', 'BaseException'],
   ['ArithmeticError', 'Exception'],
@@ -75,29 +75,29 @@ export const EXCEPTIONS: ReadonlyMap<string, Callable> = new Map(
   ]),
 );
 
-/** A key that is not there: the exception holds the key itself. */
+/** Creates a `KeyError` whose argument is the missing key. */
 export function keyError(given: Value): PythonError {
   const key = plain(given);
   return new PythonError('KeyError', repr(key), new ExceptionValue('KeyError', [key]));
 }
 
-/** The object of an error that is caught. */
+/** Returns the Python exception object of a caught error, creating it on first use. */
 export function exceptionOf(error: PythonError): ExceptionValue {
   if (error.value instanceof ExceptionValue) return error.value;
-  const made = new ExceptionValue(error.type, [error.reason]);
-  error.value = made;
-  return made;
+  const exception = new ExceptionValue(error.type, [error.reason]);
+  error.value = exception;
+  return exception;
 }
 
-/** What `#raise value` throws. */
+/** Converts the operand of `#raise` into the error to throw. */
 export function raised(value: Value): PythonError {
-  const made =
+  const exception =
     value instanceof Callable && EXCEPTIONS.get(value.name) === value ? new ExceptionValue(value.name, []) : value;
-  if (!(made instanceof ExceptionValue)) throw typeError('exceptions must derive from BaseException');
-  return new PythonError(made.typeName, made.text(), made, 'raised');
+  if (!(exception instanceof ExceptionValue)) throw typeError('exceptions must derive from BaseException');
+  return new PythonError(exception.typeName, exception.text(), exception, 'raised');
 }
 
-/** Whether `#except types` catches it. */
+/** Whether `#except types` catches the error. */
 export function catches(types: Value, error: PythonError): boolean {
   const all = types instanceof Tuple ? types.items : [types];
   return all.some((one) => {

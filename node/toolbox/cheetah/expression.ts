@@ -1,6 +1,6 @@
 /**
- * Expressions: Python's grammar as far as expressions go, with `$name` anywhere a name can stand. What the grammar has
- * and this does not is refused here, by name, when the template is compiled. Atoms are in atoms.ts.
+ * Parses Python expressions, allowing `$name` wherever a name is valid. Unsupported syntax is rejected at compile time.
+ * Atoms are parsed in atoms.ts.
  */
 import { type AtomHost, Atoms } from './atoms.js';
 import type { ParseContext } from './context.js';
@@ -10,7 +10,7 @@ import type { Argument, BinaryOperator, Clause, Comparison, Expression, Paramete
 
 const DEPTH_MAX = 100;
 const CLAUSES_MAX = 20;
-const LEVELS: ReadonlyMap<string, number> = new Map([
+const PRECEDENCE: ReadonlyMap<string, number> = new Map([
   ['|', 1],
   ['^', 2],
   ['&', 3],
@@ -41,7 +41,7 @@ export class ExpressionParser implements AtomHost {
     return new ExpressionParser(lexer, this.context);
   }
 
-  /** A whole expression; a comma at the top makes a tuple. */
+  /** Parses a complete expression. A top-level comma creates a tuple. */
   parse(): Expression {
     return this.tupleFrom(this.starred());
   }
@@ -59,12 +59,12 @@ export class ExpressionParser implements AtomHost {
     return { kind: 'tuple', items, at: first.at };
   }
 
-  /** `$name` in a text: with its attributes, calls and indexes, nothing after a space. */
+  /** Parses a `$name` placeholder in text, with its attributes, calls and indexes, up to the first space. */
   parsePlaceholder(): Expression {
     return this.atoms.chain(this.lexer.take());
   }
 
-  /** `${…}`, `$(…)` or `$[…]`, after the opening bracket. A name that comes first is meant with a `$`. */
+  /** Parses `${…}`, `$(…)` or `$[…]` after the opening bracket. A leading name has an implicit `$`. */
   parseEnclosed(close: string): { value: Expression; extra: Argument[] } {
     this.lexer.enter();
     const token = this.lexer.peek();
@@ -88,7 +88,7 @@ export class ExpressionParser implements AtomHost {
     return { kind: 'star', value: this.binary(1), at: token.start };
   }
 
-  /** What stands left of `in` or `=`. */
+  /** Parses the target of an assignment or a `for` loop. */
   parseTarget(): Target {
     const first = this.oneTarget();
     if (!this.lexer.isOperator(',')) {
@@ -144,7 +144,7 @@ export class ExpressionParser implements AtomHost {
     return result;
   }
 
-  /** One expression: a conditional, a lambda, or what they are made of. */
+  /** Parses a single expression, including conditionals and lambdas but not a bare tuple. */
   expression(): Expression {
     const at = this.lexer.peek().start;
     return this.deeper(at, () => {
@@ -159,11 +159,11 @@ export class ExpressionParser implements AtomHost {
 
   private lambda(at: number): Expression {
     const parameters = this.parameters(':');
-    this.lexer.expect(':', 'after the names of a lambda');
+    this.lexer.expect(':', 'after the parameters of a lambda');
     return { kind: 'lambda', parameters, body: this.expression(), at };
   }
 
-  /** Names with their defaults, up to `close`, which is left. `plain`: a `$` in a default means nothing. */
+  /** Parses a parameter list up to, but not including, `close`. If `plain` is set, `$` in defaults is ignored. */
   parameters(close: string, plain = false): Parameter[] {
     const initialValue = () => (plain ? this.atoms.plainly(() => this.expression()) : this.expression());
     const parameters: Parameter[] = [];
@@ -243,11 +243,11 @@ export class ExpressionParser implements AtomHost {
       const token = this.lexer.peek();
       if (token.kind !== 'operator') return left;
       if (token.text === '@' || token.text === ':=') throw unsupported(`the operator '${token.text}'`, token.start);
-      const level = LEVELS.get(token.text);
+      const level = PRECEDENCE.get(token.text);
       if (level === undefined || level < least) return left;
       this.lexer.take();
       const right = this.binary(level + 1);
-      // A long sum is one node, not a tower of them.
+      // Flatten operators of equal precedence into one node, so that long sums do not nest deeply.
       const step = { operator: token.text as BinaryOperator, right, at: token.start };
       if (left.kind === 'binary' && left.level === level) left.rest.push(step);
       else left = { kind: 'binary', level, first: left, rest: [step], at: left.at };
@@ -268,7 +268,7 @@ export class ExpressionParser implements AtomHost {
     return { kind: 'binary', level: 7, first: base, rest: [{ operator: '**', right, at }], at: base.at };
   }
 
-  /** `for x in y if z …`, after the item. */
+  /** Parses the `for x in y if z …` clauses of a comprehension. */
   clauses(): Clause[] {
     const clauses: Clause[] = [];
     while (this.lexer.acceptWord('for')) {

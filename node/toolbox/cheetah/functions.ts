@@ -1,16 +1,16 @@
-/** Arguments: how calls meet the parameters of functions, the template's and ours. */
+/** Binds call arguments to parameters, for both template-defined and built-in functions. */
 import { typeError } from './errors.js';
 import { type Arguments, Callable, Dict, firstOf, type Meter, plain, Tuple, typeName, type Value } from './values.js';
 
 export interface BoundParameter {
   name: string;
-  /** Undefined: the call must give it. */
+  /** The default value. Undefined if the argument is required. */
   initial: Value | undefined;
-  /** `*name` or `**name`. */
+  /** Number of leading stars: 1 for `*name`, 2 for `**name`. */
   spread: 0 | 1 | 2;
 }
 
-/** The variables of a call. `loose`: unknown names are dropped, as the functions of a template do. */
+/** Binds a call's arguments to local variables. `loose` ignores unknown keywords, as Cheetah's `#def` functions do. */
 export function bind(
   name: string,
   parameters: readonly BoundParameter[],
@@ -54,7 +54,7 @@ export function bind(
   return locals;
 }
 
-/** The arguments of a function of ours, by place or by name; the first `required` must be there. */
+/** Returns a built-in's positional and keyword arguments in parameter order. The first `required` are mandatory. */
 export function take(
   name: string,
   { positional, named }: Arguments,
@@ -76,7 +76,7 @@ export function take(
 
 export type Body = (args: (Value | undefined)[], meter: Meter) => Value;
 
-/** `'a b? c?'`: names, of which those with a question mark need not be given. */
+/** Parses a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
 export function readSignature(signature: string): { names: string[]; required: number } {
   const words = signature.split(' ').filter((word) => word !== '');
   return {
@@ -85,7 +85,10 @@ export function readSignature(signature: string): { names: string[]; required: n
   };
 }
 
-/** Puts methods into the table of a type; their signatures are as those of `define`. `before`: what each call costs. */
+/**
+ * Returns a function that adds methods to a type's table, with signatures as in `define`. `before` charges each call's
+ * cost.
+ */
 export function registrar<T>(table: Map<string, Method<T>>, before?: (self: T, name: string, meter: Meter) => void) {
   return (
     name: string,
@@ -100,7 +103,7 @@ export function registrar<T>(table: Map<string, Method<T>>, before?: (self: T, n
   };
 }
 
-/** A function with named parameters: `'a b? c?'`, where a question mark ends what need not be given. */
+/** Defines a built-in function with a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
 export function define(name: string, signature: string, body: Body, isType = false): Callable {
   const { names, required } = readSignature(signature);
   return new Callable(
@@ -125,7 +128,7 @@ export function textOf(given: Value | undefined, what: string): string {
   return value;
 }
 
-/** An integer that fits an index or a count. */
+/** Converts an argument to a JavaScript integer for an index or count, clamped to the safe range. */
 export function wholeOf(given: Value | undefined, what: string): number {
   const value = plain(given ?? null, 0);
   if (typeof value === 'boolean') return value ? 1 : 0;

@@ -1,4 +1,4 @@
-/** `import a.b as c, d` and `from a.b import c as d, e`, after the first word. */
+/** Parses `import a.b as c, d` and `from a.b import c as d, e`, starting after the first keyword. */
 import { unsupported } from './errors.js';
 import type { Lexer } from './lexer.js';
 import type { Import } from './syntax.js';
@@ -23,7 +23,7 @@ function modules(lexer: Lexer, at: number): Import[] {
     const module = dotted(lexer);
     const name = alias(lexer);
     found.push({ module, member: undefined, name: name ?? module, at });
-    // `import os.path` makes the name `os`.
+    // `import os.path` also binds the name `os`.
     const [first = module] = module.split('.');
     if (name === undefined && first !== module) found.push({ module: first, member: undefined, name: first, at });
   } while (lexer.accept(','));

@@ -1,4 +1,4 @@
-/** Running over values: one by one for loops, all at once for what needs a list. */
+/** Iteration over Python values: lazily for loops, or eagerly into an array. */
 import { PythonError, typeError, valueError } from './errors.js';
 import { characters } from './text.js';
 import {
@@ -18,7 +18,7 @@ import {
 
 export type Next = () => Value | undefined;
 
-/** A list that grows while it is run over is seen to grow, as in Python. */
+/** Returns an iterator over a value. As in Python, it sees items that are appended to a list during iteration. */
 export function iterator(value: Value): Next {
   if (typeof value === 'string') return over(characters(value));
   if (isSequence(value)) return over(itemsOf(value));
@@ -33,8 +33,8 @@ export function iterator(value: Value): Next {
   if (value instanceof TemplateObject) {
     const items = value.iterate();
     if (items) return over(items);
-    const held = value.plain();
-    if (!(held instanceof TemplateObject) && held !== null) return iterator(held);
+    const unwrapped = value.plain();
+    if (!(unwrapped instanceof TemplateObject) && unwrapped !== null) return iterator(unwrapped);
   }
   throw typeError(`'${typeName(value)}' object is not iterable`);
 }
@@ -55,11 +55,14 @@ function overDict(dict: Dict, kind: 'keys' | 'values' | 'items'): Next {
   };
 }
 
-/** All items; counted, so that what has no end stops. Not to be changed: it may be the list itself. */
+/**
+ * Collects all items, charging steps so that infinite iterators hit the limit. Do not mutate the result: it may be the
+ * original.
+ */
 export function iterate(value: Value, meter: Meter): readonly Value[] {
   if (isSequence(value)) {
     const items = itemsOf(value);
-    // Whoever asks for all items keeps a list of them, as a rule.
+    // Charge for a copy, since callers usually store the items in a new list.
     meter.step();
     meter.size(items.length);
     return items;
@@ -76,7 +79,7 @@ export function iterate(value: Value, meter: Meter): readonly Value[] {
   return items;
 }
 
-/** The values of a generator, which must not ask itself for the next one. */
+/** Adapts a generator to an iterator function, raising ValueError on re-entry. */
 export function pulled(generator: Generator<Value, undefined>): Next {
   let running = false;
   return () => {
@@ -91,7 +94,7 @@ export function pulled(generator: Generator<Value, undefined>): Next {
   };
 }
 
-/** What map(), filter() and zip() give: under Python 2 a list, at once. */
+/** Wraps the result of `map`, `filter` or `zip`: a lazy iterator in Python 3, a list in Python 2. */
 export function lazily(kind: string, meter: Meter, next: Next): Value {
   const result = new PyIterator(kind, next);
   return meter.python === 2 ? [...iterate(result, meter)] : result;

@@ -1,6 +1,6 @@
 /**
- * Reads the tokens of an expression straight from the template's text, so that the template parser can go on exactly
- * where the expression ended. Outside brackets an expression ends at the end of the line or at `#`.
+ * Tokenises an expression in place in the template source, so that the template parser can resume exactly where it
+ * ends. Outside brackets, an expression ends at a newline or `#`.
  */
 import { syntaxFault, unsupported } from './errors.js';
 import { readStringBody, type StringBody } from './literals.js';
@@ -24,9 +24,9 @@ const STRING_START = /([A-Za-z]{0,2})("""|'''|"|')/y;
 export class Lexer {
   private ahead: Token | undefined;
   private depth = 0;
-  /** End of the last token that was taken: where the template goes on. */
+  /** Offset after the last consumed token, where template parsing resumes. */
   position: number;
-  /** In plain Python, `#` starts a comment within brackets too. */
+  /** Whether `#` starts a comment inside brackets too, as it does in plain Python. */
   hasComments = false;
 
   constructor(
@@ -50,13 +50,13 @@ export class Lexer {
     return token;
   }
 
-  /** Goes on reading at `position`. */
+  /** Continues reading at `position`, discarding the lookahead token. */
   moveTo(position: number): void {
     this.position = position;
     this.ahead = undefined;
   }
 
-  /** Between `enter` and `leave`, line ends are white space and `#` ends nothing. */
+  /** Enters brackets. Until `leave` is called, newlines are whitespace and `#` does not end the expression. */
   enter(): void {
     this.depth++;
     this.ahead = undefined;
@@ -101,7 +101,7 @@ export class Lexer {
     }
   }
 
-  /** A name without a `$`. */
+  /** Consumes a name token and returns the name without any `$`. */
   takeName(what: string): string {
     const token = this.peek();
     if (token.kind !== 'name') throw syntaxFault(`expected ${what}, found ${this.found()}`, token.start);
@@ -109,7 +109,7 @@ export class Lexer {
     return token.name;
   }
 
-  /** Takes everything up to the end of the expression. */
+  /** Consumes all tokens up to the end of the expression. */
   skipRest(): void {
     let open = 0;
     for (let token = this.peek(); token.kind !== 'end'; token = this.peek()) {
@@ -125,7 +125,7 @@ export class Lexer {
     }
   }
 
-  /** The next token as a person would name it. */
+  /** Describes the next token for an error message. */
   found(): string {
     const token = this.peek();
     if (token.kind === 'end') return 'the end of the expression';
@@ -188,13 +188,13 @@ export class Lexer {
     if (old && !isFloat && /[lL]/.test(this.source[end] ?? '')) end++;
     if (/[A-Za-z_0-9]/.test(this.source[end] ?? '')) {
       if (/[jJ]/.test(this.source[end] ?? '')) throw unsupported('complex numbers', start);
-      throw syntaxFault(`'${digits}${this.source[end]}…' is no number`, start);
+      throw syntaxFault(`'${digits}${this.source[end]}…' is not a valid number`, start);
     }
     if (isFloat) return { kind: 'number', value: new Float(Number(digits.replace(/_/g, ''))), start, end };
     const isOctal = /^0[0-7]+$/.test(digits) && /[1-7]/.test(digits);
     if (isOctal && !old) throw unsupported(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
     const value = isOctal ? Number.parseInt(digits, 8) : parseInteger(digits, /^0+$/.test(digits) ? 10 : 0);
-    if (value === undefined) throw syntaxFault(`'${digits}' is no number`, start);
+    if (value === undefined) throw syntaxFault(`'${digits}' is not a valid number`, start);
     return { kind: 'number', value, start, end };
   }
 

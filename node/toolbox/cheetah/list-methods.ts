@@ -50,9 +50,9 @@ method('pop', 'index?', (self, [given], meter) => {
   return removed;
 });
 method('remove', 'value', (self, [item = null], meter) => {
-  for (const [index, held] of self.entries()) {
+  for (const [index, candidate] of self.entries()) {
     meter.step();
-    if (!equal(held, item, meter)) continue;
+    if (!equal(candidate, item, meter)) continue;
     meter.step(Math.floor((self.length - index) / 100));
     self.splice(index, 1);
     return null;
@@ -62,7 +62,7 @@ method('remove', 'value', (self, [item = null], meter) => {
 method('index', 'value start? stop?', position);
 method('count', 'value', (self, [item = null], meter) => {
   meter.step(self.length);
-  return self.filter((held) => equal(held, item, meter)).length;
+  return self.filter((candidate) => equal(candidate, item, meter)).length;
 });
 method('reverse', '', (self, _, meter) => {
   meter.size(self.length);

@@ -1,4 +1,4 @@
-/** What stands between the quotes of a string: escapes, and the fields of an f-string by their place in the source. */
+/** Parses the contents of string literals: escape sequences, and the source ranges of f-string fields. */
 import { syntaxFault, unsupported } from './errors.js';
 
 /** A plain string, or an f-string's pieces; a field is kept as the range of its source. */
@@ -50,11 +50,11 @@ function closingQuote(source: string, from: number, limit: number, quote: string
   for (let found = stop.exec(source); found; found = stop.exec(source)) {
     if (found.index + found[0].length > limit) break;
     if (found[0] === quote) return found.index;
-    if (found[0] === '\n') throw syntaxFault('a string that does not end on its line', start);
-    // Three of the other kind, of which some may begin ours.
+    if (found[0] === '\n') throw syntaxFault('unterminated string literal', start);
+    // Skip only one character of a triple quote of the other kind, so that no closing quote is missed.
     if (long && found[0].length === 3) stop.lastIndex = found.index + 1;
   }
-  throw syntaxFault('a string that does not end', start);
+  throw syntaxFault('unterminated string literal', start);
 }
 
 function unescaped(text: string, from: number): string {
@@ -82,7 +82,7 @@ class Fields {
     private readonly raw: boolean,
   ) {}
 
-  /** The pieces between `from` and `to`; within a format spec a doubled brace is none. */
+  /** Splits a source range into literal text and fields. Doubled braces are escapes, except in a format spec. */
   read(from: number, to: number, depth: number): (string | FieldRange)[] {
     if (depth > 2) throw syntaxFault('f-string: expressions nested too deeply', from);
     const parts: (string | FieldRange)[] = [];
@@ -133,7 +133,7 @@ class Fields {
     return { field, end: at + 1 };
   }
 
-  /** The end of an expression: brackets and strings within it do not count. */
+  /** Returns the offset where a field's expression ends, skipping nested brackets and strings. */
   private skip(from: number, to: number, stop: RegExp): number {
     let depth = 0;
     let at = from;

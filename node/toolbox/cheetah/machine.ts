@@ -1,6 +1,6 @@
 /**
- * What one rendering holds: the names it is given, what it sets, its output and its bounds. Nothing else can be reached
- * from a template. Every step, every built value and the output are counted.
+ * The state of one template rendering: its variables, output and limits. A template can reach nothing else. Steps,
+ * allocations and output are all metered.
  */
 import { limitFault } from './errors.js';
 import { findAttribute } from './names.js';
@@ -12,17 +12,17 @@ export type Names = ReadonlyMap<string, Value>;
 export interface Limits {
   stepsMax: number;
   outputCharsMax: number;
-  /** Characters of one string, items of one list. */
+  /** Maximum number of characters in one string, or items in one list. */
   valueUnitsMax: number;
-  /** Bounds all values that one rendering builds, each by its weight; it may hold all of them. */
+  /** Maximum total weighted size of the values created during one rendering, all of which may still be in memory. */
   builtUnitsMax: number;
-  /** Functions of the template that call each other. */
+  /** Maximum depth of nested function calls. */
   callDepthMax: number;
 }
 
 const NO_FILES: FileFacts = { exists: () => false, isFile: () => false, isFolder: () => false };
 
-/** Text that is being written: the template's, or that of a function until it returns. */
+/** A size-limited output buffer for a template or one of its functions. */
 export class Output {
   private readonly parts: string[] = [];
   private length = 0;
@@ -44,7 +44,7 @@ export class Output {
 export interface Frame {
   readonly machine: Machine;
   readonly locals: Map<string, Value>;
-  /** The frame around it, whose variables a plain name sees too. */
+  /** The enclosing frame, whose variables are also in scope. */
   readonly parent: Frame | undefined;
   readonly out: Output;
   returned: Value;
@@ -55,10 +55,10 @@ export interface MachineOptions {
   python: 2 | 3;
   files?: FileFacts | undefined;
   scratch?: Scratch | undefined;
-  /** An output filter's plain names are parameters; a template's are Python's. */
+  /** Whether names without `$` can refer to tool parameters, as in output filters but not in templates. */
   bareNames: boolean;
   includes?: readonly string[] | undefined;
-  /** Steps that several renderings share. */
+  /** A step budget shared by several renderings. */
   effort?: SharedSteps | undefined;
 }
 
@@ -73,13 +73,13 @@ export class Machine implements Meter {
   readonly scratch: Scratch;
   readonly bareNames: boolean;
   readonly includes: readonly string[];
-  /** Offset in the source of what ran last: where an error is. */
+  /** Source offset of the most recently executed node, used to locate errors. */
   at = 0;
-  /** `#set global`. */
+  /** Variables assigned with `#set global`. */
   readonly globals = new Map<string, Value>();
   /** The template's functions. */
   functions = new Map<string, Callable>();
-  /** What the template imports. */
+  /** The template's imports, by bound name. */
   modules = new Map<string, Value>();
   /** The exceptions that are being handled, innermost last: what a bare `#raise` raises. */
   readonly handling: Error[] = [];
@@ -102,7 +102,7 @@ export class Machine implements Meter {
     this.effort = options.effort;
   }
 
-  /** Gives the next evaluation the whole of the limits again. */
+  /** Resets the step and allocation counters, so that the next evaluation gets the full limits. */
   resetCounts(): void {
     this.steps = 0;
     this.built = 0;
@@ -112,7 +112,7 @@ export class Machine implements Meter {
     this.steps += count;
     if (this.steps > this.limits.stepsMax) throw limitFault(`more than ${this.limits.stepsMax} steps`);
     if (this.effort === undefined) return;
-    if (this.effort.left < count) throw limitFault('more steps than one request may take');
+    if (this.effort.left < count) throw limitFault('the step limit for this request was exceeded');
     this.effort.step(count);
   }
 
@@ -137,7 +137,7 @@ export class Machine implements Meter {
 
   enter(): void {
     if (++this.calls > this.limits.callDepthMax) {
-      throw limitFault(`more than ${this.limits.callDepthMax} calls within each other`);
+      throw limitFault(`more than ${this.limits.callDepthMax} nested function calls`);
     }
   }
 

@@ -36,23 +36,29 @@ function methodsOf(value: Value): Methods<never> | undefined {
 /** The bound method, or undefined when the type has none of that name. */
 export function methodOf(value: Value, name: string, meter: Meter): Callable | undefined {
   const method = methodsOf(value)?.get(name);
-  if (!method || !speaks(name, meter.python)) return undefined;
+  if (!method || !existsInVersion(name, meter.python)) return undefined;
   return new Callable(name, (args, inner) => {
     inner.step();
     return method(value as never, args, inner);
   });
 }
 
-const OLD: ReadonlySet<string> = new Set([
+const PYTHON2_ONLY: ReadonlySet<string> = new Set([
   ...['has_key', 'iteritems', 'iterkeys', 'itervalues', 'viewitems', 'viewkeys', 'viewvalues'],
 ]);
-const NEW: ReadonlySet<string> = new Set(['casefold', 'isidentifier', 'removeprefix', 'removesuffix', 'format_map']);
+const PYTHON3_ONLY: ReadonlySet<string> = new Set([
+  'casefold',
+  'isidentifier',
+  'removeprefix',
+  'removesuffix',
+  'format_map',
+]);
 
-function speaks(name: string, python: 2 | 3): boolean {
-  return python === 2 ? !NEW.has(name) : !OLD.has(name);
+function existsInVersion(name: string, python: 2 | 3): boolean {
+  return python === 2 ? !PYTHON3_ONLY.has(name) : !PYTHON2_ONLY.has(name);
 }
 
-/** `str.upper`: a method that is given its value with the call. */
+/** Returns an unbound method such as `str.upper`, which takes its receiver as the first argument. */
 export function unboundMethod(type: string, methods: Methods<never>, name: string): Callable | undefined {
   const method = methods.get(name);
   if (!method) return undefined;

@@ -1,4 +1,4 @@
-/** `collections`, `copy`, `functools` and `operator`: what of them wrappers use. */
+/** The parts of Python's `collections`, `copy`, `functools` and `operator` modules that wrappers use. */
 
 import { reduced } from './builtins.js';
 import { holds } from './compare.js';
@@ -28,10 +28,10 @@ function copied(value: Value, depth: number, meter: Meter): Value {
   if (value instanceof PySet) return new PySet(value.items.values(), value.frozen);
   if (!(value instanceof Dict)) return value;
   meter.size(value.size);
-  const made = new Dict([...value.entries.values()].map(([key, held]): [Value, Value] => [key, inner(held)]));
-  made.kind = value.kind;
-  made.missing = value.missing;
-  return made;
+  const copy = new Dict([...value.entries.values()].map(([key, item]): [Value, Value] => [key, inner(item)]));
+  copy.kind = value.kind;
+  copy.missing = value.missing;
+  return copy;
 }
 
 export const COPY: readonly [string, Value][] = [

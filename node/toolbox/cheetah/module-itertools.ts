@@ -1,4 +1,4 @@
-/** `itertools`: lazily where Python is lazy; what has no end is ended by the limit on steps. */
+/** Python's `itertools` module. Iterators are lazy as in Python; infinite ones are stopped by the step limit. */
 import { equal } from './compare.js';
 import { valueError } from './errors.js';
 import { call, define, wholeOf } from './functions.js';
@@ -6,7 +6,7 @@ import { iterate, iterator, type Next, pulled } from './iterate.js';
 import { arithmetic } from './operators.js';
 import { Callable, type Meter, PyIterator, Tuple, truth, type Value } from './values.js';
 
-const made = (kind: string, next: Next) => new PyIterator(`itertools.${kind}`, next);
+const createIterator = (kind: string, next: Next) => new PyIterator(`itertools.${kind}`, next);
 
 function counted(meter: Meter, next: Next): Next {
   return () => {
@@ -23,7 +23,7 @@ function* flat(sources: Next): Generator<Value, undefined> {
 }
 
 function fromGenerator(kind: string, generator: Generator<Value, undefined>, meter: Meter): Value {
-  return made(kind, counted(meter, pulled(generator)));
+  return createIterator(kind, counted(meter, pulled(generator)));
 }
 
 function* product(pools: readonly (readonly Value[])[]): Generator<Value, undefined> {
@@ -41,12 +41,12 @@ function* product(pools: readonly (readonly Value[])[]): Generator<Value, undefi
   }
 }
 
-/** The choices of `size` items; `ordered`: each order counts, `again`: an item may come twice. */
+/** Yields combinations of `size` items, or permutations if `ordered`. `withReplacement` allows repeated items. */
 function* choices(
   items: readonly Value[],
   size: number,
   ordered: boolean,
-  again: boolean,
+  withReplacement: boolean,
   meter: Meter,
   taken: number[] = [],
 ): Generator<Value, undefined> {
@@ -55,14 +55,14 @@ function* choices(
     return;
   }
   const last = taken.at(-1) ?? -1;
-  for (let i = ordered ? 0 : again ? Math.max(0, last) : last + 1; i < items.length; i++) {
+  for (let i = ordered ? 0 : withReplacement ? Math.max(0, last) : last + 1; i < items.length; i++) {
     meter.step();
     if (ordered && taken.includes(i)) continue;
-    yield* choices(items, size, ordered, again, meter, [...taken, i]);
+    yield* choices(items, size, ordered, withReplacement, meter, [...taken, i]);
   }
 }
 
-function chooser(name: string, ordered: boolean, again: boolean): [string, Value] {
+function chooser(name: string, ordered: boolean, withReplacement: boolean): [string, Value] {
   return [
     name,
     define(name, 'iterable r?', ([items = null, size], meter) => {
@@ -70,12 +70,12 @@ function chooser(name: string, ordered: boolean, again: boolean): [string, Value
       const count = size === undefined || size === null ? all.length : wholeOf(size, 'r');
       if (count < 0) throw valueError('r must be non-negative');
       meter.fits(count * 1000);
-      return fromGenerator(name, choices([...all], count, ordered, again, meter), meter);
+      return fromGenerator(name, choices([...all], count, ordered, withReplacement, meter), meter);
     }),
   ];
 }
 
-function open(
+function variadic(
   name: string,
   body: (values: Value[], named: ReadonlyMap<string, Value>, meter: Meter) => Value,
 ): Callable {
@@ -100,10 +100,10 @@ const chain = new Callable(
 function zipLongest(name: string): [string, Value] {
   return [
     name,
-    open(name, (sources, named, meter) => {
+    variadic(name, (sources, named, meter) => {
       const fill = named.get('fillvalue') ?? null;
       const nexts = sources.map((source) => iterator(source));
-      return made(
+      return createIterator(
         name,
         counted(meter, () => {
           const items = nexts.map((next) => next());
@@ -124,7 +124,7 @@ function sliced([source = null, ...bounds]: Value[], meter: Meter): Value {
   if (start < 0 || stop < 0 || step < 1) throw valueError('Stop argument for islice() must be None or an integer');
   let at = 0;
   let wanted = start;
-  return made('islice', () => {
+  return createIterator('islice', () => {
     if (wanted >= stop) return undefined;
     for (; ; at++) {
       meter.step();
@@ -156,14 +156,14 @@ function* grouped(next: Next, key: Value, meter: Meter): Generator<Value, undefi
 }
 
 function lazily(name: string): [string, Value] {
-  // Python 2's izip, imap and ifilter are what zip, map and filter became.
+  // Python 2's izip, imap and ifilter behave like Python 3's zip, map and filter.
   const old = name.slice(1);
   return [
     name,
-    open(name, (values, _, meter) => {
+    variadic(name, (values, _, meter) => {
       const [callee = null, ...sources] = old === 'zip' ? [null, ...values] : values;
       const nexts = sources.map((source) => iterator(source));
-      return made(
+      return createIterator(
         name,
         counted(meter, () => {
           while (true) {
@@ -193,7 +193,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
   lazily('ifilter'),
   [
     'product',
-    open('product', (sources, named, meter) => {
+    variadic('product', (sources, named, meter) => {
       const times = wholeOf(named.get('repeat') ?? 1, 'repeat');
       meter.fits(sources.length * times * 1000);
       const pools = sources.map((source) => iterate(source, meter));
@@ -205,7 +205,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     'count',
     define('count', 'start? step?', ([start = 0, step = 1], meter) => {
       let value: Value = start;
-      return made(
+      return createIterator(
         'count',
         counted(meter, () => {
           const now = value;
@@ -220,7 +220,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     define('cycle', 'iterable', ([items = null], meter) => {
       const all = [...iterate(items, meter)];
       let at = 0;
-      return made(
+      return createIterator(
         'cycle',
         counted(meter, () => (all.length === 0 ? undefined : all[at++ % all.length])),
       );
@@ -230,13 +230,13 @@ export const ITERTOOLS: readonly [string, Value][] = [
     'repeat',
     define('repeat', 'object times?', ([item = null, times], meter) => {
       let left = times === undefined ? Number.POSITIVE_INFINITY : wholeOf(times, 'times');
-      return made(
+      return createIterator(
         'repeat',
         counted(meter, () => (left-- > 0 ? item : undefined)),
       );
     }),
   ],
-  ['islice', open('islice', (values, _, meter) => sliced(values, meter))],
+  ['islice', variadic('islice', (values, _, meter) => sliced(values, meter))],
   [
     'groupby',
     define('groupby', 'iterable key?', ([items = null, key = null], meter) =>
@@ -248,7 +248,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     define('takewhile', 'predicate iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
       let ended = false;
-      return made(
+      return createIterator(
         'takewhile',
         counted(meter, () => {
           const item = ended ? undefined : next();
@@ -263,7 +263,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     define('dropwhile', 'predicate iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
       let started = false;
-      return made('dropwhile', () => {
+      return createIterator('dropwhile', () => {
         for (let item = next(); item !== undefined; item = next()) {
           meter.step();
           started ||= !truth(call(callee, [item], meter));
@@ -277,7 +277,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     'starmap',
     define('starmap', 'function iterable', ([callee = null, items = null], meter) => {
       const next = iterator(items);
-      return made('starmap', () => {
+      return createIterator('starmap', () => {
         const item = next();
         return item === undefined ? undefined : call(callee, [...iterate(item, meter)], meter);
       });
@@ -288,7 +288,7 @@ export const ITERTOOLS: readonly [string, Value][] = [
     define('accumulate', 'iterable func?', ([items = null, callee = null], meter) => {
       const next = iterator(items);
       let total: Value | undefined;
-      return made('accumulate', () => {
+      return createIterator('accumulate', () => {
         const item = next();
         if (item === undefined) return undefined;
         meter.step();

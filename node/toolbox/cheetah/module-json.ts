@@ -1,4 +1,4 @@
-/** `json`: Python's spacing, escapes and numbers. */
+/** Python's `json` module, with the same spacing, escapes and number formats. */
 
 import { floatText } from './decimal.js';
 import { limitFault, PythonError, typeError, unsupported } from './errors.js';
@@ -45,7 +45,7 @@ class Writer {
   ) {}
 
   write(given: Value, depth: number): string {
-    if (depth > DEPTH_MAX) throw limitFault(`a value nested more than ${DEPTH_MAX} levels deep, or within itself`);
+    if (depth > DEPTH_MAX) throw limitFault(`a value that is circular or nested more than ${DEPTH_MAX} levels deep`);
     this.meter.step();
     const text = this.one(given, depth);
     this.chars += text.length;
@@ -134,7 +134,7 @@ const dumps = define(
 
 const SPACE = /[ \t\n\r]*/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
-/** RFC 8259, section 7: neither quotes, backslashes nor control characters stand there as they are. */
+/** A JSON string, in which quotes, backslashes and control characters must be escaped (RFC 8259, section 7). */
 const STRING = /"((?:[ !#-[\]-\uffff]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*)"/y;
 const WORD = /null|true|false|NaN|-?Infinity/y;
 const WORDS: ReadonlyMap<string, Value> = new Map<string, Value>([

@@ -1,4 +1,4 @@
-/** `math`. */
+/** Python's `math` module. */
 import { overflowError, typeError, valueError } from './errors.js';
 import { define, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
@@ -30,7 +30,7 @@ function simple(name: string, body: (x: number) => number): [string, Value] {
   ];
 }
 
-/** To a whole number, which Python 2 gives as a float. */
+/** Defines a function that rounds to an integer. In Python 2, `ceil` and `floor` return a float. */
 function whole(name: string, body: (x: number) => number): [string, Value] {
   return [
     name,
@@ -69,7 +69,7 @@ function gcd(values: readonly bigint[], meter: Meter): bigint {
   }, 0n);
 }
 
-/** Without losing digits: partial sums that do not overlap, after Shewchuk. */
+/** Sums floats without losing precision, using Shewchuk's non-overlapping partial sums. */
 function exactSum(numbers: readonly number[]): number {
   let partials: number[] = [];
   for (const number of numbers) {

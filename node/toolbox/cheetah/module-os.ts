@@ -1,4 +1,4 @@
-/** `os.path` on POSIX paths: text only, but for what the caller says of files. Nothing here looks at the disk. */
+/** Python's `os.path` for POSIX paths. It never accesses the disk: file queries go to the caller's `FileFacts`. */
 import { typeError } from './errors.js';
 import { define, textOf } from './functions.js';
 import { iterate } from './iterate.js';
@@ -23,7 +23,7 @@ function split(path: string): [head: string, tail: string] {
   return [/^\/*$/.test(head) ? head : head.replace(/\/+$/, ''), path.slice(at)];
 }
 
-/** The extension is what follows the last dot, when more than dots come before it. */
+/** Implements `splitext`: splits at the last dot, ignoring leading dots in the file name. */
 function splitExtension(path: string): [root: string, extension: string] {
   const slash = path.lastIndexOf('/') + 1;
   const dot = path.lastIndexOf('.');
@@ -111,9 +111,9 @@ export const OS_PATH: readonly [string, Value][] = [
   ['curdir', '.'],
 ];
 
-/** A relative path is one of the job's folder; a label, a filter have none. */
+/** Resolves a path against the job's folder. Relative paths throw in labels and filters, which have no folder. */
 function absolute(path: string, { scratch }: Meter): string {
   if (path.startsWith('/')) return normal(path);
-  if (!scratch.folder.startsWith('/')) throw typeError('the absolute path of a relative one is not known here');
+  if (!scratch.folder.startsWith('/')) throw typeError('a relative path cannot be resolved outside a job');
   return normal(`${scratch.folder}/${path}`);
 }

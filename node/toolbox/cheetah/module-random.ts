@@ -1,4 +1,7 @@
-/** `random` and `uuid`: a job draws the same again when it is rendered again. The numbers are not Python's own. */
+/**
+ * Python's `random` and `uuid` modules, seeded so that a job always renders the same. The sequence differs from
+ * Python's.
+ */
 import { indexError, valueError } from './errors.js';
 import { define, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
@@ -130,7 +133,7 @@ export const UUID: readonly [string, Value][] = [
     'uuid4',
     define('uuid4', '', (_, meter) => {
       const digits = Array.from({ length: 32 }, () => below(16, meter).toString(16));
-      // The version, and the variant of RFC 9562.
+      // Set the UUID version and variant digits (RFC 9562).
       digits[12] = '4';
       digits[16] = (8 + below(4, meter)).toString(16);
       return new Uuid(digits.join(''));

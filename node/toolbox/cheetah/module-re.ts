@@ -1,4 +1,4 @@
-/** `re`: patterns, matches, and what is done with them. */
+/** Python's `re` module: pattern objects, match objects and the module-level functions. */
 import { indexError, PythonError, typeError } from './errors.js';
 import { call, define, textOf, wholeOf } from './functions.js';
 import { lazily } from './iterate.js';
@@ -106,7 +106,7 @@ export class PatternValue extends PyObject {
     return slots && new MatchValue(this, input, slots);
   }
 
-  /** All matches, one after the other, at most `most`. */
+  /** Yields up to `most` non-overlapping matches; 0 means no limit. */
   *all(input: Input, most: number, meter: Meter): Generator<MatchValue> {
     meter.size(input.codes.length, WEIGHT.character);
     let at = 0;
@@ -138,7 +138,7 @@ interface PatternMethod {
 
 function matcher(search: boolean, full: boolean): PatternMethod['body'] {
   return (pattern, [given, from, to], meter) => {
-    const whole = textOf(given, 'expected string or bytes-like object, got something else: the text');
+    const whole = textOf(given, 'expected string or bytes-like object: the input');
     const text = to === undefined ? whole : Array.from(whole).slice(0, wholeOf(to, 'endpos')).join('');
     const start = Math.min(lengthOfText(text), Math.max(0, from === undefined ? 0 : wholeOf(from, 'pos')));
     meter.size(text.length, WEIGHT.character);
@@ -216,7 +216,7 @@ function substituted(
   [by, given, count]: (Value | undefined)[],
   meter: Meter,
 ): { text: string; count: number } {
-  const input = new Input(textOf(given, 'expected string or bytes-like object, got something else: the text'));
+  const input = new Input(textOf(given, 'expected string or bytes-like object: the input'));
   const replacement = plain(by ?? null);
   const expand = typeof replacement === 'string' ? expander(replacement, pattern.program) : undefined;
   const parts: string[] = [];
@@ -224,12 +224,12 @@ function substituted(
   let length = 0;
   let times = 0;
   for (const match of pattern.all(input, countOf(count), meter)) {
-    const made = expand ? expand(match) : textOf(call(replacement, [match], meter), 'the replacement');
+    const result = expand ? expand(match) : textOf(call(replacement, [match], meter), 'the replacement');
     const before = input.slice(from, match.slots[0] ?? 0);
-    parts.push(before, made);
-    length += before.length + made.length;
+    parts.push(before, result);
+    length += before.length + result.length;
     meter.fits(length);
-    meter.step(1 + Math.floor(made.length / 100));
+    meter.step(1 + Math.floor(result.length / 100));
     from = match.slots[1] ?? 0;
     times++;
   }
@@ -289,10 +289,12 @@ function patternOf(given: Value | undefined, flags: Value | undefined): PatternV
 
 function functions(): [string, Value][] {
   return [...METHODS].map(([name, { body, signature }]): [string, Value] => {
-    // The pattern comes first, and flags instead of positions.
+    // Module-level functions take the pattern first, and `flags` instead of `pos` and `endpos`.
     const words = `pattern ${signature.replace(/ pos\? endpos\?/, '')} flags?`;
-    const made = define(name, words, ([pattern, ...args], meter) => body(patternOf(pattern, args.pop()), args, meter));
-    return [name, made];
+    const result = define(name, words, ([pattern, ...args], meter) =>
+      body(patternOf(pattern, args.pop()), args, meter),
+    );
+    return [name, result];
   });
 }
 
@@ -306,7 +308,9 @@ const LETTERS = {
   X: 'VERBOSE',
 } as const;
 
-/** `re.escape`: everything but letters, digits and `_`; since Python 3.7 only what means something. */
+/**
+ * Implements `re.escape`. Python 2 escapes all non-alphanumerics; Python 3.7 and later escape only special characters.
+ */
 const escapeText = define('escape', 'pattern', ([given], meter) => {
   const text = textOf(given, 'the text');
   meter.size(text.length * 2, WEIGHT.character);

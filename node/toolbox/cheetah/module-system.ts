@@ -1,7 +1,7 @@
 /**
- * What old templates ask of the machine: `tempfile`, `glob`, `binascii`, and parts of `os` and `sys`. Each is a
- * stand-in: a temporary file is a name and a text (scratch.ts), a search finds nothing, the environment is empty, what
- * goes to standard error is dropped. No file, no variable and no process of the node can be reached.
+ * Python's `binascii`, and sandboxed stubs of `tempfile`, `glob` and parts of `os` and `sys` for old templates.
+ * Temporary files are in memory (scratch.ts), globs match nothing, the environment is empty and stderr is discarded.
+ * The node's files, variables and processes are unreachable.
  */
 import { valueError } from './errors.js';
 import { keyError } from './exceptions.js';
@@ -10,12 +10,12 @@ import { iterate } from './iterate.js';
 import { str } from './text.js';
 import { Dict, type Meter, PyObject, Tuple, type Value, WEIGHT } from './values.js';
 
-/** Something that is written to: a temporary file, or `sys.stderr`, which keeps nothing. */
+/** A writable file object: a temporary file, or a stream such as `sys.stderr` that discards its input. */
 class Stream extends PyObject {
   readonly typeName = 'TextIOWrapper';
   constructor(
     private readonly name: string,
-    private readonly held: { read(): string; write(text: string, meter: Meter): void },
+    private readonly backing: { read(): string; write(text: string, meter: Meter): void },
   ) {
     super();
   }
@@ -26,16 +26,16 @@ class Stream extends PyObject {
       case 'write':
         return define('write', 'text', ([given], meter) => {
           const text = textOf(given, 'write() argument');
-          this.held.write(text, meter);
+          this.backing.write(text, meter);
           return text.length;
         });
       case 'writelines':
         return define('writelines', 'lines', ([lines = null], meter) => {
-          for (const line of iterate(lines, meter)) this.held.write(textOf(line, 'a line'), meter);
+          for (const line of iterate(lines, meter)) this.backing.write(textOf(line, 'a line'), meter);
           return null;
         });
       case 'read':
-        return define('read', 'size?', () => this.held.read());
+        return define('read', 'size?', () => this.backing.read());
       case 'flush':
       case 'close':
       case 'cleanup':
@@ -50,11 +50,11 @@ class Stream extends PyObject {
   }
 }
 
-const nowhere = (name: string) => new Stream(name, { read: () => '', write: () => {} });
+const nullStream = (name: string) => new Stream(name, { read: () => '', write: () => {} });
 
 export const STREAMS: readonly [string, Value][] = [
-  ['stderr', nowhere('<stderr>')],
-  ['stdout', nowhere('<stdout>')],
+  ['stderr', nullStream('<stderr>')],
+  ['stdout', nullStream('<stdout>')],
 ];
 
 function textAt(given: Value | undefined, otherwise: string): string {
@@ -94,7 +94,7 @@ export const TEMPFILE: readonly [string, Value][] = [
   [
     'TemporaryDirectory',
     define('TemporaryDirectory', 'suffix? prefix? dir?', ([suffix, prefix], meter) =>
-      nowhere(newFolder(meter, prefix, suffix)),
+      nullStream(newFolder(meter, prefix, suffix)),
     ),
   ],
   [
@@ -128,7 +128,7 @@ export const GLOB: readonly [string, Value][] = [
   ['escape', define('escape', 'pathname', ([path]) => textOf(path, 'the path').replace(/[*?[]/g, '[$&]'))],
 ];
 
-/** A text is its own bytes in UTF-8: templates have no others. */
+/** Encodes a string as UTF-8. Templates have no separate bytes type. */
 function bytesOf(given: Value | undefined, meter: Meter): Uint8Array {
   const text = textOf(given, 'the data');
   meter.size(text.length * 2, WEIGHT.character);
@@ -165,7 +165,7 @@ export const BINASCII: readonly [string, Value][] = [
   ],
 ];
 
-/** `os.lstat(path)`, of which templates ask the size. */
+/** The result of `os.stat` and `os.lstat`. Only the size is meaningful. */
 class FileStatus extends PyObject {
   readonly typeName = 'stat_result';
   constructor(private readonly size: number) {
@@ -185,7 +185,7 @@ export function sizeOf(path: Value | undefined, { files, scratch }: Meter): numb
   return files.size?.(text) ?? scratch.files.get(text)?.length ?? 0;
 }
 
-/** `os.environ`: there is nothing in it, and nothing can be put there. */
+/** An empty, read-only `os.environ`. */
 class Environment extends PyObject {
   readonly typeName = 'environ';
   override truth(): boolean {

@@ -1,4 +1,4 @@
-/** `string`, `shlex`, `textwrap`, and the few harmless facts of `sys`. */
+/** Python's `string`, `shlex` and `textwrap` modules, and a few harmless constants of `sys`. */
 import { valueError } from './errors.js';
 import { call, define, textOf } from './functions.js';
 import { iterate } from './iterate.js';
@@ -11,7 +11,7 @@ const DIGITS = '0123456789';
 const PUNCTUATION = '!"#$%&\'()*+,-./:;<=>?@[\\]^_`{|}~';
 const WHITESPACE = ' \t\n\r\v\f';
 
-/** Python 2's functions on text: `string.upper(s)`. */
+/** Exposes a string method as a Python 2 module function, such as `string.upper(s)`. */
 function old(name: string): [string, Value] {
   return [
     name,
@@ -61,7 +61,7 @@ function quoted(text: string): string {
   return /[^\w@%+=:,./-]/.test(text) ? `'${text.replaceAll("'", `'"'"'`)}'` : text;
 }
 
-/** As a POSIX shell splits words. */
+/** Splits text into words like a POSIX shell. */
 function words(text: string, comments: boolean, meter: Meter): string[] {
   meter.size(text.length, WEIGHT.character);
   const found: string[] = [];

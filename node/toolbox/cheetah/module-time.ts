@@ -87,7 +87,7 @@ export class Moment extends PyObject {
   }
 
   override format(pattern: string, meter?: Meter): string {
-    // No directive gives more than 24 characters for its two.
+    // Charge for the worst case: a two-character directive expands to at most 24 characters.
     meter?.size(pattern.length * 12);
     const date = new Date(this.ms);
     const padded = (value: number, width = 2) => String(value).padStart(width, '0');
@@ -130,7 +130,7 @@ export class Moment extends PyObject {
   }
 }
 
-/** `timedelta`, to the millisecond. */
+/** Python's `timedelta`, with millisecond precision. */
 class Duration extends PyObject {
   readonly typeName = 'timedelta';
   readonly days: number;

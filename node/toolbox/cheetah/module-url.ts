@@ -1,4 +1,4 @@
-/** `urllib.parse`: how texts are written into addresses, and read from them. Nothing is fetched. */
+/** The URL quoting and unquoting functions of Python's `urllib.parse`. */
 import { define, textOf } from './functions.js';
 import { type Meter, type Value, WEIGHT } from './values.js';
 
@@ -8,14 +8,14 @@ function quoted(text: string, safe: string, meter: Meter): string {
   meter.size(text.length * 3, WEIGHT.character);
   const parts: string[] = [];
   for (const byte of new TextEncoder().encode(text)) {
-    const sign = String.fromCharCode(byte);
-    const stays = byte < 128 && (ALWAYS_SAFE.test(sign) || safe.includes(sign));
-    parts.push(stays ? sign : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`);
+    const char = String.fromCharCode(byte);
+    const stays = byte < 128 && (ALWAYS_SAFE.test(char) || safe.includes(char));
+    parts.push(stays ? char : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`);
   }
   return parts.join('');
 }
 
-/** A `%` without two digits stays as it is; what is no UTF-8 becomes a mark. */
+/** Decodes percent escapes. A `%` without two hex digits is unchanged, and invalid UTF-8 becomes U+FFFD. */
 function unquoted(text: string): string {
   return text.replace(/(?:%[0-9a-fA-F]{2})+/g, (run) => {
     const bytes = Uint8Array.from(run.slice(1).split('%'), (digits) => Number.parseInt(digits, 16));

@@ -1,4 +1,4 @@
-/** The modules that a template may import, and what of each there is. Everything else is refused by name. */
+/** The allowlist of modules that templates may import, with their members. */
 
 import { unsupported } from './errors.js';
 import { EXCEPTIONS } from './exceptions.js';
@@ -89,7 +89,7 @@ const MODULES: ReadonlyMap<string, ModuleValue> = new Map([
   ['uuid', new ModuleValue('uuid', UUID)],
 ]);
 
-/** What Cheetah's own imports leave among the names of every template. */
+/** Names that every template has without an import, because Cheetah imports them itself. */
 export const PRELOADED: ReadonlyMap<string, Value> = new Map<string, Value>([
   ['os', os],
   ['time', time],
@@ -97,12 +97,12 @@ export const PRELOADED: ReadonlyMap<string, Value> = new Map<string, Value>([
   ['exists', osPath.attribute('exists') ?? null],
 ]);
 
-/** Throws when there is no such module, or nothing of that name in it. */
+/** Resolves an import. Throws if the module or member is not supported. */
 export function imported({ module, member, at }: Import): Value {
   const found = MODULES.get(module);
   if (!found) throw unsupported(`the module ${module}`, at);
   if (member === undefined) return found;
-  const held = found.attribute(member) ?? MODULES.get(`${module}.${member}`);
-  if (held === undefined) throw unsupported(`${module}.${member}`, at);
-  return held;
+  const value = found.attribute(member) ?? MODULES.get(`${module}.${member}`);
+  if (value === undefined) throw unsupported(`${module}.${member}`, at);
+  return value;
 }

@@ -1,6 +1,6 @@
 /**
- * How names are found. A `$name` is looked for as Cheetah's NameMapper does: variables of the function, `#set global`,
- * the template's own functions, what the node hands in, imports, Python's builtins. A plain name is Python's own.
+ * Name resolution. `$name` follows Cheetah's NameMapper: locals, `#set global`, the template's functions, the caller's
+ * variables, imports, then built-ins. Names without `$` follow Python's rules.
  */
 
 import { BUILTINS } from './builtins.js';
@@ -29,7 +29,7 @@ class BareObject extends PyObject {
   attribute(): undefined {}
 }
 
-/** Unlike `BUILTINS`, these do not hide a nested parameter of the same name. */
+/** Extra built-ins that, unlike those in `BUILTINS`, do not hide a nested tool parameter of the same name. */
 const LATE_BUILTINS: ReadonlyMap<string, Value> = new Map([
   ['open', OPEN],
   ['object', define('object', '', () => new BareObject(), true)],
@@ -37,7 +37,7 @@ const LATE_BUILTINS: ReadonlyMap<string, Value> = new Map([
 
 const NO_ARGUMENTS = { positional: [], named: new Map<string, Value>() };
 
-/** Calls a function that stands after a `$` without brackets; a type is not called. */
+/** Applies Cheetah's autocalling: a function in a placeholder is called without brackets. Types are not called. */
 export function autocall(value: Value, machine: Machine): Value {
   if (!(value instanceof Callable) || value.isType) return value;
   machine.step();
@@ -50,16 +50,17 @@ export function searchName(frame: Frame, name: string): Value {
   if (local !== undefined) return local;
   const found = firstOf(searchList(machine, name), pythonGlobal(machine, name));
   if (found !== undefined) return found;
-  // A name of a function around it, or around a comprehension: Galaxy mends templates that rely on it in the same way.
+  // Fall back to enclosing functions and comprehensions. Galaxy applies an equivalent fix to templates that rely on
+  // this.
   for (let outer = frame.parent; outer; outer = outer.parent) {
-    const held = outer.locals.get(name);
-    if (held !== undefined) return held;
+    const value = outer.locals.get(name);
+    if (value !== undefined) return value;
   }
   if (name === 'self') return selfOf(machine);
   throw new PythonError('NotFound', `cannot find '${name}'`);
 }
 
-/** What varExists() and getVar() know: no variables of the function. */
+/** Looks up a name in Cheetah's search list, as `varExists` and `getVar` do. Local variables are not included. */
 function searchList(machine: Machine, name: string): Value | undefined {
   return firstOf(
     machine.globals.get(name),
@@ -79,8 +80,8 @@ function builtin(machine: Machine, name: string): Value | undefined {
 
 export function plainName(frame: Frame, name: string): Value {
   for (let outer: Frame | undefined = frame; outer; outer = outer.parent) {
-    const held = outer.locals.get(name);
-    if (held !== undefined) return held;
+    const value = outer.locals.get(name);
+    if (value !== undefined) return value;
   }
   const { machine } = frame;
   const given = machine.bareNames ? machine.names.get(name) : undefined;
@@ -99,7 +100,7 @@ function writer({ out }: Frame): Value {
   });
 }
 
-/** Cheetah's `varExists('a.b')` and `getVar('a.b', otherwise)`. */
+/** Returns Cheetah's `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
 function reflective(machine: Machine, name: string): Value | undefined {
   if (name !== 'varExists' && name !== 'hasVar' && name !== 'getVar') return undefined;
   return new Callable(name, ({ positional, named }) => {
@@ -145,12 +146,12 @@ function selfOf(machine: Machine): Value {
   return new Self(machine);
 }
 
-/** After a `$`: a key of a dictionary counts before its attributes. */
+/** Looks up an attribute in a `$` placeholder, where dictionary keys take precedence over attributes. */
 export function mappedAttribute(object: Value, name: string, machine: Machine): Value {
   if (object instanceof Dict) {
-    // Cheetah asks for the key, so that a Counter or a defaultdict has every key.
-    const held = object.missing ? itemOf(object, name, machine) : object.get(name);
-    if (held !== undefined) return held;
+    // Cheetah uses item access here, so a Counter or defaultdict has every key.
+    const value = object.missing ? itemOf(object, name, machine) : object.get(name);
+    if (value !== undefined) return value;
   }
   const found = findAttribute(object, name, machine);
   if (found === undefined) throw new PythonError('NotFound', `cannot find '${name}'`);
@@ -165,15 +166,15 @@ export function pythonAttribute(object: Value, name: string, machine: Machine): 
   throw attributeError(`${what} has no attribute '${name}'`);
 }
 
-/** Undefined: there is none. Nothing is ever read from a JavaScript object by a name that a template gives. */
+/** Looks up a Python attribute, or returns undefined. Template-supplied names never index JavaScript objects. */
 export function findAttribute(object: Value, name: string, machine: Meter): Value | undefined {
   if (object instanceof TemplateObject) {
     const found = object.attribute(name);
     if (found !== undefined) return found;
     const operator = OPERATOR_METHODS.get(name);
     if (operator) return operator(object);
-    const held = object.plain();
-    return held instanceof TemplateObject ? undefined : findAttribute(held, name, machine);
+    const value = object.plain();
+    return value instanceof TemplateObject ? undefined : findAttribute(value, name, machine);
   }
   const operator = OPERATOR_METHODS.get(name);
   if (operator) return operator(object);
@@ -183,7 +184,7 @@ export function findAttribute(object: Value, name: string, machine: Meter): Valu
     if (name === '__name__') return object.name;
     return object.attribute?.(name);
   }
-  // A text that nothing had to be taken from is what it was before it was made harmless.
+  // A plain string was not changed by sanitising, so it is its own `unsanitized` value.
   if (typeof object === 'string' && name === 'unsanitized') return object;
   return methodOf(object, name, machine);
 }

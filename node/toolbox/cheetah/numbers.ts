@@ -1,4 +1,4 @@
-/** Arithmetic on numbers: integers without an end (up to a bound of ours), floats, and Python's rounding of `//` and `%`. */
+/** Python's arithmetic: arbitrary-precision integers (up to a digit limit), floats, and flooring `//` and `%`. */
 import { limitFault, PythonError, typeError, unsupported, valueError } from './errors.js';
 import { pow } from './rounded-math.js';
 import type { BinaryOperator } from './syntax.js';
@@ -7,7 +7,7 @@ import { Float, numeric, type Value } from './values.js';
 const DIGITS_MAX = 4300;
 const BITS_MAX = Math.floor(DIGITS_MAX * Math.log2(10));
 
-/** An integer as a value: a number while it is exact. */
+/** Normalises an integer: a `number` if it is a safe integer, otherwise a `bigint`. */
 export function integer(value: number | bigint): number | bigint {
   if (typeof value === 'number') {
     if (Number.isSafeInteger(value)) return value === 0 ? 0 : value;
@@ -15,7 +15,7 @@ export function integer(value: number | bigint): number | bigint {
     return integer(BigInt(value));
   }
   if (value >= -9007199254740991n && value <= 9007199254740991n) return Number(value);
-  tooLarge(bitsOf(value));
+  checkIntegerSize(bitsOf(value));
   return value;
 }
 
@@ -23,13 +23,13 @@ function bitsOf(value: bigint): number {
   return value.toString(16).length * 4;
 }
 
-function tooLarge(bits: number): void {
+function checkIntegerSize(bits: number): void {
   if (bits > BITS_MAX + 8) throw limitFault(`an integer of more than ${DIGITS_MAX} digits`);
 }
 
 const zeroDivision = (reason: string) => new PythonError('ZeroDivisionError', reason);
 
-/** Undefined when one of the two is no number. */
+/** Applies a binary operator to two numbers. Undefined if either operand is not numeric. */
 export function calculate(operator: BinaryOperator, left: Value, right: Value, python: 2 | 3): Value | undefined {
   const a = numeric(left);
   const b = numeric(right);
@@ -54,7 +54,7 @@ function ofIntegers(
   if (operator === '/' && python === 3) {
     if (Number(b) === 0) throw zeroDivision('division by zero');
     if (typeof a === 'number' && typeof b === 'number') return new Float(a / b);
-    // Converting a large integer first would round twice.
+    // Divide as BigInt: converting large integers to floats first would round twice.
     const decimals = String(b).length + 40;
     return new Float(Number(`${(BigInt(a) * 10n ** BigInt(decimals)) / BigInt(b)}e-${decimals}`));
   }
@@ -65,7 +65,7 @@ function ofIntegers(
   return large(operator, BigInt(a), BigInt(b));
 }
 
-/** With doubles, where that is exact; otherwise undefined. */
+/** Fast path for integer arithmetic with doubles. Undefined if the operator needs BigInt. */
 function small(operator: BinaryOperator, a: number, b: number): number | undefined {
   switch (operator) {
     case '+':
@@ -90,7 +90,7 @@ function small(operator: BinaryOperator, a: number, b: number): number | undefin
   }
 }
 
-/** The rest has the sign of the divisor. */
+/** Python's modulo, whose result has the sign of the divisor. */
 function modulo(a: number, b: number): number {
   const rest = a % b;
   return rest !== 0 && rest < 0 !== b < 0 ? rest + b : rest;
@@ -114,11 +114,11 @@ function large(operator: BinaryOperator, a: bigint, b: bigint): Value | undefine
     }
     case '**':
       if (b < 0n) return ofFloats('**', Number(a), Number(b));
-      if (a * a > 1n) tooLarge(((a < 0n ? -a : a).toString(2).length - 1) * Number(b));
+      if (a * a > 1n) checkIntegerSize(((a < 0n ? -a : a).toString(2).length - 1) * Number(b));
       return integer(a ** b);
     case '<<':
       if (b < 0n) throw valueError('negative shift count');
-      if (a !== 0n) tooLarge(Number(b));
+      if (a !== 0n) checkIntegerSize(Number(b));
       return integer(a === 0n ? 0n : a << b);
     case '>>':
       if (b < 0n) throw valueError('negative shift count');
@@ -177,7 +177,7 @@ function floatPower(a: number, b: number): number {
   return power;
 }
 
-/** `-x`, `+x`, `~x`; undefined when it is no number. */
+/** Applies unary `-`, `+` or `~`. Undefined if the value is not numeric. */
 export function signed(operator: '-' | '+' | '~', value: Value): Value | undefined {
   const number = numeric(value);
   if (number === undefined) return undefined;
@@ -190,7 +190,7 @@ export function signed(operator: '-' | '+' | '~', value: Value): Value | undefin
   return integer(-BigInt(number) - 1n);
 }
 
-/** The text as `int()` reads it; `base` 0 takes the base from its prefix. */
+/** Parses text like Python's `int()`. With `base` 0, the prefix determines the base. */
 export function parseInteger(text: string, base: number): number | bigint | undefined {
   if (text.length > DIGITS_MAX + 20) throw limitFault(`an integer of more than ${DIGITS_MAX} digits`);
   const found = /^\s*([+-]?)(0[xX]|0[oO]|0[bB])?(_?[0-9A-Za-z](?:_?[0-9A-Za-z])*)\s*$/.exec(text);
@@ -214,7 +214,7 @@ export function parseInteger(text: string, base: number): number | bigint | unde
   return integer(sign === '-' ? -value : value);
 }
 
-/** The text as `float()` reads it. */
+/** Parses text like Python's `float()`. Undefined if it is invalid. */
 export function parseFloatText(text: string): Float | undefined {
   const trimmed = text.trim();
   const digits = trimmed.replace(/(\d)_(?=\d)/g, '$1');

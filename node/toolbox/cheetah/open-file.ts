@@ -71,7 +71,7 @@ export class InputFile extends PyIterator {
     return this.read(this.buffered.indexOf('\n') + 1 || -1);
   }
 
-  /** A negative size reads to the end. */
+  /** Reads up to `size` characters, or to the end of the file if `size` is negative. */
   private read(size: number): string {
     while ((size < 0 || this.buffered.length < size) && this.fill());
     const text = size < 0 ? this.buffered : this.buffered.slice(0, size);
@@ -79,7 +79,7 @@ export class InputFile extends PyIterator {
     return text;
   }
 
-  /** Returns false at the end of the file. Line ends become `\n`, as in Python's text mode. */
+  /** Buffers the next chunk, normalising newlines like Python's text mode. Returns false at the end of the file. */
   private fill(): boolean {
     const bytes = this.meter.files.read?.(this.path, this.position, CHUNK_BYTES);
     if (bytes === undefined) throw new PythonError('OSError', 'the file can no longer be read');

@@ -1,4 +1,4 @@
-/** Operators by their long names: `d.__setitem__('a', 3)`, where a template needs an assignment that is an expression. */
+/** Operator dunder methods. Templates use `d.__setitem__('a', 3)`, for example, to assign inside an expression. */
 import { contains, holds } from './compare.js';
 import { define } from './functions.js';
 import { iterate } from './iterate.js';
@@ -24,14 +24,16 @@ const ARITHMETIC: Readonly<Record<string, BinaryOperator>> = {
   __mod__: '%',
 };
 
-/** QIIME 2 recognises a collection by the type of this method, which in Python shows whether a class defines it. */
+/**
+ * Returns `__str__` with the type that it has in Python, because QIIME 2 wrappers inspect it to recognise collections.
+ */
 function strMethod(self: Value): Callable {
   const isDefined = self instanceof TemplateObject && !['object', 'DatasetCollectionWrapper'].includes(self.typeName);
   const method = define('__str__', '', (_, { python }) => str(self, python));
   return Object.assign(method, { kind: isDefined ? 'method' : 'method-wrapper' });
 }
 
-/** By name, the method of a value. */
+/** Maps each supported dunder name to a function that binds the method to a value. */
 export const OPERATOR_METHODS: ReadonlyMap<string, (self: Value) => Callable> = new Map<
   string,
   (self: Value) => Callable

@@ -1,4 +1,4 @@
-/** Operators on values: numbers first, then text, lists, sets and dictionaries. */
+/** Python's binary and unary operators on numbers, strings, lists, sets and dictionaries. */
 import { asSet } from './compare.js';
 import { typeError } from './errors.js';
 import { calculate, signed } from './numbers.js';
@@ -114,7 +114,7 @@ export function unary(operator: '-' | '+' | '~', given: Value): Value {
   return result;
 }
 
-/** `+=` on a list changes the list itself, which others may hold as well. */
+/** Applies an augmented assignment. `+=` on a list and `|=` on a dictionary mutate it in place. */
 export function augmented(
   operator: BinaryOperator,
   before: Value,

@@ -1,8 +1,7 @@
 /**
- * Templates: text with `$placeholders` and `#directives`, with Cheetah's rules for what belongs to a directive's line.
- * A directive alone on its line takes the white space before it and the line's end with it; `#` ends a directive early;
- * `#if test: text` on one line needs no end. A `#word` that is no directive is text, as is a `$` before anything that
- * cannot start a name. The directives themselves are read in directives.ts.
+ * Parses template text with `$placeholders` and `#directives` (directives.ts), following Cheetah's whitespace rules. A
+ * directive alone on its line consumes the indentation and the newline; `#` ends a directive early; a one-line `#if
+ * test: text` needs no `#end`. An unknown `#word`, or a `$` that starts no name, is literal text.
  */
 import { Blocks } from './blocks.js';
 import type { ParseContext } from './context.js';
@@ -16,19 +15,19 @@ import type { Program } from './syntax.js';
 const NESTED_LINES_MAX = 50;
 const SPECIAL = /[\\$#<]/g;
 const WORD = /[A-Za-z0-9_@-]+/y;
-/** `$`, a mark of a cache or of silence, perhaps a bracket, and a name. */
+/** Matches the start of a placeholder: `$`, optional silent and cache markers, an optional bracket, then a name. */
 const MARKED = /\$(!?)((?:\*[0-9.]+[smhdw]?\*|\*)?)(?:[{([][ \t\f]*)?(?=[A-Za-z_])/y;
 const BRACKETED = /\$((?:\*[0-9.]+[smhdw]?\*|\*)?)[{([][ \t\f]*(?=[^)}\]])/y;
 const LINE_SWALLOW = /#[ \t\f]*(?:\r\n|\n|\r)/y;
-/** A path that the wrapper spells out is never an input, so it is refused before any job needs it. */
+/** Matches `open()` with a literal path. Such a path cannot be a job input, so it is rejected at compile time. */
 const OPENS_FIXED_PATH = /^\$?open\(\s*(?:'[^']*'|"[^"]*")\s*[,)]/;
 const LINE_END = /\r\n|\n|\r/g;
-/** Bars, and comments that Cheetah keeps elsewhere. */
+/** Matches separator bars and special comments (`doc:`, `header:`), which Cheetah does not emit in place. */
 const OTHER_COMMENT = /^(?:#+\n?$|[A-z_]+@|doc:|doc-method:|doc-module:|doc-class:|header:)/;
 
 export class TemplateParser {
   position = 0;
-  /** Where reading stops: the end, or that of a directive's own line. */
+  /** Offset at which parsing stops: the end of the source, or of a one-line directive. */
   limit: number;
   readonly blocks = new Blocks();
   private readonly directives: Directives;
@@ -55,10 +54,10 @@ export class TemplateParser {
     while (this.position < this.limit) this.next();
   }
 
-  /** Reads on up to `end` as the text of a one-line directive. */
+  /** Parses up to `end` as the body of a one-line directive. */
   runLine(end: number, at: number): void {
     if (++this.nestedLines > NESTED_LINES_MAX) {
-      const fault = limitFault(`more than ${NESTED_LINES_MAX} directives within each other on a line`);
+      const fault = limitFault(`more than ${NESTED_LINES_MAX} nested directives on one line`);
       fault.offset = at;
       throw fault;
     }
@@ -74,7 +73,9 @@ export class TemplateParser {
     if (!(free && this.construct()) && !this.swallow()) this.plain();
   }
 
-  /** Reads what is no text and not escaped, if it is there. */
+  /**
+   * Parses a placeholder, directive, comment or Python block at the current position. Returns false if there is none.
+   */
   private construct(): boolean {
     const { source, position } = this;
     const char = source[position];
@@ -95,7 +96,7 @@ export class TemplateParser {
     return true;
   }
 
-  /** `<% import re %>`, `<%= value %>`: a block of Python; without a `%>` up to the end. */
+  /** Parses a Python block such as `<% import re %>` or `<%= value %>`. Without `%>`, it runs to the end. */
   private python(): void {
     const { source, position } = this;
     const found = source.indexOf('%>', position + 2);
@@ -117,25 +118,25 @@ export class TemplateParser {
     return DIRECTIVES.has(word) ? word : undefined;
   }
 
-  /** Text up to the next character that may begin something. */
+  /** Consumes literal text up to the next special character. */
   private plain(): void {
     const start = this.position;
     SPECIAL.lastIndex = start + 1;
     const found = SPECIAL.exec(this.source);
     this.position = Math.min(found?.index ?? this.limit, this.limit);
     const text = this.source.slice(start, this.position);
-    // The backslash of '\$' and '\#' ends one piece of text, its sign begins the next.
+    // For '\$' and '\#', drop the backslash and emit the following character as text.
     const escapes =
       text.endsWith('\\') && this.position < this.limit && '$#'.includes(this.source[this.position] ?? '');
     if (!escapes || this.swallowsAt(this.position)) this.blocks.text(text, start);
     else {
-      const sign = this.source[this.position] ?? '';
+      const escaped = this.source[this.position] ?? '';
       this.position++;
-      this.blocks.text(text.slice(0, -1) + sign, start);
+      this.blocks.text(text.slice(0, -1) + escaped, start);
     }
   }
 
-  /** A '#' at the end of a line swallows it, backslash or not. */
+  /** Whether there is a '#' at the end of a line, which removes the newline even after a backslash. */
   private swallowsAt(at: number): boolean {
     LINE_SWALLOW.lastIndex = at;
     return LINE_SWALLOW.test(this.source);
@@ -168,14 +169,14 @@ export class TemplateParser {
     return LINE_END.exec(this.source)?.index ?? this.source.length;
   }
 
-  /** The start of the line after the one of `from`. */
+  /** Returns the offset where the line after offset `from` starts. */
   nextLine(from: number): number {
     LINE_END.lastIndex = from;
     const found = LINE_END.exec(this.source);
     return found ? found.index + found[0].length : this.source.length;
   }
 
-  /** Whether only white space stands before `at` on its line. */
+  /** Whether only whitespace precedes `at` on its line. */
   clearBefore(at: number): boolean {
     for (let i = at - 1; i >= 0; i--) {
       const char = this.source[i];
@@ -185,7 +186,7 @@ export class TemplateParser {
     return true;
   }
 
-  /** A '#' at the end of a line takes the line's end with it. */
+  /** Consumes a '#' at the end of a line together with the newline. Returns false if there is none. */
   private swallow(): boolean {
     if (!this.swallowsAt(this.position)) return false;
     if (this.clearBefore(this.position)) this.blocks.dropLine();
@@ -199,11 +200,13 @@ export class TemplateParser {
     if (clear) this.blocks.dropLine();
     const start = this.position + 2;
     this.position = Math.min(clear ? this.nextLine(start) : this.lineEnd(start), this.limit);
-    this.noted(this.source.slice(start, this.position));
+    this.commitBeforeComment(this.source.slice(start, this.position));
   }
 
-  /** Cheetah writes a comment down as a line of Python, which fixes the text before it. Few are of another kind. */
-  private noted(text: string): void {
+  /**
+   * Commits the pending text before an ordinary comment, as Cheetah does when it emits the comment as a line of Python.
+   */
+  private commitBeforeComment(text: string): void {
     if (text !== '' && !OTHER_COMMENT.test(text)) this.blocks.commit();
   }
 
@@ -216,7 +219,7 @@ export class TemplateParser {
     let open = 0;
     do {
       const found = marks.exec(this.source);
-      // One that is not closed goes on to the end, as in Cheetah.
+      // An unclosed block comment runs to the end of the template, as in Cheetah.
       open += !found ? -open : found[0] === '#*' ? 1 : -1;
       this.position = found ? Math.min(found.index + 2, this.limit) : this.limit;
     } while (open > 0);
@@ -228,10 +231,10 @@ export class TemplateParser {
       }
       if (clear && (this.position >= this.limit || this.position > firstLineEnd)) this.blocks.dropLine();
     }
-    this.noted(comment);
+    this.commitBeforeComment(comment);
   }
 
-  /** After a directive: its closing `#`, or the rest of its line when it stands alone there. */
+  /** Consumes a directive's closing `#`, or the rest of its line if the directive is alone on it. */
   finishLine(clear: boolean, firstLineEnd: number): void {
     const { source } = this;
     let commented = false;
@@ -239,7 +242,7 @@ export class TemplateParser {
       commented = true;
       const start = this.position + 2;
       this.position = Math.min(this.lineEnd(start), this.limit);
-      this.noted(this.source.slice(start, this.position));
+      this.commitBeforeComment(this.source.slice(start, this.position));
     }
     const char = this.position < this.limit ? source[this.position] : undefined;
     if (!commented && char === '#') this.position++;

@@ -1,7 +1,6 @@
 /**
- * A regular expression that a wrapper or a user's tool has outside its templates, in Python's words: of a validator, a
- * filter, `<discover_datasets>`, `<stdio>`. It runs on the interpreter's own machine within a number of steps, because
- * JavaScript's engine holds its thread for as long as an evil pattern likes.
+ * Python regular expressions outside templates: in validators, filters, `<discover_datasets>` and `<stdio>`. They run
+ * on the interpreter's step-limited engine, because a malicious pattern could block JavaScript's engine indefinitely.
  */
 
 import { Fault } from './errors.js';
@@ -10,33 +9,33 @@ import { Input, runRegex } from './regex-machine.js';
 import { type Program, programOf } from './regex-program.js';
 import { FLAGS } from './regex-syntax.js';
 
-/** Preparing this much text for a match costs one step. */
+/** Number of input characters that cost one step to prepare for matching. */
 const CHARS_PER_STEP = 256;
 
-/** Not a pattern, or one that this machine does not have: found when it is compiled. */
+/** Thrown when compiling a regular expression that is invalid or unsupported. */
 export class PatternRefused extends Error {}
 
-/** It took more steps than there were. */
+/** Thrown when matching exceeds the step budget. */
 export class PatternExhausted extends Error {}
 
-/** Steps that are used up together: of one request, one job. */
+/** A budget of interpreter steps, shared by the evaluations of one request or job. */
 export class Effort {
   private spent = 0;
 
-  /** `whole`: what this is a part of, and is counted in. */
+  /** Steps are also charged to the `parent` budget, if there is one. */
   constructor(
     readonly stepsMax: number,
-    private readonly whole?: Effort,
+    private readonly parent?: Effort,
   ) {}
 
-  /** What is left, for an evaluation that counts for itself and says with `step` what it took. */
+  /** Number of steps remaining, also limited by the parent budget. */
   get left(): number {
-    return Math.max(0, Math.min(this.stepsMax - this.spent, this.whole?.left ?? Number.POSITIVE_INFINITY));
+    return Math.max(0, Math.min(this.stepsMax - this.spent, this.parent?.left ?? Number.POSITIVE_INFINITY));
   }
 
   step(count = 1): void {
     this.spent += count;
-    this.whole?.step(count);
+    this.parent?.step(count);
     if (this.spent > this.stepsMax)
       throw new PatternExhausted(`a regular expression takes too many steps (the limit is ${this.stepsMax})`);
   }
@@ -51,7 +50,7 @@ export class Effort {
   fits(): void {}
 }
 
-/** What a search found. `group`: by name or number; empty where there is none. */
+/** A regex match. `group` takes a name or number, and returns '' for a group that did not match. */
 export interface Found {
   text: string;
   group(name: string): string;
@@ -60,7 +59,10 @@ export interface Found {
 export class BoundedPattern {
   private readonly program: Program;
 
-  /** Throws PatternRefused. `ignoreCase`: as `re.IGNORECASE` beside what the pattern says itself. */
+  /**
+   * Compiles a pattern. `ignoreCase` adds `re.IGNORECASE` to its inline flags.
+   * @throws `PatternRefused`
+   */
   constructor(
     readonly source: string,
     { ignoreCase = false }: { ignoreCase?: boolean } = {},
@@ -77,7 +79,10 @@ export class BoundedPattern {
     return this.program.groups;
   }
 
-  /** A template for `Match.expand`, as literal texts and group numbers. Throws PatternRefused. */
+  /**
+   * Parses a `Match.expand` template into literal strings and group numbers.
+   * @throws `PatternRefused`
+   */
   replacement(template: string): (string | number)[] {
     try {
       return replacementParts(template, this.program);
@@ -87,7 +92,10 @@ export class BoundedPattern {
     }
   }
 
-  /** As `re.match`: from the beginning. Its named groups, or undefined. Throws PatternExhausted. */
+  /**
+   * Matches at the start of the text like `re.match`, and returns the named groups or undefined.
+   * @throws `PatternExhausted`
+   */
   match(text: string, effort: Effort): Record<string, string | undefined> | undefined {
     const input = new Input(text);
     const slots = this.run(input, false, effort);
@@ -100,12 +108,18 @@ export class BoundedPattern {
     return groups;
   }
 
-  /** As `re.search`: anywhere. Throws PatternExhausted. */
+  /**
+   * Whether the pattern matches anywhere in the input.
+   * @throws `PatternExhausted`
+   */
   isIn(input: Input, effort: Effort): boolean {
     return this.run(input, true, effort) !== undefined;
   }
 
-  /** As `re.search`: what was found first. Throws PatternExhausted. */
+  /**
+   * Returns the first match in the input, like `re.search`.
+   * @throws `PatternExhausted`
+   */
   search(input: Input, effort: Effort): Found | undefined {
     const slots = this.run(input, true, effort);
     if (slots === undefined) return undefined;
@@ -117,7 +131,7 @@ export class BoundedPattern {
   }
 
   private run(input: Input, search: boolean, effort: Effort): number[] | undefined {
-    // Short texts would cost nothing otherwise, and there may be many.
+    // Charge at least one step per call, or matching many short strings would be free.
     effort.step(1 + Math.floor(input.text.length / CHARS_PER_STEP));
     try {
       return runRegex(this.program, input, 0, search, {}, effort);

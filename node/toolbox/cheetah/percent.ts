@@ -1,4 +1,4 @@
-/** `"%s" % x`. */
+/** Python's printf-style string formatting: `"%s" % x`. */
 
 import { exponentialText, fixedText, generalText } from './decimal.js';
 import { limitFault, typeError, valueError } from './errors.js';
@@ -58,9 +58,9 @@ export function formatPercent(template: string, given: Value, meter: Meter): str
     if (key === undefined) value = next();
     else {
       byName = true;
-      const held = plain(given);
-      if (!(held instanceof Dict)) throw typeError('format requires a mapping');
-      const found = firstOf(held.get(key), held.missing?.(meter));
+      const mapping = plain(given);
+      if (!(mapping instanceof Dict)) throw typeError('format requires a mapping');
+      const found = firstOf(mapping.get(key), mapping.missing?.(meter));
       if (found === undefined) throw keyError(key);
       value = found;
     }
@@ -151,7 +151,7 @@ function float(given: Value, { flags, precision, type }: Spec): string {
   return type === type.toUpperCase() ? text.toUpperCase() : text;
 }
 
-/** The digits of `%e`, `%f` or `%g`, with a `-` when negative. */
+/** Formats a float for `%e`, `%f` or `%g`, with a leading `-` if negative. */
 export function floatSpec(value: number, type: string, precision: number | undefined, alternate: boolean): string {
   const size = Math.abs(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';

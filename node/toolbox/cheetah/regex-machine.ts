@@ -1,7 +1,6 @@
 /**
- * Runs the instructions of a regular expression by backtracking with a stack of its own. Every step is counted with the
- * template's, so a pattern that would run for years ends with the template's limit on steps; JavaScript's own engine
- * cannot be stopped from within.
+ * A backtracking regex engine with an explicit stack. It charges steps to the template's budget, so catastrophic
+ * patterns are stopped; JavaScript's own engine cannot be interrupted.
  */
 import { limitFault } from './errors.js';
 import type { Program, Step } from './regex-program.js';
@@ -9,13 +8,13 @@ import { isAsciiWord, isWord, lower } from './regex-syntax.js';
 import type { Meter } from './values.js';
 
 const STACK_MAX = 400_000;
-/** So many instructions cost a step of the template. */
+/** Number of regex instructions that cost one interpreter step. */
 const CHUNK = 16;
 
 export interface MatchMode {
-  /** Must end at the end of the text. */
+  /** Whether the match must extend to the end of the text. */
   full?: boolean;
-  /** Must not be empty at its first place: what follows an empty match. */
+  /** Whether to reject an empty match at the start position. Set after a previous empty match. */
   advance?: boolean;
 }
 
@@ -43,7 +42,7 @@ export class Input {
   }
 }
 
-/** Tries at `start` and, when `search`, at each later place. Gives the slots of the match. */
+/** Matches at `start` and, if `search` is set, at later positions. Returns the start and end offsets of the groups. */
 export function runRegex(
   program: Program,
   input: Input,
@@ -90,12 +89,15 @@ class Runner {
     if (++this.instructions % CHUNK === 0) this.meter.step();
   }
 
-  /** A pattern may have thousands of groups, so copying their slots is not free. */
+  /** Charges steps for copying capture slots, of which a pattern can have many. */
   countCopy(slots: number): void {
     if (slots >= CHUNK) this.meter.step(Math.floor(slots / CHUNK));
   }
 
-  /** The end of the match, or -1. `banned`: where it must not end. `part`: of a look-around, which ends anywhere. */
+  /**
+   * Returns the end offset of the match, or -1. The match may not end at `banned`. A subprogram (`part`) may end
+   * anywhere.
+   */
   run(steps: readonly Step[], start: number, slots: number[], banned: number, part = false): number {
     const { codes } = this.input;
     const stack: number[] = [];
@@ -144,14 +146,14 @@ class Runner {
           break;
         case 'moved':
           ok = slots[step.slot] !== at;
-          // A round that matched nothing is not repeated, but what follows may go on.
+          // After an iteration that matched nothing, exit the loop and continue with the rest of the pattern.
           if (!ok) {
             ok = true;
             pc += 2;
           } else pc++;
           break;
         case 'anchor':
-          ok = this.holds(step.at, step.ascii, at);
+          ok = this.matchesAnchor(step.at, step.ascii, at);
           pc++;
           break;
         case 'look': {
@@ -161,7 +163,7 @@ class Runner {
           const end = from < 0 ? -1 : this.run(step.program, from, slots, -1, true);
           const found = end >= 0 && (step.back === 0 || end === at);
           ok = found !== step.negative;
-          if (ok && found) this.keep(before, slots, stack);
+          if (ok && found) this.pushCaptureUndo(before, slots, stack);
           else slots.splice(0, slots.length, ...before);
           pc++;
           break;
@@ -172,14 +174,19 @@ class Runner {
           const end = this.run(step.program, at, slots, -1, true);
           ok = end >= 0;
           if (ok) {
-            this.keep(before, slots, stack);
+            this.pushCaptureUndo(before, slots, stack);
             at = end;
           } else slots.splice(0, slots.length, ...before);
           pc++;
           break;
         }
         case 'back': {
-          const length = this.repeats(slots[step.index * 2] ?? -1, slots[step.index * 2 + 1] ?? -1, at, step.fold);
+          const length = this.matchBackreference(
+            slots[step.index * 2] ?? -1,
+            slots[step.index * 2 + 1] ?? -1,
+            at,
+            step.fold,
+          );
           ok = length >= 0;
           at += Math.max(0, length);
           pc++;
@@ -192,7 +199,7 @@ class Runner {
           if (part || ((!this.full || at === codes.length) && at !== banned)) return at;
           ok = false;
       }
-      if (stack.length > STACK_MAX) throw limitFault('a regular expression that remembers too much');
+      if (stack.length > STACK_MAX) throw limitFault('a regular expression needs too much backtracking');
       if (ok) continue;
       const back = this.backtrack(stack, slots, steps);
       if (back === undefined) return -1;
@@ -200,8 +207,8 @@ class Runner {
     }
   }
 
-  /** What was captured inside is undone when the match goes back behind it. */
-  private keep(before: readonly number[], slots: readonly number[], stack: number[]): void {
+  /** Pushes undo entries for a subprogram's captures, so that backtracking restores them. */
+  private pushCaptureUndo(before: readonly number[], slots: readonly number[], stack: number[]): void {
     for (const [slot, old] of before.entries()) if (slots[slot] !== old) stack.push(RESTORE, slot, old, 0);
   }
 
@@ -226,7 +233,7 @@ class Runner {
     return undefined;
   }
 
-  private holds(kind: Extract<Step, { op: 'anchor' }>['at'], ascii: boolean, at: number): boolean {
+  private matchesAnchor(kind: Extract<Step, { op: 'anchor' }>['at'], ascii: boolean, at: number): boolean {
     const { codes } = this.input;
     const test = ascii ? isAsciiWord : isWord;
     switch (kind) {
@@ -248,8 +255,8 @@ class Runner {
     }
   }
 
-  /** The length of what a group matched, when it stands here again; -1 when not. */
-  private repeats(from: number, to: number, at: number, fold: boolean): number {
+  /** Matches a backreference at `at`. Returns its length, or -1 if it does not match. */
+  private matchBackreference(from: number, to: number, at: number, fold: boolean): number {
     if (from < 0 || to < 0) return -1;
     const { codes } = this.input;
     for (let i = 0; i < to - from; i++) {

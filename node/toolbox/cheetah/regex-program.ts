@@ -1,16 +1,16 @@
-/** A regular expression's tree → instructions for regex-machine.ts. */
+/** Compiles a regular expression's syntax tree into instructions for regex-machine.ts. */
 import { limitFault } from './errors.js';
 import { type RegexStart, startOf } from './regex-start.js';
 import { type Node, parseRegex, regexError, type Test } from './regex-syntax.js';
 
 export type Step =
   | { op: 'set'; test: Test }
-  /** One set, many times: by far the most common loop. */
+  /** Repeats a single character set: a fast path for the most common loop. */
   | { op: 'run'; test: Test; least: number; most: number; lazy: boolean; possessive: boolean }
   | { op: 'split'; first: number; second: number }
   | { op: 'jump'; to: number }
   | { op: 'save'; slot: number }
-  /** Goes on only when something was matched since the slot was saved. */
+  /** Exits a loop unless the position has advanced since the slot was saved. */
   | { op: 'moved'; slot: number }
   | { op: 'anchor'; at: Extract<Node, { kind: 'anchor' }>['at']; ascii: boolean }
   | { op: 'look'; program: Step[]; negative: boolean; back: number }
@@ -24,11 +24,11 @@ export interface Program {
   flags: number;
   steps: Step[];
   groups: number;
-  /** Captures and the marks of loops. */
+  /** Number of slots for capture offsets and loop positions. */
   slots: number;
   names: ReadonlyMap<string, number>;
   start: RegexStart;
-  /** What it takes in memory, roughly: characters and instructions, `a{1000}` being a thousand. */
+  /** Approximate memory cost: pattern characters plus instructions. */
   weight: number;
 }
 
@@ -36,28 +36,28 @@ const STEPS_MAX = 20_000;
 const VISITS_PER_STEP = 10;
 const PATTERN_CHARS_MAX = 20_000;
 const CACHED_MAX = 300;
-/** All that is kept may weigh so much. */
+/** Maximum total weight of the cached regex programs. */
 const CACHED_WEIGHT_MAX = 500_000;
 
 const cached = new Map<string, Program>();
 let cachedWeight = 0;
 
-/** A pattern's program, kept for the next time: wrappers and templates use the same ones for each job. */
+/** Compiles a pattern, with caching: wrappers use the same patterns for every job. */
 export function programOf(pattern: string, flags: number): Program {
   if (pattern.length > PATTERN_CHARS_MAX) {
     throw regexError(`the pattern is longer than ${PATTERN_CHARS_MAX} characters`);
   }
   const key = `${flags}:${pattern}`;
-  const held = cached.get(key);
-  if (held) return held;
-  const made = compileRegex(pattern, flags);
-  if (cached.size >= CACHED_MAX || cachedWeight + made.weight > CACHED_WEIGHT_MAX) {
+  const existing = cached.get(key);
+  if (existing) return existing;
+  const compiled = compileRegex(pattern, flags);
+  if (cached.size >= CACHED_MAX || cachedWeight + compiled.weight > CACHED_WEIGHT_MAX) {
     cached.clear();
     cachedWeight = 0;
   }
-  cached.set(key, made);
-  cachedWeight += made.weight;
-  return made;
+  cached.set(key, compiled);
+  cachedWeight += compiled.weight;
+  return compiled;
 }
 
 export function compileRegex(pattern: string, flags: number): Program {
@@ -88,7 +88,7 @@ class Writer {
   }
 
   private write(node: Node, steps: Step[]): void {
-    // An empty group writes no instruction, however often it is repeated.
+    // Limit node visits too: a repeated empty group emits no instructions.
     if (++this.visited > VISITS_PER_STEP * STEPS_MAX) throw limitFault('a regular expression that is too large');
     switch (node.kind) {
       case 'set':
@@ -203,7 +203,7 @@ class Writer {
   }
 }
 
-/** How many characters a pattern takes, when that is always the same. */
+/** Returns the number of characters that a pattern matches, or undefined if that varies. */
 function widthOf(node: Node): number | undefined {
   switch (node.kind) {
     case 'set':

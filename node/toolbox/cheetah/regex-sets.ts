@@ -1,18 +1,18 @@
-/** Sets of characters in regular expressions: asked for each character of a text, so that their size must not matter. */
+/** Regex character sets. They are tested for every input character, so lookups must be fast even for large sets. */
 
-/** Whether a code point belongs. */
+/** Tests whether a code point is in a character set. */
 export type Test = (code: number) => boolean;
 
 const negations = new Map<Test, Test>();
 
-/** Used for the few classes (`\w`) only, which live as long: the same function each time, so that a set holds it once. */
+/** Returns the memoised negation of a built-in class such as `\w`, so that sets can deduplicate it by identity. */
 export function negated(test: Test): Test {
-  const held = negations.get(test) ?? ((code: number) => !test(code));
-  negations.set(test, held);
-  return held;
+  const negation = negations.get(test) ?? ((code: number) => !test(code));
+  negations.set(test, negation);
+  return negation;
 }
 
-/** Found by halving, because a set may list thousands and is asked for each character. */
+/** Creates a membership test for code point ranges. Uses binary search, because a set may have thousands. */
 export function withinOne(ranges: [low: number, high: number][]): Test {
   const lows: number[] = [];
   const highs: number[] = [];

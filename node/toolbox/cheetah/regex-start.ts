@@ -1,17 +1,18 @@
 /**
- * What the beginning of a regular expression says about where a search need not try. Without it a search through
- * megabytes of a tool's output would set out at every character, and `.*error` would read each line once for each of
- * its characters.
+ * Analyses the start of a regex, so that a search can skip positions where it cannot match. Otherwise a search through
+ * megabytes of tool output would try every character, and `.*error` would be quadratic per line.
  */
 import type { Step } from './regex-program.js';
 import type { Test } from './regex-syntax.js';
 
 export interface RegexStart {
-  /** By ASCII code: 1 where a match may begin. Other characters may begin one. Undefined: a match may be empty. */
+  /**
+   * 1 for each ASCII code that can start a match; non-ASCII characters always can. Undefined if a match can be empty.
+   */
   firsts: Uint8Array | undefined;
   /**
-   * The set that the expression begins to run over without end. Where that fails, it fails at each later place of the
-   * same run too: what follows would have been reached from there as well.
+   * The character set of a leading unbounded repeat. If a match fails at the start of such a run, it fails throughout
+   * the run, which can be skipped.
    */
   runs: Test | undefined;
 }
@@ -22,7 +23,7 @@ export function startOf(steps: readonly Step[]): RegexStart {
   return { firsts: mayBeEmpty ? undefined : firsts, runs: leadingRun(steps) };
 }
 
-/** Marks what a match may begin with. True when one may take no character, as far as can be seen. */
+/** Marks the characters that can start a match in `firsts`. Returns true if a match might be empty. */
 function collect(steps: readonly Step[], firsts: Uint8Array): boolean {
   const seen = new Set<number>();
   const waiting = [0];
@@ -49,7 +50,7 @@ function collect(steps: readonly Step[], firsts: Uint8Array): boolean {
         waiting.push(step.to);
         break;
       case 'moved':
-        // A round that takes nothing goes past the jump that follows.
+        // An empty loop iteration skips the jump instruction that follows.
         waiting.push(pc + 1, pc + 2);
         break;
       case 'save':
@@ -72,16 +73,16 @@ function collect(steps: readonly Step[], firsts: Uint8Array): boolean {
 
 function leadingRun(steps: readonly Step[]): Test | undefined {
   const first = steps.find(({ op }) => op !== 'save');
-  if (first?.op !== 'run' || first.most !== Number.POSITIVE_INFINITY || remembers(steps)) return undefined;
+  if (first?.op !== 'run' || first.most !== Number.POSITIVE_INFINITY || dependsOnCaptures(steps)) return undefined;
   return first.test;
 }
 
-/** Whether what follows may depend on what a group took, and so on where the match began. */
-function remembers(steps: readonly Step[]): boolean {
+/** Whether the program has backreferences or group conditions, whose result depends on where the match began. */
+function dependsOnCaptures(steps: readonly Step[]): boolean {
   return steps.some(
     (step) =>
       step.op === 'back' ||
       step.op === 'condition' ||
-      ((step.op === 'look' || step.op === 'atomic') && remembers(step.program)),
+      ((step.op === 'look' || step.op === 'atomic') && dependsOnCaptures(step.program)),
   );
 }

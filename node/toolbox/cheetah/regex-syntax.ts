@@ -1,6 +1,6 @@
 /**
- * Regular expressions as Python writes them → a tree. They are not translated to JavaScript's: its engine cannot be
- * stopped once an evil pattern runs, and its groups, classes and anchors differ. See regex-machine.ts.
+ * Parses Python regular expressions into a syntax tree for regex-machine.ts. They are not translated to JavaScript,
+ * whose engine cannot be interrupted and has different groups, classes and anchors.
  */
 import { limitFault, PythonError, unsupported } from './errors.js';
 import { negated, type Test, withinOne } from './regex-sets.js';
@@ -44,7 +44,7 @@ export const isAsciiWord: Test = (code) =>
 export const isWord: Test = (code) =>
   code < 128 ? isAsciiWord(code) : /[\p{L}\p{N}]/u.test(String.fromCodePoint(code));
 
-/** The character without regard to case. */
+/** Converts a code point to lower case, for case-insensitive matching. */
 export function lower(code: number): number {
   if (code < 128) return code >= 65 && code <= 90 ? code + 32 : code;
   const text = String.fromCodePoint(code).toLowerCase();
@@ -63,7 +63,7 @@ export function parseRegex(pattern: string, flags: number): Syntax {
   for (let given = flags; ; ) {
     const parser = new Parser(chars, given);
     const syntax = parser.parse();
-    // `^(?i)a`: flags for the whole pattern, wherever they stand. What was read before them is read again.
+    // Inline flags such as `^(?i)a` apply to the whole pattern, so parse again if any were found after the start.
     if ((parser.late & ~given) === 0) return syntax;
     given |= parser.late;
   }
@@ -75,7 +75,7 @@ class Parser {
   private groups = 0;
   private readonly names = new Map<string, number>();
   private readonly open = new Set<number>();
-  /** Flags of the whole pattern that stand behind its beginning, as Python allowed them up to 3.10. */
+  /** Global inline flags found after the start of the pattern, which Python allowed up to 3.10. */
   late = 0;
 
   constructor(
@@ -170,7 +170,7 @@ class Parser {
     return { kind: 'set', test: (other) => other === code || lower(other) === low };
   }
 
-  /** `{2}`, `{2,}`, `{,3}` at `start`; anything else is text. */
+  /** Parses a quantifier such as `{2}`, `{2,}` or `{,3}` at `start`. Undefined if the brace is literal. */
   private bounds(start: number): { least: number; most: number; end: number } | undefined {
     const found = /^\{(\d*)(?:(,)(\d*))?\}/.exec(this.chars.slice(start, start + 24).join(''));
     if (!found || (found[1] === '' && found[2] === undefined)) return undefined;
@@ -317,7 +317,7 @@ class Parser {
     return this.literal(this.escapedCode(start));
   }
 
-  /** The character of an escape, after its backslash. */
+  /** Parses the escape sequence after a backslash and returns its code point. */
   private escapedCode(start: number): number {
     const rest = this.chars.slice(this.at, this.at + 9).join('');
     const hex = /^(?:x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8}))/.exec(rest);

@@ -1,7 +1,7 @@
 /**
- * Exponentials, logarithms and powers with Python's last digit. Python's C library almost always returns the nearest
- * double, while V8 is often one unit off (`10 ** -5` is 0.000009999999999999999). These functions therefore compute with
- * pairs of doubles, after Dekker, and round once.
+ * Exponentials, logarithms and powers that match Python to the last digit. Python's C library almost always returns the
+ * nearest double, while V8 is often off by one unit (`10 ** -5` is 0.000009999999999999999). These functions use
+ * Dekker's double-double arithmetic and round once.
  */
 
 type Pair = { high: number; low: number };
@@ -14,7 +14,7 @@ const TAYLOR_TERMS = 18;
 const FACTORIAL = 6402373705728000;
 
 const pair = (high: number): Pair => ({ high, low: 0 });
-/** Beyond this range the parts of a pair overflow or underflow. */
+/** Whether `x` is in the range where double-double arithmetic neither overflows nor underflows. */
 const isOrdinary = (x: number) => x > 1e-280 && x < 1e280;
 
 function add(a: Pair, b: Pair): Pair {
@@ -55,7 +55,7 @@ function preciseExp(x: Pair): Pair {
   return multiply(normalized(quotient, remainder.high / FACTORIAL), pair(2 ** doublings));
 }
 
-/** One step of Newton's method from V8's result. */
+/** Computes the natural logarithm by refining `Math.log` with one step of Newton's method. */
 function preciseLog(x: number): Pair {
   const guess = Math.log(x);
   const { high, low } = preciseExp(pair(guess));
@@ -71,7 +71,9 @@ export function log(x: number): number {
   return isOrdinary(x) ? preciseLog(x).high : Math.log(x);
 }
 
-/** The C library does not round this one to the nearest double, but treats the exponent and the fraction separately. */
+/**
+ * Computes log10 like the C library, which handles the exponent and fraction separately instead of rounding to nearest.
+ */
 export function log10(x: number): number {
   if (!isOrdinary(x)) return Math.log10(x);
   const nearest = Math.round(Math.log2(x));

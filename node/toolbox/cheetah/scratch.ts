@@ -1,7 +1,6 @@
 /**
- * What stands for the machine that a template believes to run on: a folder, chance, and files that it writes.
- * Nothing here is real. Chance follows from a text, so that a job rendered again is the same job; what a template
- * writes into a temporary file is kept as text, and the caller puts it where the template was told that it is.
+ * The virtual environment of a template: working folder, random numbers and temporary files. Random numbers are seeded,
+ * so a job always renders the same. Temporary files are held in memory, and the caller writes them to disk afterwards.
  */
 import { limitFault } from './errors.js';
 
@@ -9,16 +8,16 @@ const FILES_MAX = 1000;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789_';
 
 export class Scratch {
-  /** By path. */
+  /** The contents of the temporary files, by path. */
   readonly files = new Map<string, string>();
   readonly folders = new Set<string>();
   private state: number;
   private count = 0;
 
   constructor(
-    /** What `os.getcwd()` says. */
+    /** The working folder that `os.getcwd()` returns. */
     readonly folder = '.',
-    /** Where temporary files are. */
+    /** The folder for temporary files. */
     readonly temporary = folder,
     seed = '',
     /** The time that templates see, in milliseconds. */
@@ -27,12 +26,12 @@ export class Scratch {
     this.state = hash(seed);
   }
 
-  /** Begins the numbers anew. */
+  /** Reseeds the random number generator. */
   seed(text: string): void {
     this.state = hash(text);
   }
 
-  /** The next of a row of numbers in [0, 1). */
+  /** Returns the next pseudo-random number in [0, 1). */
   next(): number {
     this.state = (this.state + 0x6d2b79f5) | 0;
     let mixed = this.state;
@@ -41,7 +40,7 @@ export class Scratch {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  /** A path that nothing has yet, always in that folder: a template chooses no other. */
+  /** Generates an unused path in the temporary folder. Templates cannot choose another folder. */
   path(prefix: string, suffix: string): string {
     if (++this.count > FILES_MAX) throw limitFault(`more than ${FILES_MAX} temporary files`);
     const middle = Array.from({ length: 8 }, () => LETTERS[Math.floor(this.next() * LETTERS.length)] ?? '_').join('');

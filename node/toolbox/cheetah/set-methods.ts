@@ -16,7 +16,7 @@ function setOf(value: Value, meter: Meter): PySet {
   return new PySet(items);
 }
 
-/** Over all the arguments, one after the other. */
+/** Creates a set method that applies the operator to each argument in turn. */
 function folded(operator: '|' | '&' | '-') {
   return (self: PySet, { positional }: Arguments, meter: Meter): PySet => {
     meter.size(self.items.size, WEIGHT.entry);
@@ -29,14 +29,14 @@ function folded(operator: '|' | '&' | '-') {
   };
 }
 
-function changing(name: string, body: (self: PySet, args: Value[], meter: Meter) => Value): void {
+function addMutator(name: string, body: (self: PySet, args: Value[], meter: Meter) => Value): void {
   table.set(name, (self, { positional }, meter) => {
     if (self.frozen) throw attributeError(`'frozenset' object has no attribute '${name}'`);
     return body(self, positional, meter);
   });
 }
 
-function become(self: PySet, other: PySet): null {
+function replaceItems(self: PySet, other: PySet): null {
   const items = [...other.items.values()];
   self.items.clear();
   for (const item of items) self.add(item);
@@ -55,8 +55,8 @@ for (const [name, operator] of [
   ['intersection_update', '&'],
   ['difference_update', '-'],
 ] as const) {
-  changing(name, (self, positional, meter) =>
-    become(self, folded(operator)(self, { positional, named: new Map() }, meter)),
+  addMutator(name, (self, positional, meter) =>
+    replaceItems(self, folded(operator)(self, { positional, named: new Map() }, meter)),
   );
 }
 table.set('symmetric_difference', (self, args, meter) => {
@@ -79,28 +79,28 @@ table.set('copy', (self, _, meter) => {
   meter.size(self.items.size, WEIGHT.entry);
   return new PySet(self.items.values(), self.frozen);
 });
-changing('add', (self, [item], meter) => {
+addMutator('add', (self, [item], meter) => {
   if (item === undefined) throw typeError('set.add() takes exactly one argument (0 given)');
   meter.fits(self.items.size + 1);
   self.add(item);
   return null;
 });
-changing('discard', (self, [item = null]) => {
+addMutator('discard', (self, [item = null]) => {
   remove(self, item);
   return null;
 });
-changing('remove', (self, [item = null]) => {
+addMutator('remove', (self, [item = null]) => {
   if (!remove(self, item)) throw keyError(item);
   return null;
 });
-changing('pop', (self) => {
+addMutator('pop', (self) => {
   for (const [key, item] of self.items) {
     self.items.delete(key);
     return item;
   }
   throw keyError('pop from an empty set');
 });
-changing('clear', (self) => {
+addMutator('clear', (self) => {
   self.items.clear();
   return null;
 });

@@ -1,11 +1,11 @@
-/** Python's simple statements: after `#silent`, and within the blocks of python-block.ts. */
+/** Parses Python's simple statements, for `#silent` and for the blocks in statement.ts. */
 import { syntaxFault, unsupported } from './errors.js';
 import type { ExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import type { Lexer } from './lexer.js';
 import type { BinaryOperator, Import, Target, TemplateNode } from './syntax.js';
 
-/** Neither of both: `pass`. */
+/** A parsed simple statement: imports or a syntax node. Neither is set for `pass`. */
 export interface Statement {
   imports?: Import[];
   node?: TemplateNode;
@@ -13,7 +13,7 @@ export interface Statement {
 
 const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
 
-/** `target = value`, `target += value`. */
+/** Parses `target = value` or an augmented assignment such as `target += value`. */
 export function readAssignment(
   parser: ExpressionParser,
   lexer: Lexer,

@@ -1,4 +1,6 @@
-/** Python with its indented blocks, between `<%` and `%>` or in a `<code>` file. It gives the same tree as the directives. */
+/**
+ * Parses indented Python blocks, between `<%` and `%>` or in a `<code>` file, into the same syntax tree as directives.
+ */
 import type { ParseContext } from './context.js';
 import { syntaxFault, unsupported } from './errors.js';
 import { ExpressionParser } from './expression.js';
@@ -8,7 +10,7 @@ import type { Expression, Handler, Import, TemplateNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 const TAB = ' '.repeat(8);
-const REFUSED = ['class', 'global', 'nonlocal', 'async', 'yield'];
+const UNSUPPORTED = ['class', 'global', 'nonlocal', 'async', 'yield'];
 
 export function readPython(
   source: string,
@@ -97,7 +99,7 @@ class BlockReader {
     return [{ kind: 'def', definition: { name, parameters, body: this.body(), at }, at }];
   }
 
-  /** The only context managers are files, which hold nothing open, so `with` is an assignment. */
+  /** Parses `with` as a plain assignment, since the only context managers are files that need no closing. */
   private withBlock(at: number): TemplateNode[] {
     const nodes: TemplateNode[] = [];
     do {
@@ -116,7 +118,7 @@ class BlockReader {
     return name;
   }
 
-  /** The statements after a colon: on the same line, or indented below it. */
+  /** Parses the statements after a colon, on the same line or indented below it. */
   private body(): TemplateNode[] {
     const { lexer, indent: outer } = this;
     const { start } = lexer.expect(':', 'before the block');
@@ -148,7 +150,7 @@ class BlockReader {
     const at = lexer.peek().start;
     const optional = (): Expression | undefined =>
       lexer.peek().kind === 'end' || lexer.isOperator(';') ? undefined : parser.parse();
-    const refused = REFUSED.find((word) => lexer.isWord(word));
+    const refused = UNSUPPORTED.find((word) => lexer.isWord(word));
     if (refused) throw unsupported(`the Python statement '${refused}'`, at);
     for (const kind of ['break', 'continue'] as const) if (lexer.acceptWord(kind)) return { kind, at };
     if (lexer.acceptWord('return')) return { kind: 'return', value: optional(), at };

@@ -1,4 +1,4 @@
-/** The methods of text. */
+/** Python's string methods. */
 import { formatBraces } from './brace-format.js';
 import { attributeError, typeError, valueError } from './errors.js';
 import { type Method, type Methods, registrar, textOf, wholeOf } from './functions.js';
@@ -26,10 +26,10 @@ const method = registrar(table, (self, name, meter) =>
   meter.step(1 + Math.floor(self.length / (SLOW.has(name) ? 10 : 100))),
 );
 
-/** They go through a text character by character, in small pieces. */
+/** Methods that process a string character by character, and so cost more steps. */
 const SLOW: ReadonlySet<string> = new Set(['capitalize', 'expandtabs', 'istitle', 'swapcase', 'title', 'translate']);
 
-/** Python's white space has four separators and a line end more than JavaScript's. */
+/** Python's whitespace class: JavaScript's plus four separator controls and NEL. */
 const SPACE = '[\\s\\u001c-\\u001f\\u0085]';
 const SPACES = new RegExp(`${SPACE}+`, 'g');
 const ONE_SPACE = new RegExp(SPACE);
@@ -41,17 +41,17 @@ const LINES = new RegExp(
   'g',
 );
 
-/** As Python's `splitlines(keepends=True)`, which knows more line ends than files have. */
+/** Splits text like Python's `splitlines(keepends=True)`, which also recognises Unicode line breaks. */
 export function splitLines(text: string): string[] {
   return [...(text.match(LINES) ?? [])];
 }
 
 function stripped(self: string, given: Value | undefined, left: boolean, right: boolean): string {
   const chars = given === undefined || plain(given) === null ? undefined : new Set(textOf(given, 'strip arg'));
-  const goes = chars ? (char: string) => chars.has(char) : (char: string) => ONE_SPACE.test(char);
+  const shouldStrip = chars ? (char: string) => chars.has(char) : (char: string) => ONE_SPACE.test(char);
   let [from, to] = [0, self.length];
-  while (left && from < to && goes(self[from] ?? '')) from++;
-  while (right && to > from && goes(self[to - 1] ?? '')) to--;
+  while (left && from < to && shouldStrip(self[from] ?? '')) from++;
+  while (right && to > from && shouldStrip(self[to - 1] ?? '')) to--;
   return self.slice(from, to);
 }
 
@@ -64,7 +64,7 @@ function split(
 ): Value {
   const limit = most === undefined ? -1 : wholeOf(most, 'maxsplit');
   const bare = given === undefined || plain(given) === null;
-  const separator = bare ? '' : textOf(given, 'must be str or None, separator');
+  const separator = bare ? '' : textOf(given, 'the separator');
   if (!bare && separator === '') throw valueError('empty separator');
   const pieces = bare ? words(self) : self.split(separator).map((text) => ({ text, start: 0, end: 0 }));
   meter.size(pieces.length, WEIGHT.text);
@@ -127,7 +127,7 @@ function replace(self: string, args: (Value | undefined)[], meter: Meter): strin
   return [...pieces.slice(0, times), pieces.slice(times).join(from)].join(to);
 }
 
-/** The part of a text that a start and an end choose; undefined when the start lies behind it. */
+/** Returns the substring selected by `start` and `end`, or undefined if `start` is past the end. */
 function range(
   self: string,
   start: Value | undefined,
@@ -165,7 +165,7 @@ function begins(
 }
 
 function find(self: string, args: (Value | undefined)[], fromRight: boolean): number {
-  const part = textOf(args[0], 'must be str, the text to find');
+  const part = textOf(args[0], 'the substring to find');
   const within = range(self, args[1], args[2]);
   if (!within) return -1;
   const at = fromRight ? within.text.lastIndexOf(part) : within.text.indexOf(part);
@@ -173,7 +173,7 @@ function find(self: string, args: (Value | undefined)[], fromRight: boolean): nu
 }
 
 function counted(self: string, args: (Value | undefined)[]): number {
-  const part = textOf(args[0], 'must be str, the text to count');
+  const part = textOf(args[0], 'the substring to count');
   const within = range(self, args[1], args[2]);
   if (!within) return 0;
   return part === '' ? lengthOfText(within.text) + 1 : within.text.split(part).length - 1;
@@ -316,7 +316,7 @@ method('expandtabs', 'tabsize?', (self, [given], meter) => {
   }).join('');
 });
 method('translate', 'table', (self, [given], meter) => {
-  if (!(given instanceof Dict)) throw typeError('translate() needs a dictionary, as str.maketrans() makes it');
+  if (!(given instanceof Dict)) throw typeError('translate() needs a dictionary, as returned by str.maketrans()');
   let length = 0;
   return Array.from(self, (char) => {
     const found = given.get(char.codePointAt(0) ?? 0);
@@ -333,7 +333,7 @@ method('translate', 'table', (self, [given], meter) => {
     return out;
   }).join('');
 });
-// Text is Unicode already; bytes are not among the values of a template.
+// `encode` and `decode` do nothing, because templates have no bytes type.
 method('encode', 'encoding? errors?', (self) => self);
 method('decode', 'encoding? errors?', (self) => self);
 method('format_map', 'mapping', (self, [given], meter) => {
@@ -359,7 +359,7 @@ function lookupOf(meter: Meter) {
 
 export const STRING_METHODS = table as unknown as Methods<never>;
 
-/** `str.maketrans(…)`. */
+/** Implements `str.maketrans`. */
 export function makeTranslation(args: readonly Value[]): Value {
   const [first = null, second, third] = args;
   const table = new Dict();
@@ -376,7 +376,7 @@ export function makeTranslation(args: readonly Value[]): Value {
   return table;
 }
 
-/** What has no length says so. */
+/** Implements `len()`. Raises TypeError for values without a length. */
 export function lengthOf(given: Value, meter: Meter): number {
   const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain('')) : given;
   if (typeof value === 'string') {

@@ -1,4 +1,4 @@
-/** `value[index]` and `value[start:stop:step]`, read and written. */
+/** Python subscripting: reads, assigns and deletes `value[index]`, and reads `value[start:stop:step]`. */
 import { chargeKey } from './compare.js';
 import { indexError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
@@ -22,18 +22,18 @@ import {
 export function itemOf(object: Value, key: Value, meter: Meter): Value {
   if (object instanceof Dict) {
     chargeKey(key, meter);
-    const held = object.get(key);
-    if (held !== undefined) return held;
+    const found = object.get(key);
+    if (found !== undefined) return found;
     if (object.missing) {
-      const made = object.missing(meter);
-      if (object.kind === 'defaultdict') object.set(key, made);
-      return made;
+      const fallback = object.missing(meter);
+      if (object.kind === 'defaultdict') object.set(key, fallback);
+      return fallback;
     }
     throw keyError(key);
   }
   if (object instanceof TemplateObject) {
-    const held = object.item(key);
-    if (held !== undefined) return held;
+    const found = object.item(key);
+    if (found !== undefined) return found;
     const inner = object.iterate() ?? object.plain();
     if (inner instanceof TemplateObject) throw typeError(`'${typeName(object)}' object is not subscriptable`);
     return itemOf(inner, key, meter);
@@ -61,8 +61,8 @@ function indexIn(length: number, given: Value, what: string, type: string): numb
   return at;
 }
 
-/** The indexes that a slice picks. */
-function picks(length: number, bounds: readonly Value[]): { start: number; count: number; step: number } {
+/** Resolves slice bounds to a start index, a count and a step. */
+function resolveSlice(length: number, bounds: readonly Value[]): { start: number; count: number; step: number } {
   const read = (given: Value | undefined): number | undefined => {
     const value = plain(given ?? null, 0);
     if (value === null) return undefined;
@@ -85,7 +85,7 @@ function picks(length: number, bounds: readonly Value[]): { start: number; count
 export function sliceOf(given: Value, bounds: readonly Value[], meter: Meter): Value {
   const object = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
   if (object instanceof Range) {
-    const { start, count, step } = picks(object.length, bounds);
+    const { start, count, step } = resolveSlice(object.length, bounds);
     return new Range(object.at(start), object.at(start + count * step), object.step * step);
   }
   if (typeof object !== 'string' && !isSequence(object)) {
@@ -94,7 +94,7 @@ export function sliceOf(given: Value, bounds: readonly Value[], meter: Meter): V
   }
   if (typeof object === 'string') chargeText(object.length, meter);
   const all = typeof object === 'string' ? characters(object) : itemsOf(object);
-  const { start, count, step } = picks(all.length, bounds);
+  const { start, count, step } = resolveSlice(all.length, bounds);
   meter.size(count, typeof object === 'string' ? WEIGHT.character : 1);
   if (typeof all === 'string' && step === 1) return all.slice(start, start + count);
   const picked: Value[] = [];

@@ -1,4 +1,4 @@
-/** The shapes that parsing gives. `at` is the offset in the source, for messages. */
+/** The syntax tree types. `at` is a node's source offset, for error messages. */
 import type { Value } from './values.js';
 
 export type BinaryOperator = '+' | '-' | '*' | '/' | '//' | '%' | '**' | '<<' | '>>' | '&' | '|' | '^';
@@ -6,24 +6,24 @@ export type Comparison = '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'not in'
 
 export interface Argument {
   value: Expression;
-  /** `name=value`. */
+  /** The keyword, for an argument of the form `name=value`. */
   name?: string;
-  /** `*value` or `**value`. */
+  /** Number of leading stars: 1 for `*value`, 2 for `**value`. */
   spread?: 1 | 2;
 }
 
 export type Expression = { at: number } & (
   | { kind: 'literal'; value: Value }
-  /** `search`: found as Cheetah finds a `$name`. `auto`: a function is called when no `(` follows. */
+  /** A variable. `search`: resolved like Cheetah's `$name`. `auto`: a function is called even without `(`. */
   | { kind: 'name'; name: string; search: boolean; auto: boolean }
-  /** `mapped`: a key of a dictionary counts before its attributes. */
+  /** An attribute access. If `mapped`, dictionary keys take precedence over attributes. */
   | { kind: 'attribute'; object: Expression; name: string; mapped: boolean; auto: boolean }
   | { kind: 'call'; callee: Expression; args: Argument[] }
   | { kind: 'index'; object: Expression; index: Expression }
   | { kind: 'slice'; object: Expression; bounds: (Expression | undefined)[] }
   | { kind: 'list' | 'tuple' | 'set'; items: Expression[] }
   | { kind: 'star'; value: Expression }
-  /** Without a key: `**value`. */
+  /** A dictionary literal. An entry without a key is `**value`. */
   | { kind: 'dict'; entries: { key: Expression | undefined; value: Expression }[] }
   | {
       kind: 'comprehension';
@@ -35,7 +35,7 @@ export type Expression = { at: number } & (
   | { kind: 'lambda'; parameters: Parameter[]; body: Expression }
   | { kind: 'sign'; operator: '-' | '+' | '~'; operand: Expression }
   | { kind: 'not'; operand: Expression }
-  /** Operators of one precedence, from the left. */
+  /** A left-associative chain of operators with equal precedence. */
   | {
       kind: 'binary';
       level: number;
@@ -58,7 +58,7 @@ export interface FormatField {
 export interface Parameter {
   name: string;
   initial: Expression | undefined;
-  /** `*name` or `**name`. */
+  /** Number of leading stars: 1 for `*name`, 2 for `**name`. */
   spread: 0 | 1 | 2;
 }
 
@@ -78,7 +78,7 @@ export type Target = { at: number } & (
 );
 
 export interface Handler {
-  /** Undefined: catches everything. */
+  /** The exception classes to catch. Undefined catches all. */
   type: Expression | undefined;
   name: string | undefined;
   body: TemplateNode[];
@@ -86,7 +86,9 @@ export interface Handler {
 
 export type TemplateNode = { at: number } & (
   | { kind: 'text'; text: string }
-  /** `extra`: arguments for a filter, evaluated and dropped, as Cheetah's own filter drops them. */
+  /**
+   * Writes a value. `extra` holds filter arguments, which are evaluated and ignored, as by Cheetah's default filter.
+   */
   | { kind: 'print'; value: Expression; extra?: Argument[] }
   | { kind: 'include'; value: Expression }
   | { kind: 'silent'; value: Expression }
@@ -100,7 +102,7 @@ export type TemplateNode = { at: number } & (
   | { kind: 'raise'; value: Expression | undefined; message: Expression | undefined }
   | { kind: 'assert'; test: Expression; message: Expression | undefined }
   | { kind: 'return'; value: Expression | undefined }
-  /** A `#def` within a `#def`: a closure that writes where its surroundings write. */
+  /** A nested `#def`: a closure that writes to the enclosing function's output. */
   | { kind: 'def'; definition: Definition }
   | { kind: 'break' | 'continue' | 'stop' | 'pass' }
 );
@@ -112,7 +114,7 @@ export interface Definition {
   at: number;
 }
 
-/** `import module as name`, `from module import member as name`. */
+/** One imported name: `import module as name` or `from module import member as name`. */
 export interface Import {
   module: string;
   member: string | undefined;
@@ -120,7 +122,7 @@ export interface Import {
   at: number;
 }
 
-/** A whole template. Imports and outer `#def`s stand before everything else, wherever they were written. */
+/** A parsed template, with its imports and top-level `#def` functions hoisted out of the body. */
 export interface Program {
   body: TemplateNode[];
   definitions: Definition[];

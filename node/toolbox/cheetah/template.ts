@@ -1,8 +1,8 @@
 /**
- * Cheetah templates, as Galaxy's tool wrappers use them, without Cheetah: the whole interface of this folder, together
- * with the values in values.ts. Compiling refuses, by name and place, what this interpreter does not have; rendering
- * reaches only the names it is given. What differs from Cheetah, and why, is in docs/CHEETAH.md.
- * Rejected: running the real Cheetah, which compiles a template to Python and gives it the whole process.
+ * This folder is a sandboxed interpreter for the Cheetah templates in Galaxy wrappers. This file and values.ts are its
+ * public interface. Compiling rejects unsupported constructs with their location; rendering can only reach the
+ * variables passed in. Differences from Cheetah are in docs/CHEETAH.md.
+ * The real Cheetah is not used, because it compiles templates to Python with full access to the process.
  */
 
 import { isBuiltin } from './builtins.js';
@@ -41,29 +41,38 @@ export interface CompileOptions {
   python?: 2 | 3;
 }
 
-/** What a rendering may use besides its names; limits that are not given are the default ones. */
+/** Options for rendering a template. Omitted limits have their default values. */
 export interface RenderOptions extends Partial<Limits> {
-  /** What `os.path.exists` and its like answer from. */
+  /** Answers file queries such as `os.path.exists`. */
   files?: FileFacts;
-  /** Chance, and what temporary files are: one for all templates of a job. */
+  /** Random numbers and temporary files, shared by all templates of a job. */
   scratch?: Scratch;
   /** The only texts that `#include source=` accepts. */
   includes?: readonly string[];
-  /** Steps that several renderings share; these stop where either is used up. */
+  /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
   effort?: SharedSteps | undefined;
 }
 
 export interface Template {
-  /** Throws TemplateError. */
+  /**
+   * Renders the template with the given variables.
+   * @throws `TemplateError`
+   */
   render(names: Names, options?: RenderOptions): string;
 }
 
 export interface CompiledExpression {
-  /** Throws TemplateError. */
+  /**
+   * Evaluates the expression with the given variables.
+   * @throws `TemplateError`
+   */
   evaluate(names: Names, options?: RenderOptions): Value;
 }
 
-/** Throws TemplateError. */
+/**
+ * Compiles a Cheetah template.
+ * @throws `TemplateError`
+ */
 export function compileTemplate(source: string, place: Place, options: CompileOptions = {}): Template {
   const python = options.python ?? 3;
   const run = located(
@@ -88,7 +97,7 @@ export function compileTemplate(source: string, place: Place, options: CompileOp
 function compileProgram(source: string, python: 2 | 3): (machine: Machine) => string {
   const context = new ParseContext(python);
   const program = new TemplateParser(source, context).parse();
-  // An unused import has no effect here, so any module may be named.
+  // Skip unused imports, so that importing an unsupported module without using it is not an error.
   const read = program.imports.filter(({ name }) => context.uses(name));
   const modules = new Map(read.map((one): [string, Value] => [one.name, imported(one)]));
   const statements = new StatementCompiler(new ExpressionCompiler(python, modules), include);
@@ -102,7 +111,7 @@ function compileProgram(source: string, python: 2 | 3): (machine: Machine) => st
     for (const { name, make } of own) machine.functions.set(name, make(outside));
     const frame = machine.frame();
     if (main(frame) !== 'return') return frame.out.text();
-    // As in Cheetah, what a template returns takes the place of what it wrote.
+    // As in Cheetah, a top-level `#return` value replaces the template's output.
     if (typeof frame.returned !== 'string') {
       throw typeError(`__str__ returned non-string (type ${typeName(frame.returned)})`);
     }
@@ -110,7 +119,7 @@ function compileProgram(source: string, python: 2 | 3): (machine: Machine) => st
   };
 }
 
-/** An included template shares the limits and the `#set global` variables. Its errors point to the `#include`. */
+/** Renders an included template, sharing the limits and `#set global` variables. Errors point to the `#include`. */
 function include(source: string, machine: Machine): string {
   // A user's text must never run as a template, which could ask for unsanitized values.
   if (!machine.includes.includes(source)) throw unsupported('#include of a text that is not a <template> macro');
@@ -131,7 +140,10 @@ function include(source: string, machine: Machine): string {
   }
 }
 
-/** One Python expression over bare names: an output filter. Throws TemplateError. */
+/**
+ * Compiles a Python expression whose variables need no `$`, such as an output filter.
+ * @throws `TemplateError`
+ */
 export function compileExpression(source: string, place: Place, options: CompileOptions = {}): CompiledExpression {
   const python = options.python ?? 3;
   const run = located(
@@ -155,11 +167,17 @@ export function compileExpression(source: string, place: Place, options: Compile
 }
 
 export interface CompiledModule {
-  /** Runs the file, and then calls one of its functions. Throws TemplateError. */
+  /**
+   * Runs the module and then calls one of its functions.
+   * @throws `TemplateError`
+   */
   call(name: string, args: Arguments, options?: RenderOptions): Value;
 }
 
-/** A Python file. `provided` replaces members that it imports from modules outside this interpreter. Throws TemplateError. */
+/**
+ * Compiles a Python module. `provided` supplies the names that it imports from unsupported modules.
+ * @throws `TemplateError`
+ */
 export function compileModule(source: string, place: Place, provided: Names): CompiledModule {
   const { main, modules } = located(
     source,
@@ -194,7 +212,10 @@ export function compileModule(source: string, place: Place, provided: Names): Co
   };
 }
 
-/** Throws a Fault, which has no file and line yet. */
+/**
+ * Parses a single Python expression.
+ * @throws `Fault`, which has no file or line
+ */
 export function parseExpression(source: string, python: 2 | 3): Expression {
   const lexer = new Lexer(source, 0, source.length, python);
   const context = new ParseContext(python);

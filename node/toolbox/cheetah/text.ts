@@ -1,4 +1,4 @@
-/** `str()` and `repr()`, and what a placeholder prints. */
+/** Converts Python values to text: `str()`, `repr()` and placeholder output. */
 import { floatText } from './decimal.js';
 import { limitFault, valueError } from './errors.js';
 import {
@@ -16,10 +16,10 @@ import {
 } from './values.js';
 
 const DEPTH_MAX = 100;
-/** Lists that hold each other many times would print without end. */
+/** Maximum length of a `repr`. Lists that contain each other many times expand exponentially. */
 const CHARS_MAX = 4 * 1024 * 1024;
 
-/** `str(value)`. */
+/** Implements Python's `str(value)`. */
 export function str(value: Value, python: 2 | 3 = 3): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return String(value);
@@ -28,7 +28,7 @@ export function str(value: Value, python: 2 | 3 = 3): string {
   return repr(value);
 }
 
-/** What a placeholder prints: None prints nothing. */
+/** Returns the text that a placeholder writes for a value. None gives an empty string. */
 export function printed(value: Value, python: 2 | 3): string {
   if (typeof value === 'string') return value;
   return value === null ? '' : str(value, python);
@@ -92,7 +92,7 @@ class Writer {
   }
 }
 
-/** No address of this process: a number that tells one object from another. */
+/** Returns a unique fake address for an object's `repr`, without revealing real memory addresses. */
 function address(value: object): string {
   return identity(value).toString(16).padStart(12, '0');
 }
@@ -119,17 +119,17 @@ function escaped(code: number): string {
   return code < 0x10000 ? `\\u${hex.padStart(4, '0')}` : `\\U${hex.padStart(8, '0')}`;
 }
 
-/** A string as Python counts it: by code points. Most hold none beyond the first 65536, and are their own. */
+/** Returns a string in a form indexable by code point: unchanged if it has no surrogates, otherwise as an array. */
 export function characters(text: string): readonly string[] | string {
   return /[\ud800-\udfff]/.test(text) ? Array.from(text) : text;
 }
 
-/** Its length in code points. */
+/** Returns a string's length in code points. */
 export function lengthOfText(text: string): number {
   return characters(text).length;
 }
 
-/** The character of a number, when there is one. */
+/** Converts a code point to a string. Raises ValueError if it is out of range. */
 export function characterOf(code: number, what: string): string {
   if (!Number.isInteger(code) || code < 0 || code > 0x10ffff) throw valueError(`${what} arg not in range(0x110000)`);
   return String.fromCodePoint(code);

@@ -1,4 +1,4 @@
-/** Python's types as functions that make values, and isinstance(). */
+/** Python's built-in types as callable constructors, and `isinstance()`. */
 
 import { DICT_METHODS, update } from './dict-methods.js';
 import { typeError, unsupported, valueError } from './errors.js';
@@ -47,7 +47,7 @@ function type(
   return new Callable(name, counted, true, (attribute) => more(attribute) ?? unboundMethod(name, methods, attribute));
 }
 
-/** Types made of their items. */
+/** Defines a container type that is constructed from an iterable. */
 function collection(
   name: string,
   make: (items: readonly Value[], meter: Meter) => Value,
@@ -213,16 +213,16 @@ export const ABSTRACT_TYPES: ReadonlyMap<Callable, readonly string[]> = new Map(
 
 const others = new Map<string, Callable>();
 
-/** `type(value)`: the same object each time. */
+/** Implements `type(value)`, returning the same object for the same type. */
 export function typeOf(value: Value): Callable {
   const name = typeName(value);
   const known = TYPES.get(name) ?? EXCEPTIONS.get(name) ?? others.get(name);
   if (known) return known;
-  const made = type(name, () => {
-    throw unsupported(`making a value of the type ${name}`);
+  const created = type(name, () => {
+    throw unsupported(`constructing a value of type ${name}`);
   });
-  if (others.size < 100) others.set(name, made);
-  return made;
+  if (others.size < 100) others.set(name, created);
+  return created;
 }
 
 export function isInstance(value: Value, types: Value): boolean {

@@ -1,8 +1,7 @@
 /**
- * Python's values as templates see them. Integers are JavaScript numbers while they are exact and bigints beyond,
- * floats are a class of their own because `1` and `1.0` print differently; dictionaries and sets are Maps, so that no
- * key can reach a prototype. What the node hands in (datasets, parameters) extends `TemplateObject` and answers
- * attributes by name, never by JavaScript property.
+ * The representation of Python values. Integers are numbers while safe, otherwise bigints. Floats have a class, because
+ * `1` and `1.0` print differently. Dictionaries and sets use Maps, so no key can reach a prototype. Datasets and
+ * parameters extend `TemplateObject`, which never exposes JavaScript properties.
  */
 import { limitFault, typeError } from './errors.js';
 import type { Scratch } from './scratch.js';
@@ -32,14 +31,14 @@ export class Tuple {
   constructor(readonly items: readonly Value[]) {}
 }
 
-/** What a dictionary is indexed by inside: equal values give equal keys. */
+/** The internal Map key of a Python value. Equal values have equal keys. */
 export type Key = string | number | bigint | null | object;
 
 export class Dict {
   readonly entries = new Map<Key, [key: Value, value: Value]>();
-  /** collections.defaultdict and Counter: what a missing key becomes. */
+  /** Supplies the value of a missing key, for `defaultdict` and `Counter`. */
   missing: ((meter: Meter) => Value) | undefined;
-  /** What type() and repr() say, when it is not a plain dictionary. */
+  /** The dictionary's class name, as shown by `type()` and `repr()`. */
   kind: 'dict' | 'OrderedDict' | 'defaultdict' | 'Counter' = 'dict';
 
   constructor(pairs: Iterable<readonly [Value, Value]> = []) {
@@ -56,8 +55,8 @@ export class Dict {
   }
   set(key: Value, value: Value): void {
     const inner = keyOf(key);
-    const held = this.entries.get(inner);
-    if (held) held[1] = value;
+    const existing = this.entries.get(inner);
+    if (existing) existing[1] = value;
     else this.entries.set(inner, [key, value]);
   }
   delete(key: Value): boolean {
@@ -91,7 +90,7 @@ export class PySet {
   }
 }
 
-/** range(): never spread out unless somebody asks for its items. */
+/** Python's lazy `range`. */
 export class Range {
   readonly length: number;
   constructor(
@@ -106,7 +105,7 @@ export class Range {
   }
 }
 
-/** Something that can be run through once: what map(), zip() and a generator expression give. */
+/** A single-use iterator, as returned by `map`, `zip` and generator expressions. */
 export class PyIterator {
   constructor(
     readonly kind: string,
@@ -115,7 +114,7 @@ export class PyIterator {
   ) {}
 }
 
-/** `d.keys()` and its like under Python 3: follows its dictionary and cannot be indexed. */
+/** A live, non-indexable view of a dictionary, as returned by `keys()`, `values()` and `items()` in Python 3. */
 export class DictView {
   constructor(
     readonly kind: 'keys' | 'values' | 'items',
@@ -128,9 +127,11 @@ export class DictView {
 
 export type Arguments = { positional: Value[]; named: Map<string, Value> };
 
-/** A function or a type. `isType`: isinstance() may compare with it, and a `$` does not call it by itself. */
+/**
+ * A Python function or type. A type (`isType`) can be passed to `isinstance` and is not auto-called in placeholders.
+ */
 export class Callable {
-  /** The name of its type, if it is not a type itself. */
+  /** The Python type name of this callable, unless it is a type itself. */
   kind = 'function';
   constructor(
     readonly name: string,
@@ -140,18 +141,18 @@ export class Callable {
   ) {}
 }
 
-/** What `os.path.exists` and its like may know of the machine: nothing, unless they are told. */
+/** The only file system view that templates have, behind functions such as `os.path.exists`. Supplied by the caller. */
 export interface FileFacts {
   exists(path: string): boolean;
   isFile(path: string): boolean;
   isFolder(path: string): boolean;
-  /** Undefined: it is not known. */
+  /** Returns a file's size, or undefined if it is unknown. */
   size?(path: string): number | undefined;
   /** Reads a part of one of the job's inputs. Undefined for any other path. */
   read?(path: string, position: number, bytes: number): Uint8Array | undefined;
 }
 
-/** Counts what evaluation costs and throws when a limit is passed; also says what functions need to know around them. */
+/** Meters evaluation cost, throwing when a limit is exceeded, and gives built-ins access to the rendering context. */
 export interface Meter {
   readonly python: 2 | 3;
   readonly files: FileFacts;
@@ -160,33 +161,32 @@ export interface Meter {
   attribute(value: Value, name: string): Value | undefined;
   step(count?: number): void;
   /**
-   * Refuses a value (string, list) of that many units before it is built, and counts the building. `weight`: the memory
-   * of a unit, where that of an item in a list is 1.
+   * Checks and charges the size of a string or list before it is built. `weight` is the memory per unit, relative to
+   * one list item.
    */
   size(units: number, weight?: number): void;
-  /** The same for one that grew by a single item. */
+  /** Checks a value's size against the limit without charging for it. Used when a value grows incrementally. */
   fits(units: number): void;
 }
 
-/** What a character, an entry of a set or dictionary, and a text of its own weigh beside an item of a list. */
+/** Memory weights, relative to a list item, of a character, a set or dictionary entry, and a separate string. */
 export const WEIGHT = { character: 1 / 8, entry: 6, text: 4 } as const;
 
-/** Going through a text costs a step for every hundred characters. */
+/** Charges one step per hundred characters for scanning a string. */
 export function chargeText(length: number, meter: Meter): void {
   if (length >= 100) meter.step(Math.floor(length / 100));
 }
 
 /**
- * A value of the node's: a dataset, a parameter. The interpreter asks it for its text (`str()` and placeholders), its
- * truth, its attributes, its items and its elements, and for the plain value that operators, methods and functions
- * work on. Every method that is not overridden answers as a true, opaque object does.
+ * Base class of the host objects exposed to templates, such as datasets and parameters. Subclasses define their text,
+ * truthiness, attributes, items, iteration and plain value. By default an object is truthy and opaque.
  */
 export abstract class TemplateObject {
   abstract readonly typeName: string;
   abstract text(): string;
-  /** Undefined: there is none of that name, and a method of the plain value is tried. */
+  /** Returns an attribute. If undefined, the interpreter tries the methods of the plain value. */
   abstract attribute(name: string): Value | undefined;
-  /** Returns false if the attribute cannot be assigned to. */
+  /** Assigns an attribute. Returns false if it is not assignable. */
   assign(_name: string, _value: Value): boolean {
     return false;
   }
@@ -197,11 +197,11 @@ export abstract class TemplateObject {
   plain(_other?: Value): Value {
     return this.text();
   }
-  /** `value[key]`; undefined: its elements or its plain value are asked. */
+  /** Implements `value[key]`. If undefined, the interpreter indexes the elements or the plain value. */
   item(_key: Value): Value | undefined {
     return undefined;
   }
-  /** What a `for` runs over; undefined: its plain value is asked. */
+  /** Returns the items for a `for` loop. If undefined, the interpreter iterates over the plain value. */
   iterate(): Value[] | undefined {
     return undefined;
   }
@@ -209,15 +209,15 @@ export abstract class TemplateObject {
   is(type: string): boolean {
     return type === this.typeName;
   }
-  /** `repr()`; undefined: that of its text. */
+  /** Implements `repr()`. If undefined, the interpreter quotes the object's text. */
   repr(): string | undefined {
     return undefined;
   }
 }
 
-/** An object of the interpreter's own (an exception, a module, a match): it is its own plain value. */
+/** Base class of the interpreter's own objects (exceptions, modules, matches), which do not unwrap to another value. */
 export abstract class PyObject extends TemplateObject {
-  /** Objects of one type that have a magnitude are compared by it. */
+  /** Returns the number by which objects of the same type are compared. */
   magnitude?(): number;
   /** The result of `this <operator> other`; undefined if there is no such operation. */
   operate?(operator: string, other: Value): Value | undefined;
@@ -266,7 +266,7 @@ export function typeName(value: Value): string {
   return value.typeName;
 }
 
-/** The operators' view of a value: a parameter becomes what it holds. */
+/** Unwraps a host object, such as a parameter, to the plain value that operators work on. */
 export function plain(value: Value, other?: Value): Value {
   return value instanceof TemplateObject ? value.plain(other) : value;
 }
@@ -294,13 +294,13 @@ export function truth(value: Value): boolean {
   return true;
 }
 
-/** The first that is there. `??` would take None for nothing. */
+/** Returns the first value that is not undefined. Unlike `??`, it treats null (None) as a value. */
 export function firstOf(...values: (Value | undefined)[]): Value | undefined {
   for (const value of values) if (value !== undefined) return value;
   return undefined;
 }
 
-/** Numbers as JavaScript has them; undefined for anything else. Booleans count, as in Python. */
+/** Converts an int, float or bool to a JavaScript number or bigint. Undefined for other values. */
 export function numeric(value: Value): number | bigint | undefined {
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   if (typeof value === 'boolean') return value ? 1 : 0;
@@ -310,19 +310,19 @@ export function numeric(value: Value): number | bigint | undefined {
 const identities = new WeakMap<object, number>();
 let identityLast = 0;
 
-/** A number of its own for each object: for keys within tuples, and for id(). */
+/** Returns a unique number for an object, used by `id()` and in tuple keys. */
 export function identity(value: object): number {
-  const held = identities.get(value) ?? ++identityLast;
-  identities.set(value, held);
-  return held;
+  const existing = identities.get(value) ?? ++identityLast;
+  identities.set(value, existing);
+  return existing;
 }
 
 const KEY_DEPTH_MAX = 50;
 const KEY_CHARS_MAX = 20_000;
 
 /**
- * The key of a value. Strings stand for themselves, so that a dictionary costs no copying; the few that begin as the
- * keys of tuples do are set apart.
+ * Returns the Map key of a hashable value. Strings are their own keys, to avoid copying; those that start with NUL are
+ * escaped, since tuple keys use that prefix.
  */
 export function keyOf(given: Value, depth = 0): Key {
   const value = plain(given);

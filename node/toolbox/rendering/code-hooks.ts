@@ -1,6 +1,6 @@
 /**
- * Calls the hooks of a wrapper's `<code>` with the few objects of Galaxy's server that they commonly use. A hook that
- * reaches for anything else stops with an error that it cannot catch.
+ * Runs the hooks in a wrapper's `<code>`, with stubs of the few Galaxy server objects that they commonly use. Accessing
+ * anything else raises an uncatchable error.
  */
 import { metadataOf } from '../../../protocol/account/records.js';
 import { unsupported } from '../cheetah/errors.js';
@@ -38,7 +38,7 @@ class HookObject extends PyObject {
   }
 }
 
-/** The errors that `validate_input` reports, by parameter. */
+/** Runs the `validate_input` hooks and returns their error messages by parameter. */
 export function hookErrors(
   tool: LoadedTool,
   job: ExpandedJob,
@@ -46,7 +46,7 @@ export function hookErrors(
   effort: RenderOptions['effort'],
 ): Record<string, string> {
   const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
-  // The checks are about metadata, which an unfinished or empty input does not have.
+  // Skip the hooks for unfinished or empty inputs, which lack the metadata that hooks check.
   const isKnown = ({ id, kind }: { id: string; kind: string }) =>
     kind !== 'dataset' || deps.context.dataset(id)?.content?.size;
   if (hooks.length === 0 || !Object.values(job.inputs).flat().every(isKnown)) return {};
@@ -61,12 +61,12 @@ export function hookErrors(
   const positional = [new HookObject('trans', { app: application() }), errors, values, definitions];
   for (const { module, name } of hooks) {
     try {
-      unchanged(tool, values, () =>
+      runWithoutMutation(tool, values, () =>
         module.call(name, { positional, named: new Map() }, { stepsMax: STEPS_MAX, effort }),
       );
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
-      // The result of a job does not depend on a check that needs more of Galaxy than this.
+      // Skip a hook that needs unsupported Galaxy internals; validation does not affect the job's result.
       if (error.fault === 'unsupported' || error.pythonType === 'AttributeError') continue;
       throw toolErrors('template', { file: error.file, line: error.line, reason: error.reason });
     }
@@ -74,7 +74,10 @@ export function hookErrors(
   return Object.fromEntries(errors.keys().map((key) => [str(key), str(errors.get(key) ?? '').slice(0, 1000)]));
 }
 
-/** Lets the hooks around the job set the datatype and metadata of its planned outputs. Errors: `toolbox/template`. */
+/**
+ * Runs the `exec_` hooks, which may set the datatype and metadata of the planned outputs.
+ * @throws `toolbox/template`
+ */
 export function runOutputHooks(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps, outputs: PlannedOutput[]): void {
   for (const { event, module, name } of tool.hooks ?? []) {
     if (event === 'validate_input') continue;
@@ -87,19 +90,23 @@ export function runOutputHooks(tool: LoadedTool, job: ExpandedJob, deps: NamesDe
     ]);
     if (event === 'exec_after_process') for (const log of ['stdout', 'stderr']) named.set(log, new HookObject(log));
     const args = { positional: [application()], named };
-    unchanged(tool, values, () => translated(false, () => module.call(name, args, { stepsMax: STEPS_MAX })));
+    runWithoutMutation(tool, values, () => translated(false, () => module.call(name, args, { stepsMax: STEPS_MAX })));
   }
 }
 
-/** In Galaxy a hook can change the job's parameters. That would have no effect here, so the job must not run. */
-function unchanged(tool: LoadedTool, values: Dict, run: () => void): void {
+/** Runs a hook and throws if it modified the parameters: Galaxy would apply that change, but this node cannot. */
+function runWithoutMutation(tool: LoadedTool, values: Dict, run: () => void): void {
   const leaves = (value: Value): Value[] =>
     value instanceof Dict ? value.values().flatMap(leaves) : Array.isArray(value) ? value.flatMap(leaves) : [value];
   const before = leaves(values);
   run();
   const after = leaves(values);
   if (after.length === before.length && after.every((value, index) => value === before[index])) return;
-  throw toolErrors('template', { file: tool.file, line: 1, reason: 'its <code> changes the parameters of the job' });
+  throw toolErrors('template', {
+    file: tool.file,
+    line: 1,
+    reason: "its <code> changes the job's parameters, which is not supported",
+  });
 }
 
 function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps): Dict {
@@ -125,7 +132,7 @@ function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps): Dict {
 
 function outputObject(output: PlannedOutput): HookObject {
   const assign = (name: string, value: Value) => {
-    // An empty text removes what the file's content suggests.
+    // Store None as an empty string, which clears the metadata detected from the content.
     output.metadata = {
       ...output.metadata,
       [name]: typeof value === 'number' ? value : value === null ? '' : str(value),

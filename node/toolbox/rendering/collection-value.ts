@@ -1,6 +1,6 @@
 /**
- * Several datasets as templates see them: those of a `multiple` parameter, and a collection, nested as it is. Elements
- * are found by number, by identifier as it is written, and by identifier as `keys()` gives it, which is sanitized.
+ * Template values for `multiple` data parameters and for nested collections. Elements can be accessed by index, by raw
+ * identifier, or by the sanitised identifier from `keys()`.
  */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { str } from '../cheetah/template.js';
@@ -8,7 +8,7 @@ import { Callable, Float, TemplateObject, type Value } from '../cheetah/values.j
 import { nameSanitize, type Sanitize } from '../parameters/sanitizer.js';
 import { cleanText, type DatasetValue, type NoDataset } from './template-values.js';
 
-/** The value of a parameter that takes many. */
+/** The template value of a parameter that accepts multiple datasets. */
 export class DatasetsValue extends TemplateObject {
   readonly typeName = 'DatasetListWrapper';
   constructor(private readonly datasets: readonly (DatasetValue | NoDataset)[]) {
@@ -46,7 +46,7 @@ export class DatasetsValue extends TemplateObject {
   }
 }
 
-/** Those that carry a `group:` tag. */
+/** Implements `get_datasets_for_group`, which selects datasets by their `group:` tag. */
 function ofGroup(datasets: readonly (DatasetValue | NoDataset)[]): Callable {
   return new Callable('get_datasets_for_group', ({ positional: [group] }) => {
     const wanted = str(group ?? '');
@@ -64,7 +64,7 @@ export interface CollectionFacts {
   hid: number;
   type: string;
   sheet?: SampleSheet | undefined;
-  /** What it is called in the collection that it is part of, or that was mapped over. */
+  /** The collection's element identifier in its parent, or in the mapped-over collection. */
   identifier: string | undefined;
 }
 
@@ -73,7 +73,7 @@ const LISTED_MAX = 100_000;
 export class CollectionValue extends TemplateObject {
   readonly typeName = 'DatasetCollectionWrapper';
   constructor(
-    private readonly facts: CollectionFacts,
+    private readonly info: CollectionFacts,
     private readonly elements: readonly CollectionElement[],
     private readonly clean: Sanitize = nameSanitize,
   ) {
@@ -93,32 +93,32 @@ export class CollectionValue extends TemplateObject {
   }
 
   attribute(name: string): Value | undefined {
-    const { facts, elements } = this;
+    const { info, elements } = this;
     switch (name) {
       case 'is_collection':
       case 'is_input_supplied':
         return true;
       case 'name':
       case 'element_identifier':
-        return cleanText(facts.identifier ?? facts.name, this.clean);
+        return cleanText(info.identifier ?? info.name, this.clean);
       case 'hid':
-        return facts.hid;
+        return info.hid;
       case 'collection_type':
-        return facts.type;
+        return info.type;
       case 'collection':
         return this;
       case 'keys':
         return new Callable('keys', () => elements.map(({ identifier }) => this.clean(identifier)));
       case 'sample_sheet_row':
         return new Callable('sample_sheet_row', ({ positional: [key] }) => {
-          const found = facts.sheet && this.element(str(key ?? ''));
+          const found = info.sheet && this.element(str(key ?? ''));
           return found
             ? this.row(found.identifier).map((one) => (typeof one === 'string' ? this.clean(one) : one))
             : null;
         });
-      // Each identifier with its row, as the user wrote them. They are safe in a config file, but not in a command.
+      // Returns the raw identifiers and rows, which are safe in a config file but not in a command.
       case 'unsanitized_sample_sheet':
-        return facts.sheet ? elements.map(({ identifier }) => [identifier, ...this.row(identifier)]) : null;
+        return info.sheet ? elements.map(({ identifier }) => [identifier, ...this.row(identifier)]) : null;
       case 'has_single_item':
         return elements.length === 1;
       case 'single_item':
@@ -138,7 +138,7 @@ export class CollectionValue extends TemplateObject {
   }
 
   private row(identifier: string): Value[] {
-    const values = this.facts.sheet?.rows[identifier] ?? [];
+    const values = this.info.sheet?.rows[identifier] ?? [];
     return values.map((one) => (typeof one === 'number' && !Number.isInteger(one) ? new Float(one) : one));
   }
 

@@ -1,4 +1,7 @@
-/** Renders what a job runs. Plain data comes out; nothing is written and nothing started here. */
+/**
+ * This folder exposes a job's parameters and datasets to its templates. This file renders the command, config files and
+ * environment as plain data; it writes no files and starts no processes.
+ */
 
 import { dirname, join } from 'node:path';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
@@ -28,8 +31,8 @@ export interface CommandFiles {
 }
 
 /**
- * Wrappers are written for bash, as Galaxy runs them (`set -o pipefail`, `<(…)`), where there is one. `sh` is asked for
- * because it is always there; what we ship needs no more.
+ * Shell code that re-executes the script under bash if available, since wrappers rely on it (`set -o pipefail`,
+ * `<(…)`). Scripts start under `sh`, which always exists and suffices for the bundled tools.
  */
 const PREFER_BASH = `if [ -z "\${BASH_VERSION:-}" ] && [ -f "$0" ] && command -v bash >/dev/null 2>&1; then exec bash "$0"; fi`;
 const CONFIG_FOLDER = '.configs';
@@ -58,7 +61,7 @@ export function prepareCommand(
     edamFormat: deps.edamFormat,
   });
   names.set('__app__', applicationValue(deps.context));
-  // An output that a filter left out is there for templates to ask for: it is nothing.
+  // Templates may refer to an output that a filter excluded, so default such outputs to an absent dataset.
   for (const { name, filterExpressions } of tool.outputs) {
     if (filterExpressions.length > 0) names.set(name, new NoDataset());
   }
@@ -66,15 +69,15 @@ export function prepareCommand(
   for (const [name, value] of outputNames(plan, files, deps)) names.set(name, value);
   for (const [name, value] of serverNames(safePath(files.workFolder))) names.set(name, value);
   names.set('__table_program__', tableProgramCommand());
-  // `<template>` macros: a template includes them by these names.
+  // Expose `<template>` macros as variables, for `#include source=`.
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
-  // The place is the run's own, and so are the numbers that follow from it.
+  // Seed the random numbers with the working folder, which is unique to this run.
   const newScratch = () => new Scratch(files.workFolder, temporary, files.workFolder, files.now);
   const scratch = newScratch();
   const inputFiles = inputFacts(job, deps.context, files, metadataFiles);
   const readable = withWritten(inputFiles, scratch.files);
-  const around: RenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
+  const renderOptions: RenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
     const path = safePath(filename ? join(files.workFolder, filename) : join(files.workFolder, CONFIG_FOLDER, name));
@@ -85,7 +88,7 @@ export function prepareCommand(
   for (const { file, path } of configs) {
     const text =
       file.kind === 'template'
-        ? render(file.template, names, around)
+        ? render(file.template, names, renderOptions)
         : inputsJson(tool, job, file, deps.context, paths);
     scratch.files.set(path, text);
   }
@@ -93,20 +96,24 @@ export function prepareCommand(
   const managerFiles = dataManager ? dataManagerJson(tool, names, plan, files) : [];
   const environment: Record<string, string> = {};
   for (const { name, template, strip } of tool.environment) {
-    const value = render(template, names, around);
+    const value = render(template, names, renderOptions);
     environment[name] = strip ? value.trim() : value;
   }
   const entryPoints = tool.entryPoints?.map((point) => {
     const filled = (text: string) =>
-      render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, around).trim();
+      render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, renderOptions).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
   const trial = newScratch();
   for (const [path, text] of scratch.files) trial.files.set(path, text);
   const { facts, sawQuotes } = watchQuotes(readable);
-  const line = oneLine(render(command.template, names, { ...around, files: facts }));
-  const harmless = { ...around, scratch: trial, files: withoutQuotes(withWritten(inputFiles, trial.files)) };
-  if (sawQuotes() && quotesIn(line) !== quotesIn(render(command.template, names, harmless))) {
+  const line = oneLine(render(command.template, names, { ...renderOptions, files: facts }));
+  const unquotedOptions = {
+    ...renderOptions,
+    scratch: trial,
+    files: withoutQuotes(withWritten(inputFiles, trial.files)),
+  };
+  if (sawQuotes() && quotesIn(line) !== quotesIn(render(command.template, names, unquotedOptions))) {
     const reason = "it would copy one of the characters ' ` $ from an input file into the command";
     throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });
   }
@@ -130,8 +137,9 @@ export function prepareCommand(
 }
 
 /**
- * Wrappers copy an input in order to change the copy. Stored files are read-only, unlike Galaxy's, and `cp` passes that mode on.
- * This shell function makes the job's own files writable again. It leaves links alone, since they may lead to a stored file.
+ * Returns a `cp` shell function that makes the job's copies writable. Unlike Galaxy's, stored files are read-only and
+ * `cp` copies that mode, but wrappers expect to modify their copies. Links are skipped, since they may point to stored
+ * files.
  */
 function writableCopies(folders: readonly string[]): string {
   const places = [...new Set(folders)].map((folder) => `'${safePath(folder)}'`).join(' ');
@@ -143,8 +151,8 @@ function writableCopies(folders: readonly string[]): string {
 }
 
 /**
- * Places of a Galaxy server that old wrappers mention. A job sees nothing of the node: what is theirs is the working
- * folder, where these files are not.
+ * Returns the Galaxy server path variables that old wrappers use. They point into the working folder, so that jobs
+ * learn nothing about the node; the files do not exist.
  */
 function serverNames(folder: string): [string, string][] {
   const data = join(folder, 'tool-data');
@@ -161,7 +169,10 @@ function serverNames(folder: string): [string, string][] {
   ];
 }
 
-/** An element of a collection stands below it, and by Galaxy's name for it. */
+/**
+ * Builds the template variables for outputs. Collection elements are available through their collection and by Galaxy's
+ * part name.
+ */
 function outputNames(plan: OutputPlan, files: CommandFiles, deps: PlanDeps): Map<string, Value> {
   const names = new Map<string, Value>();
   const tops = new Set([...plan.outputs, ...plan.collections].map(({ name }) => name));
@@ -175,7 +186,7 @@ function outputNames(plan: OutputPlan, files: CommandFiles, deps: PlanDeps): Map
     for (const identifier of element.identifiers.slice(0, -1)) level = innerLevel(level, identifier);
     const identifier = element.identifiers.at(-1) ?? '';
     level.set(identifier, value);
-    // Elements that the wrapper names are names of their own as well.
+    // Also expose top-level collection elements directly by their identifiers.
     if (element.identifiers.length === 1 && !tops.has(identifier)) names.set(identifier, value);
   }
   for (const collection of plan.collections) {
@@ -185,8 +196,8 @@ function outputNames(plan: OutputPlan, files: CommandFiles, deps: PlanDeps): Map
 }
 
 function innerLevel(level: Map<string, OutputNode>, identifier: string): Map<string, OutputNode> {
-  const held = level.get(identifier);
-  if (held instanceof OutputCollectionValue) return held.elements;
+  const existing = level.get(identifier);
+  if (existing instanceof OutputCollectionValue) return existing.elements;
   const elements = new Map<string, OutputNode>();
   level.set(
     identifier,
@@ -195,34 +206,35 @@ function innerLevel(level: Map<string, OutputNode>, identifier: string): Map<str
   return elements;
 }
 
-function render(template: Template, names: Map<string, Value>, around: RenderOptions): string {
-  const text = translated(false, () => template.render(names, around));
-  if (text.includes('\u0000')) throw toolErrors('template', { file: '', line: 0, reason: 'it holds a NUL character' });
+function render(template: Template, names: Map<string, Value>, renderOptions: RenderOptions): string {
+  const text = translated(false, () => template.render(names, renderOptions));
+  if (text.includes('\u0000'))
+    throw toolErrors('template', { file: '', line: 0, reason: 'the rendered text contains a NUL character' });
   return text;
 }
 
-/** Galaxy renders nothing in it but one name: it is the shell's as it stands. */
+/** Builds the version script. As in Galaxy, it is not a template: only `$__tool_directory__` is substituted. */
 function versionScript({ text, interpreter }: NonNullable<LoadedTool['versionCommand']>, file: string): string {
   const line = oneLine(text).replaceAll('$__tool_directory__', () => safePath(dirname(file)));
   return `#!/bin/sh\n${PREFER_BASH}\n${interpreter ? interpreted(line, interpreter, dirname(file)) : line}\n`;
 }
 
-/** As Galaxy does it: a command is one line, however the wrapper breaks and indents it. */
+/** Joins a rendered command into a single line, as Galaxy does. */
 function oneLine(text: string): string {
   const lines = text.split('\n').map((line) => line.trim());
   return lines.join(' ').replaceAll('\r', ' ').trim();
 }
 
-/** `interpreter="python"`: the first word is a file beside the wrapper. */
+/** Applies the `interpreter` attribute: the command's first word is a script in the wrapper's folder. */
 function interpreted(line: string, interpreter: string, folder: string): string {
   const found = /^(\S+)(.*)$/s.exec(line);
   if (!found) return interpreter;
   return `${interpreter} '${safePath(join(folder, found[1] ?? ''))}'${found[2] ?? ''}`;
 }
 
-/** Wrappers put paths between quotes, or nowhere; a path that could break out is refused. */
+/** Rejects a path that could break out of shell quotes, since wrappers do not escape paths. */
 function safePath(path: string): string {
-  // A line end in a path would end the command.
+  // Control characters are rejected too: a newline would end the command.
   if (/['"\\$`]/.test(path) || hasControlCharacters(path)) throw toolErrors('path', { path });
   return path;
 }

@@ -1,4 +1,7 @@
-/** What a data manager finds in its first output when it starts: its parameters as texts, and where its files belong. */
+/**
+ * Builds the JSON that a data manager reads from its first output at startup: its parameters as strings, and its output
+ * paths.
+ */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
 import { Dict, type Value } from '../cheetah/values.js';
@@ -14,9 +17,9 @@ export function dataManagerJson(
   const [first] = outputs;
   if (first === undefined) return [];
   const own = new Set([...tool.inputs, ...outputs].map(({ name }) => name));
-  const told = [...names].filter(([name, value]) => own.has(name) || typeof value === 'string');
+  const parameters = [...names].filter(([name, value]) => own.has(name) || typeof value === 'string');
   const text = JSON.stringify({
-    param_dict: Object.fromEntries(told.map(([name, value]) => [name, asTexts(value)])),
+    param_dict: Object.fromEntries(parameters.map(([name, value]) => [name, stringifyLeaves(value)])),
     output_data: outputs.map(({ name, extension }) => {
       const file = files.outputPath(name);
       const id = /dataset_(\w+)\.dat$/.exec(file)?.[1] ?? name;
@@ -31,13 +34,13 @@ export function dataManagerJson(
       TOOL_PROVIDED_JOB_METADATA_FILE: tool.providedMetadataFile ?? 'galaxy.json',
     },
   });
-  // Scripts open the file in the job's locale, which may know nothing but ASCII.
+  // Escape non-ASCII characters, because scripts may read the file in an ASCII locale.
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return [{ path: files.outputPath(first.name), text: text.replace(/[\u007f-\uffff]/g, escaped) }];
 }
 
-function asTexts(value: Value): JsonValue {
-  if (Array.isArray(value)) return value.map(asTexts);
+function stringifyLeaves(value: Value): JsonValue {
+  if (Array.isArray(value)) return value.map(stringifyLeaves);
   if (!(value instanceof Dict)) return str(value);
-  return Object.fromEntries(value.keys().map((name) => [str(name), asTexts(value.get(name) ?? null)]));
+  return Object.fromEntries(value.keys().map((name) => [str(name), stringifyLeaves(value.get(name) ?? null)]));
 }

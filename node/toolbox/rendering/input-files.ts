@@ -8,7 +8,7 @@ import { datasetsOf } from './names.js';
 
 export interface InputPaths {
   inputPath(dataset: string): string;
-  /** The target of a link that will be made in the job's folder, for an input or one of its extra files. */
+  /** Resolves a symlink that is yet to be created in the job's folder, for an input or one of its extra files. */
   linkTarget?(path: string): string | undefined;
 }
 
@@ -16,7 +16,10 @@ export interface InputPaths {
 const QUOTES = new Set(Buffer.from("'`$"));
 const UNDERSCORE = 0x5f;
 
-/** `metadataFiles` holds the paths of the inputs' metadata files that templates have asked for. */
+/**
+ * Gives templates read access to a job's inputs. `metadataFiles` holds the metadata file paths that templates have
+ * requested.
+ */
 export function inputFacts(
   job: ExpandedJob,
   context: ToolContext,
@@ -49,7 +52,7 @@ export function inputFacts(
   return { exists, isFile: exists, isFolder: () => false, size, read };
 }
 
-/** Also reads `written`: the configuration and temporary files by path, which are not on disk while templates are rendered. */
+/** Adds read access to `written`: config and temporary files, which exist only in memory during rendering. */
 export function withWritten(files: FileFacts, written: ReadonlyMap<string, string>): FileFacts {
   const encoded = new Map<string, { text: string; bytes: Buffer }>();
   const read: FileFacts['read'] = (path, position, length) => {
@@ -62,8 +65,8 @@ export function withWritten(files: FileFacts, written: ReadonlyMap<string, strin
 }
 
 /**
- * No sanitizer sees the content of a file. If a template has read quotes, a second rendering with `withoutQuotes`
- * shows whether any reached the command.
+ * Detects whether a template reads shell quote characters from a file, since file content is not sanitised. If so, a
+ * second rendering with `withoutQuotes` shows whether any reached the command.
  */
 export function watchQuotes(files: FileFacts): { facts: FileFacts; sawQuotes(): boolean } {
   let hasQuotes = false;

@@ -1,8 +1,6 @@
 /**
- * `<configfiles><inputs/>`: the state of all parameters as a JSON file, for tools that read their parameters
- * themselves, in the shape that those tools know from Galaxy: numbers and truth values typed, texts with what the
- * wrapper's sanitizer makes of them, columns always a list. Datasets are left out unless the wrapper says how they shall
- * stand there.
+ * Writes all parameter values as JSON for `<configfiles><inputs/>`, in Galaxy's format: typed numbers and booleans,
+ * sanitised text, and columns always as lists. Datasets are omitted unless the wrapper sets `data_style`.
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
@@ -30,31 +28,34 @@ export function inputsJson(
   context: ToolContext,
   paths: Paths,
 ): string {
-  const written = new Leaves(tool.rules.typedJson, file.dataStyle, context, paths);
-  return pythonJson(mapState<Leaf>(tool.inputs, job.state, (parameter, held) => written.one(parameter, held)));
+  const serializer = new ValueSerializer(tool.rules.typedJson, file.dataStyle, context, paths);
+  return pythonJson(mapState<Leaf>(tool.inputs, job.state, (parameter, stored) => serializer.one(parameter, stored)));
 }
 
-/** A plain parameter, typed as in that file. */
+/** Converts a non-data parameter value to the typed form used in the `<inputs>` JSON file. */
 export function typedValue(
   tool: Pick<LoadedTool, 'rules'>,
   parameter: LoadedParameter,
-  held: JsonValue,
+  stored: JsonValue,
   context: ToolContext,
 ): JsonValue {
-  const value = new Leaves(tool.rules.typedJson, 'none', context, { inputPath: () => '' }).one(parameter, held);
+  const value = new ValueSerializer(tool.rules.typedJson, 'none', context, { inputPath: () => '' }).one(
+    parameter,
+    stored,
+  );
   return value instanceof Float ? value.value : (value ?? null);
 }
 
-/** A float stays one: `5.0` for a program that tells types apart. */
+/** A JSON value in which floats stay distinct from integers, so that they are written as `5.0`. */
 type Leaf = JsonValue | Float;
 
-/** As Python's json writes it: blanks behind commas and colons, and nothing but ASCII. */
+/** Serialises a value like Python's `json.dumps`: ASCII only, with spaces after commas and colons. */
 export function pythonJson(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
   if (value instanceof Float) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
   if (Array.isArray(value)) return `[${value.map(pythonJson).join(', ')}]`;
   if (typeof value === 'object' && value !== null) {
     return `{${Object.entries(value)
-      .map(([name, held]) => `${pythonJson(name)}: ${pythonJson(held)}`)
+      .map(([name, stored]) => `${pythonJson(name)}: ${pythonJson(stored)}`)
       .join(', ')}}`;
   }
   const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -65,7 +66,7 @@ function infinite(value: number): string {
   return value > 0 ? 'Infinity' : '-Infinity';
 }
 
-class Leaves {
+class ValueSerializer {
   constructor(
     private readonly typed: boolean,
     private readonly dataStyle: InputsFile['dataStyle'],
@@ -73,43 +74,43 @@ class Leaves {
     private readonly paths: Paths,
   ) {}
 
-  one(parameter: LoadedParameter, held: JsonValue): Leaf | undefined {
+  one(parameter: LoadedParameter, stored: JsonValue): Leaf | undefined {
     switch (parameter.type) {
       case 'data':
       case 'hidden_data':
       case 'data_collection':
-        return this.dataStyle === 'none' ? undefined : this.data(parameter, held);
+        return this.dataStyle === 'none' ? undefined : this.data(parameter, stored);
       default:
-        return this.simple(parameter, held);
+        return this.simple(parameter, stored);
     }
   }
 
-  private simple(parameter: LoadedParameter, held: JsonValue): Leaf {
+  private simple(parameter: LoadedParameter, stored: JsonValue): Leaf {
     switch (parameter.type) {
       case 'integer':
-        return held === null || held === '' ? null : Number(held);
+        return stored === null || stored === '' ? null : Number(stored);
       case 'float':
-        return held === null || held === '' ? null : new Float(floatOf(held));
+        return stored === null || stored === '' ? null : new Float(floatOf(stored));
       case 'boolean':
-        if (held === null && parameter.optional) return null;
-        return held === true || held === 'true' || held === parameter.attributes.truevalue;
+        if (stored === null && parameter.optional) return null;
+        return stored === true || stored === 'true' || stored === parameter.attributes.truevalue;
       case 'color':
-        return held === null ? textOf(parameter, held) : colorText(parameter, String(held));
+        return stored === null ? textOf(parameter, stored) : colorText(parameter, String(stored));
       case 'data_column':
-        return listOf(held).map(Number);
+        return listOf(stored).map(Number);
       case 'select': {
-        const values = listOf(held);
+        const values = listOf(stored);
         if (this.typed) return parameter.multiple ? values : (values[0] ?? null);
         if (values.length === 0) return 'None';
         return values.map(parameter.sanitize).join(parameter.attributes.separator ?? ',');
       }
       default:
-        return Array.isArray(held) ? held.map((one) => parameter.sanitize(String(one))) : textOf(parameter, held);
+        return Array.isArray(stored) ? stored.map((one) => parameter.sanitize(String(one))) : textOf(parameter, stored);
     }
   }
 
-  private data(parameter: LoadedParameter, held: JsonValue): JsonValue {
-    const read = readReferences(held);
+  private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+    const read = readReferences(stored);
     const found = ('references' in read ? read.references : []).flatMap((reference) => {
       if (reference.src === 'hda') {
         const dataset = this.context.dataset(reference.id);
@@ -120,12 +121,12 @@ class Leaves {
         ? leavesOf(collection.id, this.context).map(({ dataset, identifiers }) => this.file(dataset, identifiers))
         : [];
     });
-    // As in Galaxy: several that are not given are a list with nothing in it.
+    // As in Galaxy, an unset multiple-dataset parameter is written as `[null]`.
     if (found.length === 0) return parameter.multiple ? [null] : parameter.type === 'data_collection' ? [] : null;
     return parameter.multiple || parameter.type === 'data_collection' ? found : (found[0] ?? null);
   }
 
-  /** `identifiers`: from the outermost collection to the dataset; they are the folders and the name to stage it under. */
+  /** Serialises a dataset. `identifiers`, from the outermost collection inwards, form its staging path. */
   private file(dataset: ToolDataset, identifiers: readonly string[]): JsonValue {
     const path = this.paths.inputPath(dataset.record.id);
     if (this.dataStyle === 'paths') return path;
@@ -154,18 +155,18 @@ const INDEX_ENDINGS: Readonly<Record<string, string>> = {
 
 const FILE_NAME_MAX = 254;
 
-/** An identifier as a file's name: it names no other folder and no hidden file, and is no longer than a name may be. */
+/** Converts an element identifier to a safe file name: no slashes, no leading dot, and a limited length. */
 function stagingName(identifier: string, extension: string): string {
   const name = identifier.replaceAll('\u0000', '').replace(/^\.+/, '').replaceAll('/', '_');
   return name.slice(0, FILE_NAME_MAX - extension.length);
 }
 
-function listOf(held: JsonValue): string[] {
-  if (held === null || held === '') return [];
-  return Array.isArray(held) ? held.map(String) : [String(held)];
+function listOf(stored: JsonValue): string[] {
+  if (stored === null || stored === '') return [];
+  return Array.isArray(stored) ? stored.map(String) : [String(stored)];
 }
 
-function textOf(parameter: LoadedParameter, held: JsonValue): JsonValue {
-  if (held !== null) return parameter.sanitize(String(held));
+function textOf(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+  if (stored !== null) return parameter.sanitize(String(stored));
   return parameter.optional && (parameter.emptyIsNone || parameter.type !== 'text') ? null : '';
 }

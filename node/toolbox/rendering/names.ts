@@ -1,4 +1,4 @@
-/** A job's state → the names that its templates and filters see. */
+/** Builds the variables that a job's templates and output filters see, from its tool state. */
 import { dirname } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isBuiltin } from '../cheetah/template.js';
@@ -25,7 +25,10 @@ import {
 } from './template-values.js';
 
 export interface NamesOptions extends DatasetFiles {
-  /** `command`: sanitized, datasets are paths. `label`: names as the user wrote them. `filter`: bare Python values. */
+  /**
+   * What is rendered. `command`: sanitised text, datasets as paths. `label`: unsanitised names. `filter`: raw Python
+   * values.
+   */
   purpose: 'command' | 'label' | 'filter';
   inputPath(dataset: string): string;
 }
@@ -43,15 +46,15 @@ export function namesOf(
 ): Map<string, Value> {
   const builder = new Builder(deps, options);
   const names = new Map<string, Value>(builder.group(tool.inputs, job.state));
-  // An output's filter is Python of Galaxy's own, which knows the whole paths only.
+  // Galaxy evaluates output filters as plain Python, where nested parameters need their full path.
   if (options.purpose !== 'filter') addShortNames(names, tool.inputs, job.state);
   const [first] = datasetsOf(job, deps.context);
   const genomeBuild = first ? genomeBuildOf(first) : '?';
   names.set('tool', new ToolValue(tool));
   names.set('on_string', onString(job, deps.context));
-  // A parameter of that name says the build where no dataset does, as in the data managers that fetch genomes.
-  const isAsked = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
-  if (!isAsked) names.set('dbkey', nameSanitize(genomeBuild));
+  // If no input has a genome build, a parameter named `dbkey` supplies it, as in data managers that fetch genomes.
+  const hasDbkeyParameter = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
+  if (!hasDbkeyParameter) names.set('dbkey', nameSanitize(genomeBuild));
   names.set('chromInfo', chromosomeLengths(genomeBuild, deps.context));
   names.set('__tool_directory__', dirname(tool.file));
   names.set('__tool_version__', nameSanitize(tool.version));
@@ -61,14 +64,14 @@ export function namesOf(
   names.set('__user_email__', user.attribute('email'));
   names.set('__user_name__', user.attribute('username'));
   names.set('__user_id__', user.attribute('id'));
-  // Where this Galaxy is reached is no business of a command line; the name exists because wrappers mention it.
+  // Jobs are not given the node's URL; the variable is defined only because wrappers refer to it.
   names.set('__galaxy_url__', '');
   return names;
 }
 
 /**
- * What stands in a conditional or a section is known by its last name too, and the datasets of a parameter that takes
- * several as `input1`, `input2`, …: older wrappers say nothing else. What has the name by right keeps it.
+ * Adds the aliases that older wrappers rely on: nested parameters by their last name, and multiple datasets as
+ * `input1`, `input2`, … Existing variables are never overwritten.
  */
 function addShortNames(names: Map<string, Value>, inputs: readonly LoadedParameter[], state: JsonObject): void {
   const add = (name: string, value: Value) => {
@@ -77,20 +80,20 @@ function addShortNames(names: Map<string, Value>, inputs: readonly LoadedParamet
   const visit = (
     parameters: readonly LoadedParameter[],
     values: ReadonlyMap<string, Value>,
-    held: JsonObject,
+    stored: JsonObject,
   ): void => {
     const groups: [LoadedParameter, Dict][] = [];
     for (const parameter of parameters) {
       const value = values.get(parameter.name);
       if (value === undefined) continue;
-      // `$min` and `$range` are functions of Python's to a template that does not say where they stand.
+      // An alias must not hide a Python built-in such as `$min` or `$range`.
       if (!isBuiltin(parameter.name)) add(parameter.name, value);
       if (value instanceof Dict) groups.push([parameter, value]);
       if (!(value instanceof DatasetsValue)) continue;
       for (const [index, one] of value.iterate().entries()) add(`${parameter.name}${index + 1}`, one);
     }
     for (const [group, value] of groups) {
-      const inner = held[group.name];
+      const inner = stored[group.name];
       const below = isObject(inner) ? inner : {};
       const members = group.type === 'conditional' ? chosenInputs(group, below) : (group.inputs ?? []);
       const within = new Map(members.map(({ name }): [string, Value] => [name, value.get(name) ?? null]));
@@ -100,7 +103,7 @@ function addShortNames(names: Map<string, Value>, inputs: readonly LoadedParamet
   visit(inputs, new Map(names), state);
 }
 
-/** The file of a genome's chromosome lengths, as its line in the table of builds says. */
+/** Returns the path of a build's chromosome lengths file, from the user's custom builds or `__dbkeys__`, or ''. */
 function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): string {
   const own = ownLengths?.(build);
   if (own !== undefined) return own;
@@ -110,7 +113,7 @@ function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): 
   return table.rows.find((row) => row[value] === build)?.[path] ?? '';
 }
 
-/** The datasets of a job in order, each once. */
+/** Lists a job's input datasets in order, without duplicates. */
 export function datasetsOf(job: ExpandedJob, context: ToolContext): ToolDataset[] {
   const seen = new Map<string, ToolDataset>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
@@ -121,7 +124,7 @@ export function datasetsOf(job: ExpandedJob, context: ToolContext): ToolDataset[
   return [...seen.values()];
 }
 
-/** `data 1`, `data 1 and data 2`, `data 1, data 2, and data 3`, `data 1, data 2, and others`. */
+/** Builds Galaxy's `on_string` for output labels: `data 1`, `data 1 and data 2`, `data 1, data 2, and others`. */
 export function onString(job: ExpandedJob, context: ToolContext): string {
   const names = new Set<string>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
@@ -152,45 +155,49 @@ class Builder {
     return names;
   }
 
-  private one(parameter: LoadedParameter, held: JsonValue): Value {
+  private one(parameter: LoadedParameter, stored: JsonValue): Value {
     switch (parameter.type) {
       case 'conditional': {
-        const state = isObject(held) ? held : {};
+        const state = isObject(stored) ? stored : {};
         const current = typeof state.__current_case__ === 'number' ? state.__current_case__ : undefined;
         return new Dict([...this.group(chosenInputs(parameter, state), state), ['__current_case__', current ?? null]]);
       }
       case 'section':
-        return new Dict(this.group(parameter.inputs ?? [], isObject(held) ? held : {}));
+        return new Dict(this.group(parameter.inputs ?? [], isObject(stored) ? stored : {}));
       case 'repeat':
-        return (Array.isArray(held) ? held : []).map((instance, index) => {
+        return (Array.isArray(stored) ? stored : []).map((instance, index) => {
           const state = isObject(instance) ? instance : {};
           return new Dict([...this.group(parameter.inputs ?? [], state), ['__index__', index]]);
         });
       case 'data':
       case 'hidden_data':
-        return this.data(parameter, held);
+        return this.data(parameter, stored);
       case 'data_collection':
-        return this.collection(held);
+        return this.collection(stored);
       default:
-        return this.options.purpose === 'filter' ? bare(parameter, held) : this.plain(parameter, held);
+        return this.options.purpose === 'filter' ? bare(parameter, stored) : this.plain(parameter, stored);
     }
   }
 
-  private data(parameter: LoadedParameter, held: JsonValue): Value {
-    const read = readReferences(held);
+  private data(parameter: LoadedParameter, stored: JsonValue): Value {
+    const read = readReferences(stored);
     const references = 'references' in read ? read.references : [];
     const values = references.flatMap(({ id, elementIdentifier }) => {
       const dataset = this.deps.context.dataset(id);
       return dataset ? [this.dataset(dataset, elementIdentifier)] : [];
     });
-    if (parameter.multiple && (values.length > 0 || Array.isArray(held) || this.options.purpose === 'filter'))
+    if (parameter.multiple && (values.length > 0 || Array.isArray(stored) || this.options.purpose === 'filter'))
       return new DatasetsValue(values);
-    // In Galaxy a parameter that was left unset holds one None: templates ask for the text "None", or of each whether it is there.
+    // In Galaxy, an unset multiple-dataset parameter holds one None; templates compare it with "None" or test each
+    // item.
     if (parameter.multiple) return new DatasetsValue([new NoDataset()]);
     return values[0] ?? (this.options.purpose === 'filter' ? null : new NoDataset());
   }
 
-  /** `<conversion>`: an index that is there, or the dataset itself where it has the format already. */
+  /**
+   * Builds the variables for `<conversion>` elements: an existing index, or the dataset itself if it has the target
+   * datatype.
+   */
   private converted({ conversions = [] }: LoadedParameter, value: Value): [string, Value][] {
     return conversions.map(({ name, formats }) => {
       if (!(value instanceof DatasetValue)) return [name, new NoDataset()];
@@ -198,9 +205,9 @@ class Builder {
     });
   }
 
-  private plain(parameter: LoadedParameter, held: JsonValue): ParameterValue {
+  private plain(parameter: LoadedParameter, stored: JsonValue): ParameterValue {
     const { context } = this.deps;
-    return new ParameterValue(parameter, held, optionSource(context, this.scope.copy()));
+    return new ParameterValue(parameter, stored, optionSource(context, this.scope.copy()));
   }
 
   private dataset(dataset: ToolDataset, identifier: string | undefined): DatasetValue {
@@ -213,29 +220,29 @@ class Builder {
     return this.options.purpose === 'command' ? nameSanitize : noSanitize;
   }
 
-  private collection(held: JsonValue): Value {
-    const read = readReferences(held);
+  private collection(stored: JsonValue): Value {
+    const read = readReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
     const collection = reference && collectionOf(reference, this.deps.context);
     if (!collection) return this.options.purpose === 'filter' ? null : new NoCollection();
     const { name, hid, collectionType: type, sheet } = collection;
-    const facts = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
-    return new CollectionValue(facts, this.elements(collection.tree ?? collection.elements, hid), this.clean);
+    const info = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
+    return new CollectionValue(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);
   }
 
   private elements(elements: readonly ToolElement[], hid: number): CollectionElement[] {
     return elements.map((element) => {
       const { identifier } = element;
       if ('dataset' in element) return { identifier, value: this.dataset(element.dataset, identifier) };
-      const facts = { name: identifier, hid, type: element.collectionType, identifier };
-      return { identifier, value: new CollectionValue(facts, this.elements(element.elements, hid), this.clean) };
+      const info = { name: identifier, hid, type: element.collectionType, identifier };
+      return { identifier, value: new CollectionValue(info, this.elements(element.elements, hid), this.clean) };
     });
   }
 }
 
-/** What an output's filter sees: no wrapping, no sanitizing, because no shell reads it. */
-function bare(parameter: LoadedParameter, held: JsonValue): Value {
-  if (Array.isArray(held)) return held.map((item) => String(item ?? ''));
-  if (held === null || typeof held === 'object') return null;
-  return parameter.type === 'float' ? new Float(floatOf(held)) : held;
+/** Returns a parameter's raw value for output filters. It needs no sanitising, because no shell reads it. */
+function bare(parameter: LoadedParameter, stored: JsonValue): Value {
+  if (Array.isArray(stored)) return stored.map((item) => String(item ?? ''));
+  if (stored === null || typeof stored === 'object') return null;
+  return parameter.type === 'float' ? new Float(floatOf(stored)) : stored;
 }

@@ -1,4 +1,4 @@
-/** A collection among the outputs, as a template sees it: `$pair.forward`, `$pair['forward']`, `for $key in $pair.keys()`. */
+/** The template value of an output collection: `$pair.forward`, `$pair['forward']`, `for $key in $pair.keys()`. */
 import { Callable, TemplateObject, type Value } from '../cheetah/values.js';
 import { nameSanitize } from '../parameters/sanitizer.js';
 import type { OutputValue } from './template-values.js';

@@ -1,4 +1,6 @@
-/** A plain parameter as templates see it: it prints as the wrapper wants it, and compares as what it holds. */
+/**
+ * The template value of a non-data parameter. It prints as the wrapper specifies, and compares by its underlying value.
+ */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
@@ -16,49 +18,49 @@ import type { ToolOptionNode } from '../tool.js';
 import { flag } from '../wrapper/wrapper-xml.js';
 import { jsonValue } from './template-values.js';
 
-const TEXTS: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
-const CHOSEN: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
+const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
+const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
 
-/** `#rrggbb`, which no shell reads as anything else; as three numbers where the wrapper wants these. */
-export function colorText({ attributes, sanitize }: LoadedParameter, held: string): string {
-  if (!/^#[0-9a-fA-F]{6}$/.test(held)) return sanitize(held);
-  if (!flag(attributes.rgb, false)) return held;
-  return `(${[1, 3, 5].map((at) => Number.parseInt(held.slice(at, at + 2), 16)).join(', ')})`;
+/** Formats a colour as `#rrggbb`, which needs no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
+export function colorText({ attributes, sanitize }: LoadedParameter, stored: string): string {
+  if (!/^#[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
+  if (!flag(attributes.rgb, false)) return stored;
+  return `(${[1, 3, 5].map((at) => Number.parseInt(stored.slice(at, at + 2), 16)).join(', ')})`;
 }
 
 export class ParameterValue extends TemplateObject {
   readonly typeName: string;
   constructor(
     private readonly parameter: LoadedParameter,
-    private readonly held: JsonValue,
+    private readonly stored: JsonValue,
     private readonly source: OptionSource,
   ) {
     super();
-    this.typeName = CHOSEN.has(parameter.type) ? 'SelectToolParameterWrapper' : 'InputValueWrapper';
+    this.typeName = SELECT_TYPES.has(parameter.type) ? 'SelectToolParameterWrapper' : 'InputValueWrapper';
   }
 
   text(): string {
-    const { parameter, held } = this;
+    const { parameter, stored } = this;
     switch (parameter.type) {
       case 'boolean': {
         const { truevalue = 'true', falsevalue = 'false' } = parameter.attributes;
-        return held === true ? truevalue : falsevalue;
+        return stored === true ? truevalue : falsevalue;
       }
       case 'integer':
-        return held === null ? '' : String(held);
+        return stored === null ? '' : String(stored);
       case 'float':
-        return held === null ? '' : str(new Float(floatOf(held)));
+        return stored === null ? '' : str(new Float(floatOf(stored)));
       case 'color':
-        return held === null ? '' : colorText(parameter, String(held));
+        return stored === null ? '' : colorText(parameter, String(stored));
       case 'select':
       case 'data_column':
       case 'drill_down':
       case 'group_tag':
       case 'genomebuild':
-        if (held === null || (Array.isArray(held) && held.length === 0)) return 'None';
+        if (stored === null || (Array.isArray(stored) && stored.length === 0)) return 'None';
         return this.texts().join(parameter.attributes.separator ?? ',');
       default:
-        return held === null ? '' : parameter.sanitize(String(held));
+        return stored === null ? '' : parameter.sanitize(String(stored));
     }
   }
 
@@ -66,7 +68,7 @@ export class ParameterValue extends TemplateObject {
     return this.values().map((value) => this.parameter.sanitize(value));
   }
 
-  /** One of several: as the wrapper wrote it where it is the wrapper's own word, and else without what a shell reads. */
+  /** Returns one selected value: unchanged if it is a static option of the wrapper, otherwise sanitised. */
   private one(value: string): string {
     const { parameter } = this;
     const isOwn = parameter.dynamic === undefined && parameter.options?.some((option) => option.value === value);
@@ -74,35 +76,35 @@ export class ParameterValue extends TemplateObject {
   }
 
   private values(): string[] {
-    const { parameter, held } = this;
-    const values = (Array.isArray(held) ? held : [held]).map((value) => String(value ?? ''));
+    const { parameter, stored } = this;
+    const values = (Array.isArray(stored) ? stored : [stored]).map((value) => String(value ?? ''));
     if (parameter.type !== 'drill_down' || parameter.attributes.hierarchy !== 'recurse') return values;
     return [...new Set(values.flatMap((value) => leavesOf(parameter.tree ?? [], value)))];
   }
 
   override truth(): boolean {
-    if (Array.isArray(this.held)) return this.held.length > 0;
-    return this.held !== null && this.held !== '' && this.held !== false && this.held !== 0;
+    if (Array.isArray(this.stored)) return this.stored.length > 0;
+    return this.stored !== null && this.stored !== '' && this.stored !== false && this.stored !== 0;
   }
 
   override plain(other?: Value): Value {
-    const { parameter, held } = this;
+    const { parameter, stored } = this;
     if (parameter.type === 'boolean') {
-      if (typeof other !== 'string') return held === true;
+      if (typeof other !== 'string') return stored === true;
       const { truevalue = 'true', falsevalue = 'false' } = parameter.attributes;
       if (other === truevalue || other === falsevalue) return this.text();
-      // Any other text is read as Galaxy reads one: "true", "yes", "on" and "1" are true.
-      if ((held === true) === flag(other, false)) return other;
+      // Parse any other string as a Galaxy boolean: "true", "yes", "on" and "1" are true.
+      if ((stored === true) === flag(other, false)) return other;
       return other === '' ? 'False' : '';
     }
-    // A choice that was not made prints None, and is equal to no text as well.
-    if (other === '' && CHOSEN.has(parameter.type) && this.isNothing()) return '';
-    if (typeof other === 'string' || (Array.isArray(held) && !Array.isArray(other))) return this.text();
-    if (Array.isArray(held)) return this.texts();
-    if (held === null) return other === undefined ? this.text() : null;
-    if (parameter.type === 'integer') return Number(held);
-    if (parameter.type === 'float') return new Float(floatOf(held));
-    // A text that is a number compares and counts with numbers, as in Galaxy.
+    // An empty selection prints as None, but also compares equal to the empty string.
+    if (other === '' && SELECT_TYPES.has(parameter.type) && this.isEmpty()) return '';
+    if (typeof other === 'string' || (Array.isArray(stored) && !Array.isArray(other))) return this.text();
+    if (Array.isArray(stored)) return this.texts();
+    if (stored === null) return other === undefined ? this.text() : null;
+    if (parameter.type === 'integer') return Number(stored);
+    if (parameter.type === 'float') return new Float(floatOf(stored));
+    // Numeric text acts as a number when the other operand is one, as in Galaxy.
     const text = this.text();
     if (other !== undefined && numeric(plain(other)) !== undefined && /^[+-]?\d+(?:\.\d+)?$/.test(text)) {
       return text.includes('.') ? new Float(Number(text)) : Number(text);
@@ -110,55 +112,55 @@ export class ParameterValue extends TemplateObject {
     return text;
   }
 
-  private isNothing(): boolean {
-    return this.held === null || (Array.isArray(this.held) && this.held.length === 0);
+  private isEmpty(): boolean {
+    return this.stored === null || (Array.isArray(this.stored) && this.stored.length === 0);
   }
 
   override iterate(): Value[] | undefined {
-    if (Array.isArray(this.held)) return this.values().map((value) => this.one(value));
+    if (Array.isArray(this.stored)) return this.values().map((value) => this.one(value));
     return this.parameter.multiple ? [] : undefined;
   }
 
   attribute(name: string): Value | undefined {
-    const { parameter, held } = this;
+    const { parameter, stored } = this;
     switch (name) {
       case 'value':
-        if (Array.isArray(held)) return this.values().map((value) => this.one(value));
-        if (typeof held === 'string' && parameter.type !== 'float') {
-          return parameter.type === 'color' ? colorText(parameter, held) : parameter.sanitize(held);
+        if (Array.isArray(stored)) return this.values().map((value) => this.one(value));
+        if (typeof stored === 'string' && parameter.type !== 'float') {
+          return parameter.type === 'color' ? colorText(parameter, stored) : parameter.sanitize(stored);
         }
-        return parameter.type === 'float' && held !== null ? new Float(floatOf(held)) : jsonValue(held);
+        return parameter.type === 'float' && stored !== null ? new Float(floatOf(stored)) : jsonValue(stored);
       case 'unsanitized':
-        // The wrapper's author asks for what the user wrote, and answers for what becomes of it.
-        return parameter.type === 'float' && held !== null ? new Float(floatOf(held)) : jsonValue(held);
+        // The wrapper explicitly requests the raw user input, and is responsible for using it safely.
+        return parameter.type === 'float' && stored !== null ? new Float(floatOf(stored)) : jsonValue(stored);
       case 'fields':
         return parameter.dynamic ? new FieldsValue(parameter, this.rawValues(), this.source) : undefined;
       case 'value_label':
-        return CHOSEN.has(parameter.type) ? this.labels() : undefined;
+        return SELECT_TYPES.has(parameter.type) ? this.labels() : undefined;
       case 'name':
-        return CHOSEN.has(parameter.type) ? parameter.name : undefined;
+        return SELECT_TYPES.has(parameter.type) ? parameter.name : undefined;
       default:
-        return TEXTS.has(parameter.type) && typeof held === 'string' ? this.method(name, held) : undefined;
+        return TEXT_TYPES.has(parameter.type) && typeof stored === 'string' ? this.method(name, stored) : undefined;
     }
   }
 
   /**
-   * A method of the text works on what the user wrote, as in Galaxy, so that a line end can be split at; what it gives
-   * is sanitized before anything else sees it.
+   * Returns a string method that runs on the raw input, as in Galaxy (so that it can split at newlines), and sanitises
+   * its result.
    */
-  private method(name: string, held: string): Value | undefined {
+  private method(name: string, stored: string): Value | undefined {
     const { sanitize } = this.parameter;
-    if (!STRING_METHODS.has(name) || sanitize(held) === held) return undefined;
+    if (!STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
     return new Callable(name, (args, meter) => {
-      const method = methodOf(held, name, meter);
+      const method = methodOf(stored, name, meter);
       if (!method) throw attributeError(`'str' object has no attribute '${name}'`);
-      return cleaned(method.call(args, meter), sanitize);
+      return sanitizeResult(method.call(args, meter), sanitize);
     });
   }
 
   private rawValues(): string[] {
-    if (this.held === null) return [];
-    return (Array.isArray(this.held) ? this.held : [this.held]).map((value) => String(value ?? ''));
+    if (this.stored === null) return [];
+    return (Array.isArray(this.stored) ? this.stored : [this.stored]).map((value) => String(value ?? ''));
   }
 
   private labels(): string {
@@ -171,14 +173,14 @@ export class ParameterValue extends TemplateObject {
   }
 }
 
-/** Every text in what a method of texts gives: a text, a list or a tuple of them. */
-function cleaned(value: Value, sanitize: Sanitize): Value {
+/** Sanitises the result of a string method: a string, or a list or tuple of strings. */
+function sanitizeResult(value: Value, sanitize: Sanitize): Value {
   if (typeof value === 'string') return sanitize(value);
-  if (Array.isArray(value)) return value.map((one) => cleaned(one, sanitize));
-  return value instanceof Tuple ? new Tuple(value.items.map((one) => cleaned(one, sanitize))) : value;
+  if (Array.isArray(value)) return value.map((one) => sanitizeResult(one, sanitize));
+  return value instanceof Tuple ? new Tuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;
 }
 
-/** The values of the leaves below a choice; of a leaf, its own. */
+/** Returns the leaf values below a drill_down option, or its own value if it is a leaf. */
 function leavesOf(tree: readonly ToolOptionNode[], value: string): string[] {
   for (const node of tree) {
     if (node.value === value) return node.children.length === 0 ? [value] : flatLeaves(node.children);
@@ -193,8 +195,8 @@ function flatLeaves(tree: readonly ToolOptionNode[]): string[] {
 }
 
 /**
- * `$ref.fields.path`: the other columns of the line that was chosen. They are what the operator of the node wrote, so
- * they are not sanitized. A line that is gone is an error, because a command with an empty path may still succeed.
+ * The columns of the selected data table row, as in `$ref.fields.path`. The operator wrote them, so they are not
+ * sanitised. A missing row is an error, because a command with an empty path might still succeed.
  */
 class FieldsValue extends TemplateObject {
   readonly typeName = 'FieldAttributes';
@@ -218,8 +220,8 @@ class FieldsValue extends TemplateObject {
     const place = columns.place(name);
     if (place === undefined) return undefined;
     const lineOf = (value: string, among: Rows['rows']) => among.find((row) => row[columns.value] === value);
-    const isHere = this.values.every((value) => lineOf(value, rows) !== undefined);
-    const among = isHere ? rows : allRowsOf(dynamic, this.source);
+    const allFound = this.values.every((value) => lineOf(value, rows) !== undefined);
+    const among = allFound ? rows : allRowsOf(dynamic, this.source);
     const isOfWrapper = (value: string) =>
       dynamic.addedValues?.includes(value) || this.parameter.options?.some((option) => option.value === value);
     const key = this.values.find((value) => value !== '' && !lineOf(value, among) && !isOfWrapper(value));

@@ -1,4 +1,4 @@
-/** The few facts that templates commonly ask of Galaxy's server objects. Nothing of the node is reachable through them. */
+/** Read-only stubs of the Galaxy server objects that templates commonly use. They expose no node internals. */
 import { keyError } from '../cheetah/exceptions.js';
 import { define } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
@@ -40,7 +40,7 @@ class DataTablesValue extends PyObject {
   }
 }
 
-/** `$__app__`. Ids need no encoding here, and the address is empty like `$__galaxy_url__`. */
+/** Creates the `$__app__` stub. `encode_id` returns ids unchanged, and the URL is empty, like `$__galaxy_url__`. */
 export function applicationValue({ tables }: ToolContext): Value {
   return new FixedObject('app', {
     security: new FixedObject('security', { encode_id: define('encode_id', 'obj_id', ([id = null]) => str(id)) }),
@@ -49,7 +49,10 @@ export function applicationValue({ tables }: ToolContext): Value {
   });
 }
 
-/** JBrowse notes the history and the tool of each track. What the job's owner cannot see is empty. */
+/**
+ * Provides a dataset's `history` and `creating_job`, which JBrowse records. Details that the job's owner cannot see are
+ * empty.
+ */
 export function originValues(context: ToolContext): NonNullable<DatasetFiles['origin']> {
   return ({ record }, name) => {
     const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};

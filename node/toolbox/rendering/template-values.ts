@@ -1,7 +1,7 @@
 /**
- * What templates see of datasets and parameters. Attributes are answered by name, one by one: nothing of the node can
- * be reached through them. Everything that a user wrote (names, identifiers, metadata) passes the sanitizer before it
- * can get into a command line; `raw` is for labels, which no shell reads.
+ * Template values for datasets, outputs, the user and the tool. Attributes come from explicit lists, so no node
+ * internals are reachable. User-supplied names, identifiers and metadata are sanitised for commands, but not for
+ * labels.
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
@@ -18,11 +18,11 @@ import type { ToolDataset } from '../tool.js';
 /** Whether a dataset of `extension` is one of `formats`. */
 export type Accepts = (formats: readonly string[], extension: string) => boolean;
 
-/** Facts that a dataset's record lacks, such as the path of a BAM's index. */
+/** Lookups for dataset details that are not in its record, such as the path of a BAM index. */
 export interface DatasetFiles {
-  /** Undefined: that metadatum is no file, or is not there. */
+  /** Returns the path of a metadata file, or undefined if that metadata is missing or is not a file. */
   metadataPath?(dataset: string, name: string): string | undefined;
-  /** The attributes `history` and `creating_job`. */
+  /** Returns a dataset's `history` or `creating_job` attribute. */
   origin?(dataset: ToolDataset, name: 'history' | 'creating_job'): Value;
   edamFormat?: ((extension: string) => string | undefined) | undefined;
 }
@@ -34,8 +34,8 @@ export function jsonValue(value: JsonValue): Value {
   return new Dict(Object.entries(value).map(([key, item]): [Value, Value] => [key, jsonValue(item)]));
 }
 
-/** Metadata that is a file; only a place on this machine is of use to a tool. */
-const FILES: ReadonlySet<string> = new Set([
+/** Names of the metadata that are files, which tools need as local paths. */
+const METADATA_FILES: ReadonlySet<string> = new Set([
   'bam_index',
   'bam_csi_index',
   'bcf_index',
@@ -70,13 +70,13 @@ class Metadata extends TemplateObject {
         Object.keys(this.values).map((key) => new Tuple([this.clean(key), this.attribute(key)])),
       );
     }
-    // A file that is not there is None, whatever was noted of it.
-    if (FILES.has(name) || !Object.hasOwn(this.values, name)) return null;
+    // A metadata file without a local path is None, even if the record has a value for it.
+    if (METADATA_FILES.has(name) || !Object.hasOwn(this.values, name)) return null;
     const value = this.values[name] ?? null;
     // Lists print as Galaxy prints them: joined by commas.
     if (Array.isArray(value)) return this.clean(value.map((item) => String(item ?? '')).join(','));
     if (typeof value === 'string') return this.clean(value);
-    // Templates get texts, as Galaxy gives them; filters and labels compare with what it is.
+    // As in Galaxy, commands get numeric metadata as strings; filters and labels get the number.
     return typeof value === 'number' && this.clean !== noSanitize ? String(value) : jsonValue(value);
   }
 }
@@ -105,18 +105,18 @@ export class DatasetValue extends TemplateObject {
     return new DatasetValue(this.dataset, this.path, this.identifier, this.accepts, noSanitize, this.files);
   }
 
-  private said(text: string): Value {
+  private sanitized(text: string): Value {
     return cleanText(text, this.clean);
   }
 
-  /** By its own words, or by what a template has of them. */
+  /** Whether the dataset has the group tag, given in raw or sanitised form. */
   isOfGroup(group: string): boolean {
     const wanted = group.toLowerCase();
-    const held = groupsOf(this.dataset);
-    return held.some((one) => one === wanted || this.clean(one).toLowerCase() === wanted);
+    const groups = groupsOf(this.dataset);
+    return groups.some((one) => one === wanted || this.clean(one).toLowerCase() === wanted);
   }
 
-  /** The same dataset in one of `formats`: itself, or its index; undefined when it would have to be made. */
+  /** Returns the dataset or its index if either is in one of `formats`. Undefined if a conversion would be needed. */
   converted(formats: readonly string[]): Value | undefined {
     if (this.accepts(formats, this.extension)) return this;
     const index = formats.flatMap((format) => INDEXES[format] ?? []);
@@ -130,16 +130,16 @@ export class DatasetValue extends TemplateObject {
       case 'unsanitized':
         return this.clean === noSanitize ? this : this.raw();
       case 'created_from_basename':
-        return content?.createdFrom === undefined ? null : this.said(content.createdFrom);
+        return content?.createdFrom === undefined ? null : this.sanitized(content.createdFrom);
       case 'ext':
       case 'extension':
       case 'file_ext':
         return this.clean(this.extension);
       case 'name':
       case 'display_name':
-        return this.said(record.name);
+        return this.sanitized(record.name);
       case 'info':
-        return this.said(content?.info ?? '');
+        return this.sanitized(content?.info ?? '');
       case 'blurb':
         return this.clean(content?.blurb ?? '');
       case 'uuid':
@@ -149,7 +149,7 @@ export class DatasetValue extends TemplateObject {
       case 'groups':
         return groupsOf(this.dataset).map(this.clean);
       case 'element_identifier':
-        return this.said(this.identifier ?? record.name);
+        return this.sanitized(this.identifier ?? record.name);
       case 'name_and_ext':
         return `${this.clean(this.identifier ?? record.name)}.${this.clean(this.extension)}`;
       case 'hid':
@@ -204,7 +204,7 @@ export class DatasetValue extends TemplateObject {
   }
 }
 
-/** Metadata that are files, by the datatypes that Galaxy's converters would make of them. */
+/** Maps each index datatype to the metadata files that can serve as a conversion to it. */
 const INDEXES: Readonly<Record<string, readonly string[]>> = {
   bai: ['bam_index', 'bam_csi_index'],
   bam_index: ['bam_index'],
@@ -213,21 +213,21 @@ const INDEXES: Readonly<Record<string, readonly string[]>> = {
   csi: ['bcf_index', 'bam_csi_index'],
 };
 
-/** What a `<conversion>` names and this node has not made. It says so where it is used. */
+/** Placeholder for a `<conversion>` that this node does not perform. It raises an error when used. */
 export class Unconverted extends TemplateObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(private readonly formats: string) {
     super();
   }
   text(): string {
-    throw attributeError(`the dataset is not there as ${this.formats}: this node does not convert it`);
+    throw attributeError(`this node cannot convert the dataset to ${this.formats}`);
   }
   attribute(): Value | undefined {
     return this.text();
   }
 }
 
-/** A text of a user's as a template sees it: harmless, and as it was for who asks for `unsanitized`. */
+/** A sanitised user string whose original is available as `.unsanitized`. */
 class SafeText extends TemplateObject {
   readonly typeName = 'str';
   constructor(
@@ -247,7 +247,7 @@ class SafeText extends TemplateObject {
   }
 }
 
-/** Texts that nothing had to be taken from are plain ones. */
+/** Sanitises text for a template. Returns a plain string if nothing changed, otherwise a `SafeText`. */
 export function cleanText(text: string, clean: Sanitize): Value {
   const harmless = clean(text);
   return harmless === text ? text : new SafeText(harmless, text);
@@ -257,7 +257,7 @@ function groupsOf({ record }: ToolDataset): string[] {
   return (record.tags ?? []).flatMap((tag) => (tag.startsWith('group:') ? [tag.slice(6).toLowerCase()] : []));
 }
 
-/** `$input.datatype.file_ext`. */
+/** The template value of `$input.datatype`, with `file_ext` and `edam_format`. */
 class DatatypeValue extends TemplateObject {
   readonly typeName = 'Datatype';
   constructor(
@@ -317,13 +317,13 @@ export class NoDataset extends TemplateObject {
       case 'is_of_type':
         return new Callable('is_of_type', () => false);
       default:
-        // Whatever is asked of nothing is nothing, so that a template may look deep into it.
+        // Any other attribute returns this object again, so that chained access on an absent dataset does not fail.
         return this;
     }
   }
 }
 
-/** Where an output is to be written. */
+/** The template value of an output dataset. It prints as the path to write to. */
 export class OutputValue extends TemplateObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(
@@ -346,7 +346,7 @@ export class OutputValue extends TemplateObject {
         return false;
       case 'id':
       case 'dataset_id':
-        // Tools name further files after it.
+        // Tools use the output's id in the names of additional output files.
         return /dataset_([0-9a-f]+)\.dat$/.exec(this.path)?.[1];
       case 'name':
       case 'label':
@@ -368,7 +368,7 @@ export class OutputValue extends TemplateObject {
   }
 }
 
-/** Whose job it is. No character that a shell would read comes out, be a name what it may. */
+/** The template value of the job's user. All its attributes are stripped of shell metacharacters. */
 export class UserValue extends TemplateObject {
   readonly typeName = 'User';
   constructor(private readonly user: { id: string; email: string; name: string } | undefined) {
@@ -385,23 +385,23 @@ export class UserValue extends TemplateObject {
   attribute(name: string): string | undefined {
     switch (name) {
       case 'email':
-        return harmless(this.user?.email);
+        return toShellSafe(this.user?.email);
       case 'username':
       case 'name':
-        return harmless(this.user?.name);
+        return toShellSafe(this.user?.name);
       case 'id':
-        return harmless(this.user?.id);
+        return toShellSafe(this.user?.id);
       default:
         return undefined;
     }
   }
 }
 
-function harmless(text = ''): string {
+function toShellSafe(text = ''): string {
   return text.replace(/[^\w@.+-]/g, 'X').replace(/^-+/, '');
 }
 
-/** `$tool.name` and its like. */
+/** The template value of `$tool`, with `id`, `name` and `version`. */
 export class ToolValue extends TemplateObject {
   readonly typeName = 'Tool';
   constructor(private readonly tool: { id: string; name: string; version: string }) {

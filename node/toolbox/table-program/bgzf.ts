@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import type { LineWriter } from './lines.js';
 
-/** Even incompressible data of this size fits into a block of 64 KiB. */
+/** Uncompressed bytes per BGZF block. Even incompressible data of this size fits the 64 KiB limit. */
 const BLOCK_INPUT_BYTES = 0xff00;
 const GZIP_HEADER_BYTES = 10;
 /** A gzip header with the extra field `BC`. Its last two bytes are for the block's size. */

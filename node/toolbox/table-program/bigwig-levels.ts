@@ -32,7 +32,7 @@ export class Statistics {
     this.squares += value * value * bases;
   }
 
-  /** In the order in which the file stores them. */
+  /** Returns min, max, sum and sum of squares, in the order that bigWig stores them. */
   figures(): number[] {
     return [this.min, this.max, this.sum, this.squares];
   }
@@ -43,7 +43,7 @@ export abstract class Level<T extends Region> {
   readonly blocks: Block[] = [];
   recordCount = 0;
   bytes = 0;
-  /** Before compression. Readers size their buffer by it. */
+  /** Largest uncompressed block size, which bigWig readers use to size their buffer. */
   blockBytesMax = 0;
   private pending: T[] = [];
   private readonly out: LineWriter;

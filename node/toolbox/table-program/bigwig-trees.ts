@@ -4,7 +4,7 @@ const CHROMOSOME_TREE_MAGIC = 0x78ca8c91;
 const BLOCK_TREE_MAGIC = 0x2468ace0;
 const NODE_HEADER_BYTES = 4;
 
-/** `chrom` is the chromosome's rank by name. */
+/** A genomic interval. `chrom` is the chromosome's index in name order. */
 export interface Region {
   chrom: number;
   start: number;
@@ -16,14 +16,14 @@ export interface Block extends Region {
   size: number;
 }
 
-/** Unsigned little-endian integers of `bytes` bytes each. */
+/** Encodes unsigned little-endian integers of `bytes` bytes each. */
 export function uints(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
   const buffer = Buffer.alloc(bytes * values.length);
   for (const [index, value] of values.entries()) buffer.writeUIntLE(value, index * bytes, Math.min(bytes, 6));
   return buffer;
 }
 
-/** `chromosomes` are sorted by name; `offset` is where the tree will stand in the file. */
+/** Encodes the B+ tree of chromosomes, which must be sorted by name. `offset` is the tree's position in the file. */
 export function chromosomeTree(
   chromosomes: { name: string; length: number }[],
   blockSize: number,
@@ -37,7 +37,10 @@ export function chromosomeTree(
   return Buffer.concat([header, nodes(values, key, fanOut, offset + header.length)]);
 }
 
-/** `blocks` are sorted and do not overlap; `offset` is where they end and the tree will stand in the file. */
+/**
+ * Encodes the R-tree of data blocks, which must be sorted and disjoint. `offset` is the tree's position, just after the
+ * blocks.
+ */
 export function blockTree(blocks: Block[], blockSize: number, offset: number): Buffer {
   const key = (first: number, last: number) => {
     const [from, to] = [blocks[first], blocks[last]] as [Block, Block];
@@ -54,7 +57,7 @@ export function blockTree(blocks: Block[], blockSize: number, offset: number): B
   return Buffer.concat([header, nodes(values, key, blockSize, offset + header.length)]);
 }
 
-/** The nodes of a tree, level by level from the root, each padded to `fanOut` slots. `key` describes a range of values. */
+/** Encodes a tree's nodes breadth-first, each padded to `fanOut` slots. `key` encodes the key of a range of values. */
 function nodes(values: Buffer[], key: (first: number, last: number) => Buffer, fanOut: number, offset: number): Buffer {
   const count = values.length;
   // `width` is the number of values below one slot, so it is 1 in the leaves.

@@ -68,7 +68,7 @@ export function writeBigWig(
   return '';
 }
 
-/** Returns the names of the chromosomes that have items. */
+/** Visits each item of a sorted bedGraph file, and returns the names of the chromosomes that have items. */
 function eachItem(sorted: string, visit: (item: Item) => void): string[] {
   const names: string[] = [];
   let previousEnd = 0;
@@ -86,7 +86,9 @@ function eachItem(sorted: string, visit: (item: Item) => void): string[] {
   return names;
 }
 
-/** The zoom levels that are worth their space. There is always one, because some readers need it. */
+/**
+ * Builds the zoom levels that at least halve the record count. Always returns at least one, which some readers need.
+ */
 function summarize(sorted: string, itemCount: number, bases: number, settings: BigWigSettings): ZoomLevel[] {
   const finest = Math.min(Math.ceil(bases / itemCount) * ITEMS_PER_FINEST_SUMMARY, REDUCTION_MAX);
   const levels = Array.from({ length: ZOOM_LEVELS_MAX }, (_, level) => finest * ZOOM_FACTOR ** level)

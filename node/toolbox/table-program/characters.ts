@@ -17,7 +17,7 @@ export function trim(input: string, out: LineWriter, { col, start, end, fastq, i
     return typeof kept === 'string' ? kept : kept.join('');
   };
   eachLine(input, (line, number) => {
-    // A FASTQ record keeps its four lines, and a line of qualities is trimmed whatever it begins with.
+    // For FASTQ, keep all four lines of a record, and trim quality lines regardless of their first character.
     if (line === '' && (!fastq || number % 2 === 1)) return;
     if (fastq ? number % 2 === 1 : ignored.has(line.charCodeAt(0))) return out.write(line);
     if (col === 0) return out.write(changeText(line, cut));

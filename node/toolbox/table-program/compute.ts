@@ -80,7 +80,7 @@ export function compute(
     else if (!isBlankOrComment(line)) computeLine(line, number);
   });
   const verb = action === '--skip-non-computable' ? 'Skipped' : 'Kept';
-  return `Computed new values for ${computed} of ${total} lines.${invalid.report(verb)}`;
+  return `Computed new values for ${computed} of ${total} ${total === 1 ? 'line' : 'lines'}.${invalid.report(verb)}`;
 }
 
 function stepsOf(operations: readonly Operation[], columns: number): Step[] {
@@ -136,7 +136,7 @@ function cellText(value: Value, isPositional: boolean): string {
   return isPositional && value instanceof Float ? positional(value.value) : str(value);
 }
 
-/** The shortest digits without an exponent. As in NumPy, a whole number ends with its decimal point. */
+/** Formats a float with the shortest digits and no exponent. As in NumPy, an integer ends with a decimal point. */
 function positional(value: number): string {
   if (!Number.isFinite(value)) return floatText(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';

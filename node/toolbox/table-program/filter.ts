@@ -26,7 +26,8 @@ export function filter(
   const matches = (line: string, number: number) => {
     hasColumns ||= cellOf(line, lastColumn) !== undefined;
     let result = condition.evaluateLine(line, types);
-    // In `c2>c3`, only the failure shows that a text column is compared with a numeric one.
+    // Retry with per-cell types: in `c2>c3`, only the TypeError reveals that a text column is compared with a numeric
+    // one.
     if (result instanceof PythonError && result.type === 'TypeError')
       result = condition.evaluateLine(line, types, true);
     if (!(result instanceof PythonError)) return truth(result);
@@ -43,5 +44,5 @@ export function filter(
   });
   if (!hasColumns && invalid.count > 0) throw new Error(`No line has a column ${lastColumn}. Correct the condition.`);
   const skipped = comments > 0 ? `\nSkipped ${comments} comment or blank line(s).` : '';
-  return `Kept ${kept} of ${total - comments} lines.${invalid.report()}${skipped}`;
+  return `Kept ${kept} of ${total - comments} ${total - comments === 1 ? 'line' : 'lines'}.${invalid.report()}${skipped}`;
 }

@@ -27,7 +27,10 @@ const CALCULATIONS: Readonly<Record<string, (values: Float64Array) => number>> =
 };
 const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|error)?\W*$/i;
 
-/** `args`: the unsorted file, the column, 1 to ignore case, the codes of ignored first characters, and the operations. */
+/**
+ * Groups and aggregates a sorted table. `args`: the unsorted file, the key column, 1 to ignore case, the codes of
+ * ignored first characters, then the operations.
+ */
 export function group(sorted: string, out: LineWriter, args: readonly string[]): string {
   const [unsorted = '', keyColumn, ignoreCase, ignoredCodes = '', ...specifications] = args;
   const groupColumn = Number(keyColumn);
@@ -42,7 +45,7 @@ export function group(sorted: string, out: LineWriter, args: readonly string[]):
   const header = headerOf(unsorted, operations, isIgnored);
   const headerKey = header && keyOf(header.line);
   let current: string | undefined;
-  // `sort` ignores the case of ASCII letters only, so the lines of a key with other letters may lie apart.
+  // `sort` only ignores ASCII case, so lines whose keys differ in the case of other letters may not be adjacent.
   const nonAsciiKeys = new Set<string>();
   const finish = () => {
     if (current !== undefined)
@@ -76,7 +79,7 @@ function parseOperation(specification: string): Operation {
   return { type, column: Number(column), rounds: rounds === 'yes', fallback: floatIn(fallback) };
 }
 
-/** The first line is a header if it has a title wherever a calculation would fail without a number. */
+/** Detects a header: a first line with a title in every column where a calculation requires a number. */
 function headerOf(path: string, operations: readonly Operation[], isIgnored: (line: string) => boolean) {
   const strict = operations.filter(({ type, fallback }) => type in CALCULATIONS && fallback === undefined);
   const reader = new LineReader(path);
@@ -88,7 +91,10 @@ function headerOf(path: string, operations: readonly Operation[], isIgnored: (li
   return { line, number: reader.number, error: notNumeric(cells[0] ?? '', strict[0].column) };
 }
 
-/** A cell that starts like a number, such as `1,5E-03` or `<5 ng`, is malformed data. */
+/**
+ * Whether a cell is a column title. One that starts like a number, such as `1,5E-03` or `<5 ng`, is malformed data
+ * instead.
+ */
 function isTitle(cell: string): boolean {
   return floatIn(cell) === undefined && !MISSING_VALUE.test(cell) && /^\D*?[a-z]/i.test(cell);
 }
@@ -99,7 +105,7 @@ function requiredCell(line: string, column: number): string {
   throw new Error(`The line ${excerpt(line)} has no column ${column}. Remove it, or ignore it by its first character.`);
 }
 
-/** Galaxy's test of this tool checks the wording, including its spelling. */
+/** Creates the error for a non-numeric cell. Galaxy's test of this tool checks the wording, including its typo. */
 function notNumeric(cell: string, column: number): Error {
   return new Error(
     `Cannot calculate: non float value '${excerpt(cell).slice(1, -1)}' found in colum ${column}. Remove the line, or set "Replace non numeric data".`,
@@ -156,7 +162,7 @@ function calculating(
     finish() {
       const result = calculate(values.take());
       if (rounds && Number.isFinite(result)) return String(BigInt(roundToEven(result)));
-      // Galaxy prints six digits of every result, which would change a count or a coordinate.
+      // Print sums and order statistics in full: Galaxy's six digits would change a count or a coordinate.
       return type === 'mean' || type === 'std' ? significant(result) : inFull(result);
     },
   };

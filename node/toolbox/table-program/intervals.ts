@@ -9,7 +9,7 @@ const isInteger = (cell: string) => integerIn(cell) !== undefined;
 const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
 const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
 const isAnything = () => true;
-/** NaN stands for a cell that is missing or holds no integer. */
+/** Parses a coordinate. Returns NaN if the cell is missing or not an integer. */
 const position = (cell = '') => Number(integerIn(cell));
 const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
 
@@ -29,7 +29,7 @@ const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
   isIntegerList,
 ];
 
-/** Writes the rows that `convert` makes of each data line, and returns the report. Undefined marks an invalid line. */
+/** Converts and writes each data line, and returns the report. `convert` returns undefined for an invalid line. */
 function convertLines(
   input: string,
   out: LineWriter,
@@ -47,10 +47,13 @@ function convertLines(
   if (converted === 0 && invalid.count > 0) {
     throw new Error(`No line is a complete interval. Check the datatype and its column settings.${invalid.report()}`);
   }
-  return `${converted} lines converted.${invalid.report()}`;
+  return `${converted} ${converted === 1 ? 'line' : 'lines'} converted.${invalid.report()}`;
 }
 
-/** `columns`: those of chromosome, start, end, strand and name, counted from 1. 0 or NaN means that none is set. */
+/**
+ * Converts intervals to BED. `columns` holds the 1-based chromosome, start, end, strand and name columns; 0 or NaN if
+ * unset.
+ */
 export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
   // An interval dataset that 0.2.0 stored has no column settings, so they are detected here.
   const detected = from === 'interval' && !columns[0] ? intervalColumns(chunksOf(input).next().value ?? '') : {};
@@ -130,10 +133,10 @@ interface Feature {
   blocks: [start: number, end: number][];
 }
 
-/** Neighbouring lines with the same `transcript_id` become the blocks of one BED line. */
+/** Converts GFF to BED. Adjacent lines with the same `transcript_id` become the blocks of one BED line. */
 export function gffToBed(input: string, out: LineWriter): string {
   let transcript: Feature | undefined;
-  // Features without an id wait for the open transcript, which may continue after them.
+  // Buffer features without a transcript id, because the current transcript may continue after them.
   const waiting: Row[] = [];
   const close = () => [...(transcript ? [bedRow(transcript)] : []), ...waiting.splice(0)];
   const report = convertLines(input, out, (cells) => {
@@ -158,7 +161,7 @@ export function gffToBed(input: string, out: LineWriter): string {
   return report;
 }
 
-/** Reads GFF3's `name=value` and GTF's `name "value"`. */
+/** Extracts `transcript_id` from GFF3 (`name=value`) or GTF (`name "value"`) attributes. */
 function transcriptId(attributes: string): string {
   const pairs = attributes.split(';').map((pair) => pair.split(pair.includes('=') ? '=' : '"'));
   const found = pairs.findLast(([name, value]) => value !== undefined && name?.trim() === 'transcript_id');

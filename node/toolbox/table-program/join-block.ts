@@ -6,7 +6,10 @@ const LINES_MAX = 3_000_000;
 
 export class JoinBlock {
   private bytes = Buffer.allocUnsafe(BYTES_MAX);
-  /** Lines are numbered from 1, so that 0 ends a chain. Line n lies between `ends[n - 1]` and `ends[n]`. */
+  /**
+   * End offset of each line: line n spans `ends[n - 1]` to `ends[n]`. Numbering starts at 1, so that 0 ends a hash
+   * chain.
+   */
   private readonly ends: Int32Array;
   private readonly hashes: Int32Array;
   private readonly nextInChain: Int32Array;

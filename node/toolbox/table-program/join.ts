@@ -22,7 +22,7 @@ export interface JoinParameters {
   };
 }
 
-/** `widths` are the numbers of columns in the two datasets' metadata. */
+/** Joins two tables on a key column. `widths` holds their column counts from the dataset metadata. */
 export function join(
   [first, second]: [string, string],
   out: LineWriter,

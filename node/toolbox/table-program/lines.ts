@@ -29,7 +29,7 @@ export function* chunksOf(path: string): Generator<string, void> {
   }
 }
 
-/** As in Python's text files, LF, CR LF and CR all end a line. */
+/** Reads a file line by line. As in Python's text mode, LF, CR LF and CR all end a line. */
 export class LineReader {
   /** The number of the line that was read last, from 1. */
   number = 0;
@@ -61,7 +61,7 @@ export class LineReader {
   }
 }
 
-/** Returns the number of lines. */
+/** Visits each line of a file with its 1-based number, and returns the line count. */
 export function eachLine(path: string, visit: (line: string, number: number) => void): number {
   const reader = new LineReader(path);
   for (let line = reader.read(); line !== undefined; line = reader.read()) visit(line, reader.number);
@@ -107,7 +107,7 @@ export function isBlankOrComment(line: string): boolean {
   return line === '' || line[0] === '#';
 }
 
-/** Bytes that are not UTF-8 are read as Latin-1. */
+/** Decodes a byte string as UTF-8, or as Latin-1 if it is not valid UTF-8. */
 export function decode(bytes: string): string {
   if (!NON_ASCII.test(bytes)) return bytes;
   const buffer = Buffer.from(bytes, 'latin1');
@@ -118,7 +118,7 @@ export function encode(text: string): string {
   return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
-/** Changes the characters of a byte string and keeps its encoding. */
+/** Applies a text transformation to a byte string, preserving its encoding. */
 export function changeText(bytes: string, change: (text: string) => string): string {
   const text = decode(bytes);
   return text === bytes ? change(text) : encode(change(text));

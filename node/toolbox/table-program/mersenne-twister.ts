@@ -29,7 +29,7 @@ export class MersenneTwister {
     state[0] = 0x80000000;
   }
 
-  /** `int(random() * bound)`. */
+  /** Returns a random integer in [0, bound), like Python's `int(random() * bound)`. */
   below(bound: number): number {
     const fraction = ((this.next() >>> 5) * 2 ** 26 + (this.next() >>> 6)) / 2 ** 53;
     return Math.floor(fraction * bound);

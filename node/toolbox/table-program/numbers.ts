@@ -15,7 +15,7 @@ export function floatIn(cell: string): number | undefined {
   return PLAIN_FLOAT.test(cell) ? Number(cell) : parseFloatText(cell)?.value;
 }
 
-/** C's `%g`. */
+/** Formats a number like C's `%g`. */
 export function significant(value: number, digits = 6): string {
   if (!Number.isFinite(value)) return floatText(value);
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
@@ -25,7 +25,7 @@ export function significant(value: number, digits = 6): string {
   return sign + (needsNoRounding ? shortest : generalText(size, digits));
 }
 
-/** Prints all digits of a whole number, and as many of a fraction as rounding errors leave intact. */
+/** Formats a number with all digits of an integer, or 14 significant digits otherwise, which hides rounding errors. */
 export function inFull(value: number): string {
   return significant(value, Number.isSafeInteger(value) ? 16 : 14);
 }
@@ -48,7 +48,7 @@ export function sum(values: Float64Array): number {
   return total;
 }
 
-/** A lane is every eighth value. */
+/** Sums `count` lanes pairwise. A lane is every eighth value, as in NumPy's unrolled loop. */
 function sumOfLanes(values: Float64Array, first: number, count: number): number {
   if (count > 1) return sumOfLanes(values, first, count / 2) + sumOfLanes(values, first + count / 2, count / 2);
   let total = 0;
@@ -56,7 +56,7 @@ function sumOfLanes(values: Float64Array, first: number, count: number): number 
   return total;
 }
 
-/** Overwrites `values`, which saves a copy of a long column. */
+/** Computes the standard deviation. Overwrites `values`, to avoid copying a long column. */
 export function standardDeviation(values: Float64Array, divisor: number): number {
   const mean = sum(values) / values.length;
   values.forEach((value, at) => {
@@ -65,7 +65,7 @@ export function standardDeviation(values: Float64Array, divisor: number): number
   return Math.sqrt(sum(values) / divisor);
 }
 
-/** Interpolates between the two neighbours, as R and NumPy do by default. */
+/** Computes a quantile by linear interpolation, the default method of R and NumPy. */
 export function quantile(sorted: Float64Array, fraction: number): number {
   const position = (sorted.length - 1) * fraction;
   const low = sorted[Math.floor(position)] as number;
@@ -81,7 +81,7 @@ export class NumberList {
 
   add(value: number): void {
     if (this.length === this.values.length) {
-      // Pages that are never written take no memory, so a large step is cheaper than many copies.
+      // Grow fourfold to avoid copies; memory pages that are never written cost nothing.
       const larger = new Float64Array(this.length * 4);
       larger.set(this.values);
       this.values = larger;
@@ -89,7 +89,7 @@ export class NumberList {
     this.values[this.length++] = value;
   }
 
-  /** Empties the list. The result is valid until the next `add`. */
+  /** Returns the numbers and empties the list. The result is only valid until the next `add`. */
   take(): Float64Array {
     const taken = this.values.subarray(0, this.length);
     this.length = 0;

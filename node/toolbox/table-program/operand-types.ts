@@ -8,7 +8,7 @@ import { numeric } from '../cheetah/values.js';
 export type OperandType = 'text' | 'number';
 
 const TAKES_NUMBERS = /^(?:abs|ceil|exp|floor|log|log2|log10|pow|round|sqrt)$/;
-/** `+`, `*` and `%` are missing because they also apply to text. */
+/** Operators that only apply to numbers. `+`, `*` and `%` also apply to strings. */
 const ARITHMETIC = new Set(['-', '/', '//', '**']);
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);
 
@@ -18,7 +18,7 @@ export function textOperands(node: Expression): Expression[] {
   return node.rest.filter(({ operator }) => operator === 'in' || operator === 'not in').map(({ right }) => right);
 }
 
-/** `needed` is what the surrounding expression needs `node` itself to be. */
+/** Returns the operands of `node` that must be numbers. `needed` is the type that its parent requires of `node`. */
 export function numberOperands(node: Expression, needed: OperandType | undefined): Expression[] {
   const all = operands(node);
   const passesTypeOn = node.kind === 'binary' || (/^(?:min|max)$/.test(calledName(node)) && all.length > 1);

@@ -19,10 +19,10 @@ const BUILTINS = new Set(
    str sum type True False None`.split(/\s+/),
 );
 const MATH_FUNCTIONS = MATH.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
-/** These apply to each line. A cell may hold a whole sequence, so values may be longer than in a template. */
+/** Interpreter limits per line. A cell may hold a whole sequence, so values may be longer than in a template. */
 const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
 
-/** One place at which an expression reads a column. The caller sets `value` before each evaluation. */
+/** One reference to a column in an expression. The caller sets `value` before each evaluation. */
 export interface ColumnUse {
   column: number;
   needs: OperandType | undefined;
@@ -55,7 +55,10 @@ export class RowExpression {
     this.frame = machine.frame();
   }
 
-  /** A Python exception concerns one line and is returned. An exceeded limit is thrown and ends the job. */
+  /**
+   * Evaluates the expression. A Python exception affects one line and is returned; an exceeded limit throws and fails
+   * the job.
+   */
   evaluate(): Value | PythonError {
     this.frame.machine.resetCounts();
     try {
@@ -67,7 +70,10 @@ export class RowExpression {
     }
   }
 
-  /** Evaluates a line of a table whose columns have the given types. With `byCell`, those apply only in comparisons with text. */
+  /**
+   * Evaluates the expression for a line with the given column types. With `byCell`, types are inferred per cell, except
+   * in comparisons with text.
+   */
   evaluateLine(line: string, types: readonly string[], byCell = false): Value | PythonError {
     for (const use of this.uses) {
       const cell = cellOf(line, use.column);
@@ -79,13 +85,18 @@ export class RowExpression {
   }
 }
 
-/** One cell such as "." makes a whole column text, and `c2>5` must still find the numbers in it. */
+/**
+ * Chooses the type to parse a cell as. A single "." makes a whole column text, yet `c2>5` must still see its numbers.
+ */
 function typeFor({ needs }: ColumnUse, declared: string | undefined): string | undefined {
   if (needs === 'text') return 'str';
   return needs === 'number' && (declared === 'str' || declared === 'list') ? undefined : declared;
 }
 
-/** Types are guessed from the start of a dataset, so an `int` column may hold fractions. Without a type, the cell decides. */
+/**
+ * Parses a cell as the column type, or infers it if undefined. An `int` column may contain floats, since types are
+ * sampled.
+ */
 export function cellValue(cell: string, type: string | undefined): Value | undefined {
   if (type === 'str' || type === 'list') return decode(cell);
   const whole = type === 'float' ? undefined : integerIn(cell);
@@ -95,7 +106,10 @@ export function cellValue(cell: string, type: string | undefined): Value | undef
   return type === 'int' || type === 'float' ? undefined : decode(cell);
 }
 
-/** Binds the columns, and refuses unknown names at once: as errors of each line they would only empty the output. */
+/**
+ * Compiles column references and rejects unknown names up front. As per-line errors, they would just give an empty
+ * output.
+ */
 class RowCompiler extends ExpressionCompiler {
   readonly uses: ColumnUse[] = [];
   private readonly needs = new Map<Expression, OperandType>();

@@ -34,7 +34,7 @@ const R_FUNCTIONS = [
   ),
 ];
 
-/** Unlike Python's functions, these return infinity or NaN where the result is out of range. */
+/** Defines an R maths function, which returns infinity or NaN out of range instead of raising as Python does. */
 function rFunction(name: string, body: (...numbers: number[]) => number): [string, Value] {
   const callable = new Callable(name, ({ positional, named }) => {
     const numbers = positional.map(numeric);
@@ -59,11 +59,11 @@ export function summarize(input: string, out: LineWriter, { cond }: { cond: stri
   });
   const values = list.take().sort();
   const count = values.length;
-  if (count === 0) throw new Error(`No line holds a number for this expression.${invalid.report()}`);
+  if (count === 0) throw new Error(`The expression did not give a number for any line.${invalid.report()}`);
   const total = sum(values);
   const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
   const estimates = [total / count, standardDeviation(values, count - 1)].map((value) => significant(value));
   out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
   out.write([inFull(total), ...estimates, ...quartiles.map(inFull)].join('\t'));
-  return `Summary of ${count} values.${invalid.report()}`;
+  return `Summary of ${count} ${count === 1 ? 'value' : 'values'}.${invalid.report()}`;
 }

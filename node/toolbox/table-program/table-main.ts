@@ -1,6 +1,6 @@
 /**
- * The program behind the bundled tools that need Python's numbers, text or random sequence, or write binary formats,
- * which awk cannot do (decision 065). It runs as the job's own process:
+ * This folder implements the bundled tools that awk cannot, because they need Python's numbers, strings or random
+ * sequence, or write binary formats (decision 065). This file is the entry point, run as the job's process:
  * `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
  */
 import { readFileSync } from 'node:fs';
@@ -17,12 +17,12 @@ import { randomLines } from './random-lines.js';
 import { summarize } from './summary.js';
 import { readLengths, wiggleToBedGraph } from './wiggle.js';
 
-/** Returns the report for the user. */
+/** Runs a command and returns its report for the user. */
 function run(command: string, input: string, out: LineWriter, args: string[]): string {
   const [first = '', second = '', ...rest] = args;
   // The wrapper's <inputs> file holds the job's parameters, which the node has validated.
   const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
-  // The types of a wide table would not fit into one argument.
+  // Read the column types from a file: those of a wide table would not fit into one argument.
   const columnTypes = () => readFileSync(second, 'utf8').match(/[^,\s]+/g) ?? [];
   switch (command) {
     case 'bed-to-gff':

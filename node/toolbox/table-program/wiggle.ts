@@ -9,7 +9,7 @@ const POSITION_MAX = 2 ** 32 - 1;
 interface Section {
   chrom: string;
   span: number;
-  /** Only a `fixedStep` section has these. */
+  /** The next start position and the step. Only set for a `fixedStep` section. */
   fixed?: { next: number; step: number };
 }
 
@@ -29,7 +29,10 @@ export function readLengths(path: string): Map<string, number> {
   );
 }
 
-/** With `clips`, an item that ends beyond its chromosome is left out whole, as by UCSC's wigToBigWig. */
+/**
+ * Converts wiggle to bedGraph. With `clips`, items that extend past their chromosome are dropped, as by UCSC's
+ * wigToBigWig.
+ */
 export function wiggleToBedGraph(
   input: string,
   out: LineWriter,

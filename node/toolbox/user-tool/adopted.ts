@@ -1,6 +1,6 @@
 /**
- * A user's own tool as the toolbox holds it: made of what the account's log says, when somebody asks, and kept while it is
- * in use. It is known by its UUID, so that no user's tool can pass for one that is installed.
+ * An LRU cache of user-defined tools, loaded on demand from their definitions in the account log. They are identified
+ * by UUID, so that none can impersonate an installed tool.
  */
 import { createHash } from 'node:crypto';
 import { stringify } from 'yaml';
@@ -11,25 +11,25 @@ import type { LoadedTool } from '../loaded.js';
 import { containersOf } from '../requirements/requirements.js';
 import { readUserTool } from './user-tool.js';
 
-const HELD_MAX = 256;
+const CACHED_MAX = 256;
 const SECTION = { id: 'user_tools', name: 'My tools' };
 const FILE = 'tool.yml';
 
 export class AdoptedTools {
-  private readonly held = new Recent<string, LoadedTool>(HELD_MAX);
+  private readonly cache = new Recent<string, LoadedTool>(CACHED_MAX);
 
-  /** Throws as the loader does; lines are those of the YAML that Galaxy's editor shows. */
+  /** Returns the loaded tool. Throws loader errors, with line numbers in the YAML that Galaxy's editor shows. */
   get(uuid: string, representation: JsonObject): LoadedTool {
     const key = createHash('sha256')
       .update(`${uuid}\n${JSON.stringify(representation)}`)
       .digest('base64url');
-    return this.held.getOrMake(key, () => load(uuid, representation));
+    return this.cache.getOrMake(key, () => load(uuid, representation));
   }
 }
 
 function load(uuid: string, representation: JsonObject): LoadedTool {
   const source = stringify(representation, { blockQuote: 'literal', aliasDuplicateObjects: false, lineWidth: 0 });
   const { head, body } = readUserTool(source, { file: FILE, check: true, id: uuid });
-  if (containersOf(head).length === 0) throw malformed('the tool names no container', { file: FILE, line: 1 });
+  if (containersOf(head).length === 0) throw malformed('the tool has no container', { file: FILE, line: 1 });
   return { ...head, ...body, id: uuid, section: SECTION, source, confine: 'sandbox' };
 }

@@ -1,4 +1,7 @@
-/** A job of a user tool → what runs. Its expressions are evaluated in an isolate; nothing is started or written here. */
+/**
+ * Builds the command for a job of a user-defined tool, evaluating its expressions in the isolate. Writes and starts
+ * nothing.
+ */
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
 import type { LoadedTool, UserCommand } from '../loaded.js';
@@ -18,7 +21,10 @@ export interface UserCommandFiles {
 
 const CONFIG_FOLDER = '.configs';
 
-/** Errors: `toolbox/expression` with the line of the expression. */
+/**
+ * Evaluates a user-defined tool's expressions and returns the job's script and config files.
+ * @throws `toolbox/expression`
+ */
 export async function prepareUserCommand(
   isolate: Isolate,
   tool: LoadedTool,
@@ -32,7 +38,7 @@ export async function prepareUserCommand(
   const plain = inputs({ text: (text) => text, path: (path) => path });
   if (plain.length > LIMITS.inputBytes) {
     const { file } = tool;
-    throw toolErrors('expression', { file, line: 1, reason: `its inputs are more than ${LIMITS.inputBytes} bytes` });
+    throw toolErrors('expression', { file, line: 1, reason: `its inputs exceed ${LIMITS.inputBytes} bytes` });
   }
   const expressions = expressionsOf(command);
   const runtime = {
@@ -41,9 +47,9 @@ export async function prepareUserCommand(
     cores: files.cores ?? 1,
     ram: files.memoryMb ?? 0,
   };
-  const values = await evaluated(isolate, command, expressions, {
+  const values = await evaluateAll(isolate, command, expressions, {
     plain,
-    // A path is this node's own word, whatever the data folder is called.
+    // Paths come from the node, so only their special characters need marking; the data folder's name may contain some.
     marked: MARKINGS.map((marking) =>
       inputs({ text: (text) => mark(text, marking), path: (path) => mark(path, 'special') }),
     ),
@@ -56,7 +62,7 @@ export async function prepareUserCommand(
     text: parts.map((part) => ('text' in part ? part.text : resultOf(part.expression).plain)).join(''),
   }));
   return {
-    // For sh and no other shell: bash reads arithmetic where sh reads words.
+    // Always run under sh: bash evaluates arithmetic in places where sh sees plain words.
     script: `#!/bin/sh\nset -e\n${script}\n`,
     commandLine: shown,
     configFiles,
@@ -68,28 +74,31 @@ export async function prepareUserCommand(
   };
 }
 
-/** Compiles and runs nothing: throws `toolbox/expression` for the first expression that is no JavaScript. */
+/**
+ * Checks the syntax of a tool's expressions without running them.
+ * @throws `toolbox/expression`
+ */
 export async function checkExpressions(isolate: Isolate, command: UserCommand): Promise<void> {
   const expressions = expressionsOf(command);
-  const nothing = { plain: '{}', marked: [], runtime: '{}' };
-  await evaluated(isolate, command, expressions, { ...nothing, checkOnly: true });
+  const emptyInputs = { plain: '{}', marked: [], runtime: '{}' };
+  await evaluateAll(isolate, command, expressions, { ...emptyInputs, checkOnly: true });
 }
 
-/** In the command and in its files, in order. */
+/** Lists the expressions in the command and then in the config files. */
 function expressionsOf({ parts, configFiles }: UserCommand): Expression[] {
   const all = [parts, ...configFiles.map((file) => file.parts)].flat();
   return all.flatMap((part) => ('expression' in part ? [part.expression] : []));
 }
 
-async function evaluated(
+async function evaluateAll(
   isolate: Isolate,
   { libraries }: UserCommand,
   expressions: readonly Expression[],
-  facts: { plain: string; marked: string[]; runtime: string; checkOnly?: boolean },
+  inputs: { plain: string; marked: string[]; runtime: string; checkOnly?: boolean },
 ): Promise<Map<Expression, Evaluated>> {
   if (expressions.length === 0) return new Map();
   const result = await isolate.evaluate({
-    ...facts,
+    ...inputs,
     libraries: libraries.map(({ code }) => code),
     expressions: expressions.map(({ kind, code }) => ({ kind, code })),
   });

@@ -1,7 +1,7 @@
 /**
- * Tools that administrators add by the API, for everybody on this node. The node's own, as installed wrappers are: they are in
- * no account, and do not move. They run confined like those of users: who administers Galaxy need not be one who may run
- * programs on the machine.
+ * Dynamic tools, which administrators add through the API for all users. Like installed wrappers, they are local to
+ * this node. They run in a sandbox like user-defined tools, because a Galaxy administrator need not have shell access
+ * to the machine.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -25,7 +25,7 @@ const row = z.object({
 export type DynamicTool = Readonly<z.output<typeof row>>;
 
 const BYTES_MAX = 256 * 1024;
-const KEPT_MAX = 1000;
+const TOOLS_MAX = 1000;
 
 export interface DynamicToolsDeps {
   store: Pick<Store, 'commit' | 'iterate'>;
@@ -47,12 +47,15 @@ export class DynamicTools implements Part {
     this.deps.toolbox.place?.(this.list());
   }
 
-  /** Those in use, newest first. */
+  /** Lists the active dynamic tools, newest first. */
   list(): DynamicTool[] {
     return [...this.all.values()].filter(({ active }) => active).sort((a, b) => b.createdAt - a.createdAt);
   }
 
-  /** By id or UUID; also one that was put away. Errors: `toolbox/dynamic-tool-unknown`. */
+  /**
+   * Returns a dynamic tool by id or UUID, even if it is deactivated.
+   * @throws `toolbox/dynamic-tool-unknown`
+   */
   get(name: string): DynamicTool {
     const found = this.all.get(name) ?? [...this.all.values()].find(({ uuid }) => uuid === name.toLowerCase());
     if (found === undefined) throw toolErrors('dynamic-tool-unknown', { id: name });
@@ -60,33 +63,37 @@ export class DynamicTools implements Part {
   }
 
   /**
-   * The same tool again is the one that is there. Errors: those of the loader, and `toolbox/user-tools-off`,
-   * `toolbox/user-tool-large`, `toolbox/dynamic-tools-many`, `toolbox/tool-there`.
+   * Validates and stores a dynamic tool. Returns the existing tool if an identical one is active.
+   * @throws loader errors, `toolbox/user-tools-off`, `toolbox/user-tool-large`, `toolbox/dynamic-tools-many`,
+   * `toolbox/tool-there`
    */
   async create(
-    wish: Pick<DynamicTool, 'representation' | 'active' | 'hidden'> & { uuid?: string | undefined },
+    request: Pick<DynamicTool, 'representation' | 'active' | 'hidden'> & { uuid?: string | undefined },
   ): Promise<DynamicTool> {
     const { toolbox, ids, clock } = this.deps;
-    const { representation, active, hidden } = wish;
+    const { representation, active, hidden } = request;
     const bytes = Buffer.byteLength(JSON.stringify(representation));
     if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
     const id = ids.next();
-    const uuid = wish.uuid?.toLowerCase() ?? uuidOf(id);
+    const uuid = request.uuid?.toLowerCase() ?? uuidOf(id);
     const tool = toolbox.ofUser?.(uuid, ofOneClass(representation));
     if (tool === undefined) throw toolErrors('user-tools-off');
     await toolbox.checkExpressions?.(tool);
     const same = this.list().find((one) => isDeepStrictEqual(one.representation, representation));
-    if (same && (wish.uuid === undefined || same.uuid === uuid)) return same;
+    if (same && (request.uuid === undefined || same.uuid === uuid)) return same;
     const name = nameOf({ uuid, representation });
-    const there = toolbox.tool(name, tool.version);
-    if (there || [...this.all.values()].some((one) => one.uuid === uuid)) {
-      throw toolErrors('tool-there', { id: there ? name : uuid, version: tool.version });
+    const existing = toolbox.tool(name, tool.version);
+    if (existing || [...this.all.values()].some((one) => one.uuid === uuid)) {
+      throw toolErrors('tool-there', { id: existing ? name : uuid, version: tool.version });
     }
-    if (this.all.size >= KEPT_MAX) throw toolErrors('dynamic-tools-many', { max: KEPT_MAX });
+    if (this.all.size >= TOOLS_MAX) throw toolErrors('dynamic-tools-many', { max: TOOLS_MAX });
     return this.put({ id, uuid, createdAt: clock.now(), active, hidden, representation });
   }
 
-  /** Nobody sees it any more, and jobs of it that wait fail. Errors: `toolbox/dynamic-tool-unknown`. */
+  /**
+   * Deactivates a dynamic tool. It is no longer listed, and its queued jobs fail.
+   * @throws `toolbox/dynamic-tool-unknown`
+   */
   async deactivate(name: string): Promise<DynamicTool> {
     return this.put({ ...this.get(name), active: false });
   }
@@ -99,12 +106,12 @@ export class DynamicTools implements Part {
   }
 }
 
-/** Galaxy has a class for tools of administrators and one for those of users, which are written alike. */
+/** Rewrites `class: GalaxyTool` (administrators' tools) to `GalaxyUserTool`, which has the same format. */
 export function ofOneClass(representation: JsonObject): JsonObject {
   return representation.class === 'GalaxyTool' ? { ...representation, class: 'GalaxyUserTool' } : representation;
 }
 
-/** What it is called in requests to run it. */
+/** Returns the tool id that job requests use: the declared id, or else the UUID. */
 export function nameOf({ uuid, representation }: Pick<DynamicTool, 'uuid' | 'representation'>): string {
   return typeof representation.id === 'string' ? representation.id : uuid;
 }

@@ -1,6 +1,6 @@
 /**
- * Inputs and outputs of a user tool, in the words that wrappers have for them: what a parameter may hold, what a form
- * looks like and what is planned is decided in one place for both formats.
+ * Converts the YAML inputs and outputs of a user-defined tool to wrapper XML elements, so that both formats share
+ * validation, forms and output planning.
  */
 
 import { inertText } from '../../formats/markup/inert-text.js';
@@ -37,7 +37,7 @@ export class ElementWriter {
   private group(inputs: readonly UserInput[], path: Path): XmlElement[] {
     const seen = new Set<string>();
     for (const [index, { name }] of inputs.entries()) {
-      if (seen.has(name)) throw malformed(`the input "${name}" is there twice`, this.source.spot([...path, index]));
+      if (seen.has(name)) throw malformed(`the input "${name}" is declared twice`, this.source.spot([...path, index]));
       seen.add(name);
     }
     return inputs.map((input, index) => this.input(input, [...path, index]));

@@ -1,54 +1,54 @@
-/** What the isolate is asked and what it answers: plain data, because it crosses to a thread of its own. */
+/** The requests and responses of the JavaScript isolate. They are plain data, because they cross a thread boundary. */
 
 export interface EvaluationRequest {
   /** The tool's own functions (`expression_lib`). */
   libraries: string[];
-  /** JSON of `inputs`, as they are and with marks (marks.ts). */
+  /** The `inputs` object as JSON. `marked` holds variants with user text marked for taint tracking (marks.ts). */
   plain: string;
   marked: string[];
-  /** JSON of `runtime`. */
+  /** The `runtime` object as JSON. */
   runtime: string;
   expressions: { kind: 'expression' | 'body'; code: string }[];
-  /** Nothing is run: is it JavaScript at all? */
+  /** Whether to only check the syntax, without running anything. */
   checkOnly?: boolean;
-  /** The expression may change `inputs`, as the JavaScript of Galaxy's wrappers does. */
+  /** Whether the expression may modify `inputs`, as the JavaScript in Galaxy's wrappers does. */
   isMutable?: boolean;
 }
 
 export interface Evaluated {
   plain: string;
   marked: string[];
-  /** A text, and no number, list or object written as JSON. */
+  /** Whether the result is a string, rather than another value serialised as JSON. */
   isText: boolean;
 }
 
 export type Fault = {
-  /** `library`: in which of them; else of the expressions. */
+  /** Whether `index` refers to a library or to an expression. */
   where: 'expression' | 'library';
   index: number;
-  /** Within it, from 0. */
+  /** Zero-based line within the failing expression or library. */
   line: number;
   reason: string;
 };
 
 export type EvaluationResult = { values: Evaluated[] } | { fault: Fault };
 
-/** Whoever evaluates. */
+/** A sandbox that evaluates tools' JavaScript expressions. */
 export interface Isolate {
-  /** Never rejects for what an expression does. */
+  /** Evaluates the expressions. Errors in them are returned as `fault`, not thrown. */
   evaluate(request: EvaluationRequest): Promise<EvaluationResult>;
 }
 
 export const LIMITS = {
-  /** For one text or list. In WebAssembly, QuickJS cannot add up what it has taken. */
+  /** Limit for a single string or array: in WebAssembly, QuickJS cannot track its total allocation. */
   memoryBytes: 32 * 1024 * 1024,
-  /** For everything together, the engine and the inputs included. */
+  /** Limit on total WebAssembly memory, including the engine and the inputs. */
   engineBytes: 128 * 1024 * 1024,
   stackBytes: 256 * 1024,
-  /** Times that QuickJS asks whether to go on, once in some 10,000 steps. */
+  /** Maximum number of QuickJS interrupt checks, which occur about every 10,000 steps. */
   asksMax: 300,
   resultChars: 1024 * 1024,
   inputBytes: 4 * 1024 * 1024,
-  /** A whole request has so long, measured from the outside: what no question can interrupt. */
+  /** Wall-clock timeout per request. Enforced from outside the thread, for loops that QuickJS cannot interrupt. */
   wallMs: 5_000,
 } as const;

@@ -14,7 +14,10 @@ import { type Isolate, LIMITS } from './evaluation.js';
 
 const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
 
-/** The value of each output, by name. Errors: `toolbox/expression`, `toolbox/expression-failed`. */
+/**
+ * Evaluates an expression tool and returns its output values by name.
+ * @throws `toolbox/expression`, `toolbox/expression-failed`
+ */
 export async function computeOutputs(
   isolate: Isolate,
   tool: LoadedTool,
@@ -26,19 +29,19 @@ export async function computeOutputs(
   const { code, spot } = tool.expression;
   const failure = (reason: string) =>
     toolErrors('expression-failed', { tool: tool.name, reason: reason.replace(/\.$/, '') });
-  // Datasets are read in a second pass, since the walk over the state cannot wait.
+  // Collect the parameters first and read datasets afterwards, because `mapState` is synchronous.
   const leaves: [LoadedParameter, JsonValue][] = [];
-  mapState(tool.inputs, job.state, (parameter, held) => leaves.push([parameter, held]));
+  mapState(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
   const values: JsonValue[] = [];
   let size = 0;
-  for (const [parameter, held] of leaves) {
+  for (const [parameter, stored] of leaves) {
     if (parameter.type === 'data_collection' || (parameter.type === 'data' && parameter.multiple)) {
-      throw failure(`an expression takes single datasets, and "${parameter.name}" holds several`);
+      throw failure(`expression tools only accept single datasets, but "${parameter.name}" takes several`);
     }
-    const [dataset] = parameter.type === 'data' ? datasetsIn(held, context) : [];
+    const [dataset] = parameter.type === 'data' ? datasetsIn(stored, context) : [];
     if (dataset) values.push(await datasetObject(dataset, parameter, readStart));
-    else if (held === null && parameter.optional && parameter.type === 'text') values.push(null);
-    else values.push(typedValue(tool, parameter, held, context));
+    else if (stored === null && parameter.optional && parameter.type === 'text') values.push(null);
+    else values.push(typedValue(tool, parameter, stored, context));
     size += JSON.stringify(values.at(-1)).length;
     if (size > LIMITS.inputBytes) throw failure(`its inputs exceed ${LIMITS.inputBytes} bytes`);
   }
@@ -66,7 +69,7 @@ export async function computeOutputs(
   return Object.fromEntries(tool.outputs.map(({ name, from = name }) => [name, valueAt(result, from)]));
 }
 
-/** The output of a skipped step is null, like a dataset that was not given. */
+/** Builds the JavaScript object for a dataset. The output of a skipped step becomes null, like an unset input. */
 async function datasetObject(
   dataset: ToolDataset,
   { attributes }: LoadedParameter,
@@ -86,12 +89,12 @@ async function datasetObject(
   };
 }
 
-/** `path` is written as in JavaScript: `a.b`, `a[0]` or `a['b']`. */
+/** Returns the value at a JavaScript-style path (`a.b`, `a[0]`, `a['b']`), or null if it does not exist. */
 function valueAt(result: JsonObject, path: string): JsonValue {
   let value: JsonValue = result;
   for (const key of path.match(/[^.[\]'"]+/g) ?? []) {
-    const isThere: boolean = typeof value === 'object' && value !== null && Object.hasOwn(value, key);
-    value = isThere ? ((value as JsonObject)[key] ?? null) : null;
+    const exists: boolean = typeof value === 'object' && value !== null && Object.hasOwn(value, key);
+    value = exists ? ((value as JsonObject)[key] ?? null) : null;
   }
   return value;
 }

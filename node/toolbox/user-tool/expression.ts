@@ -1,7 +1,7 @@
 /**
- * A text with expressions: `$(…)` holds a JavaScript expression and `${…}` the body of a function; `\$(` and `\${` stand
- * for themselves, so that the shell's own reach the shell. Where an expression ends is found by reading JavaScript's
- * texts, patterns and comments; what is in it is the business of the isolate.
+ * Splits text into literal parts and JavaScript: `$(…)` is an expression and `${…}` a function body. `\$(` and `\${`
+ * are escapes for the shell's own syntax. The scanner only finds where each expression ends, skipping strings, regular
+ * expressions and comments.
  */
 import { malformed, type Spot } from '../errors.js';
 
@@ -15,10 +15,13 @@ export type Part = { text: string } | { expression: Expression };
 
 const EXPRESSIONS_MAX = 200;
 const CLOSES: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };
-/** After these a slash begins a pattern and does not divide. */
+/** Matches code after which a slash starts a regular expression rather than a division. */
 const BEFORE_PATTERN = /(?:^|[(,=:[!&|?{};+\-*%~^<>]|\b(?:return|typeof|case|in|of|void|delete))\s*$/;
 
-/** `isBlock`: the text's lines are the file's lines. Throws `toolbox/wrapper` for an expression without end. */
+/**
+ * Splits text into literals and expressions. `isBlock` means that its lines map to lines of the file.
+ * @throws `toolbox/wrapper`
+ */
 export function parseExpressions(text: string, start: Spot, isBlock: boolean): Part[] {
   const parts: Part[] = [];
   let literal = '';
@@ -43,7 +46,7 @@ export function parseExpressions(text: string, start: Spot, isBlock: boolean): P
       if (literal !== '') parts.push({ text: literal });
       literal = '';
       const code = text.slice(at + 2, end);
-      if (code.trim() === '') throw malformed('an expression that holds nothing', spot);
+      if (code.trim() === '') throw malformed('an expression is empty', spot);
       parts.push({ expression: { kind: two === '$(' ? 'expression' : 'body', code, spot } });
       at = end + 1;
     } else {
@@ -55,7 +58,7 @@ export function parseExpressions(text: string, start: Spot, isBlock: boolean): P
   return parts;
 }
 
-/** The place of the bracket that closes the one at `open`. */
+/** Returns the offset of the bracket that closes the one at `open`. */
 function endOf(text: string, open: number, spot: Spot): number {
   const closers: string[] = [];
   for (let at = open; at < text.length; at++) {
@@ -64,9 +67,9 @@ function endOf(text: string, open: number, spot: Spot): number {
     if (closer !== undefined) closers.push(closer);
     else if (char === ')' || char === ']' || char === '}') {
       const expected = closers.pop();
-      if (expected !== char) throw malformed(`an expression in which "${char}" closes nothing`, spot);
+      if (expected !== char) throw malformed(`an expression has an unmatched "${char}"`, spot);
       if (closers.length === 0) return at;
-      // The text of a template goes on after the value in it.
+      // The template literal continues after its `${…}` substitution.
       if (char === '}' && closers.at(-1) === '`') at = endOfTemplate(text, at, closers, spot);
     } else if (char === '"' || char === "'") at = endOfText(text, at, spot);
     else if (char === '`') {
@@ -74,7 +77,7 @@ function endOf(text: string, open: number, spot: Spot): number {
       at = endOfTemplate(text, at, closers, spot);
     } else if (char === '/') at = endOfSlash(text, at, open, spot);
   }
-  throw malformed('an expression that does not end', spot);
+  throw malformed('an expression is not closed', spot);
 }
 
 function endOfText(text: string, open: number, spot: Spot): number {
@@ -82,10 +85,13 @@ function endOfText(text: string, open: number, spot: Spot): number {
     if (text[at] === '\\') at += 1;
     else if (text[at] === text[open]) return at;
   }
-  throw malformed('a text in an expression that does not end', spot);
+  throw malformed('an expression has an unterminated string', spot);
 }
 
-/** From a back quote, or the brace after a value: to the back quote that ends it, or to the brace of the next value. */
+/**
+ * Scans template literal text from `from`, and returns the offset of its closing backtick or the next substitution's
+ * brace.
+ */
 function endOfTemplate(text: string, from: number, closers: string[], spot: Spot): number {
   for (let at = from + 1; at < text.length; at++) {
     if (text[at] === '\\') at += 1;
@@ -97,20 +103,20 @@ function endOfTemplate(text: string, from: number, closers: string[], spot: Spot
       return at + 1;
     }
   }
-  throw malformed('a template text in an expression that does not end', spot);
+  throw malformed('an expression has an unterminated template literal', spot);
 }
 
-/** A comment, a pattern, or a division, which ends where it stands. */
+/** Returns the end offset of the comment or regular expression that starts at a slash, or `at` for a division. */
 function endOfSlash(text: string, at: number, open: number, spot: Spot): number {
   const next = text[at + 1];
   if (next === '/') {
     const end = text.indexOf('\n', at);
-    if (end < 0) throw malformed('an expression that ends in a comment', spot);
+    if (end < 0) throw malformed('an expression ends inside a comment', spot);
     return end;
   }
   if (next === '*') {
     const end = text.indexOf('*/', at + 2);
-    if (end < 0) throw malformed('a comment in an expression that does not end', spot);
+    if (end < 0) throw malformed('an expression has an unterminated comment', spot);
     return end + 1;
   }
   if (!BEFORE_PATTERN.test(text.slice(Math.max(open + 1, at - 40), at))) return at;
@@ -122,10 +128,10 @@ function endOfSlash(text: string, at: number, open: number, spot: Spot): number 
     else if (char === ']') inClass = false;
     else if (char === '/' && !inClass) return to;
   }
-  throw malformed('a pattern in an expression that does not end', spot);
+  throw malformed('an expression has an unterminated regular expression', spot);
 }
 
-/** `inputs.NAME` at the top of what is read, for `lint` and the loader: what is computed is not followed. */
+/** Lists the names that the code reads as `inputs.NAME`, for static checks. Computed access is not detected. */
 export function inputNames(code: string): string[] {
   return [...code.matchAll(/(?<![\w$.])inputs\.([A-Za-z_]\w*)/g)].map(([, found]) => found as string);
 }

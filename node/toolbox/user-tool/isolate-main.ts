@@ -1,4 +1,4 @@
-/** The thread in which expressions of tools are evaluated: one request after the other, and nothing else. */
+/** Entry point of the worker thread that evaluates tool expressions, one request at a time. */
 import { parentPort } from 'node:worker_threads';
 import type { EvaluationRequest } from './evaluation.js';
 import { openEngine } from './quickjs.js';

@@ -1,7 +1,7 @@
 /**
- * Expressions are evaluated in a thread of its own, which is ended when a request takes too long: QuickJS asks whether to
- * go on between its own steps, and not within a loop of a builtin (`indexOf` over an array that claims 2^53 places).
- * Rejected: the node's own thread, which one such expression would stop; a process, which costs ten times as much.
+ * Evaluates expressions in a worker thread that is terminated on timeout, because QuickJS cannot be interrupted inside
+ * a built-in (such as `indexOf` on an array of length 2^53). That would block the main thread, and a child process
+ * would cost ten times as much.
  */
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -15,7 +15,10 @@ export interface IsolateOptions {
   wallMs?: number;
 }
 
-/** WebAssembly uses the thread's own stack beside the one that it counts. */
+/**
+ * Worker limits. The stack is large, because WebAssembly uses the thread's stack in addition to the one that QuickJS
+ * limits.
+ */
 const RESOURCES = { stackSizeMb: 8, maxOldGenerationSizeMb: 64 };
 
 export class ThreadIsolate implements Isolate {

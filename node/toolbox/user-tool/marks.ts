@@ -1,16 +1,16 @@
 /**
- * How it is known which characters of an expression's result somebody else wrote. Each expression is evaluated again with
- * inputs in which characters of users' texts are moved to a private place of Unicode. When such a result says the same as
- * the real one, the moved characters in it are the user's and all others the author's. First all characters are moved;
- * an expression that looks at letters then says something else, and only those that could mean something to a shell are
- * moved; when that changes the result too, the whole of it is the user's.
+ * Taint tracking for expression results. Each expression is evaluated again with the characters of user text shifted
+ * into a Unicode private use area. If unshifting that result gives the real one, its shifted characters came from the
+ * user and the rest from the tool's author.
+ * All characters are shifted first. If that changes the result, only shell metacharacters are. If it still differs, the
+ * whole result is treated as user data.
  */
 
-/** Means nothing to a shell, wherever it stands. All that is not ASCII means nothing to it either. */
+/** ASCII characters with no special meaning to the shell. Non-ASCII characters have none either. */
 const HARMLESS = /^[\w./:,@+-]$/;
 const BASE = 0xe000;
 
-/** `all`: every ASCII character. `special`: those that are not harmless. */
+/** Which characters to mark: `all` ASCII characters, or only those that are `special` to the shell. */
 export type Marking = 'all' | 'special';
 export const MARKINGS: readonly Marking[] = ['all', 'special'];
 
@@ -24,16 +24,19 @@ export function unmark(text: string): string {
   return text.replace(/[\ue000-\ue07f]/g, (char) => String.fromCharCode(char.charCodeAt(0) - BASE));
 }
 
-/** `author`: text of the tool, to be read by the shell. `user`: data, whatever it looks like. */
+/** A fragment of an expression's result: shell code from the tool's `author`, or data from the `user`. */
 export type Piece = { by: 'author' | 'user'; text: string };
 
-/** `marked`: the results with marks, the most exact one first. `isText`: the expression gave a text; anything else is written as JSON. */
+/**
+ * Splits a result into author and user fragments, using the `marked` results (most precise first). `isText` is false if
+ * the result was serialised as JSON.
+ */
 export function piecesOf(plain: string, marked: readonly string[], isText: boolean): Piece[] {
   if (plain === '') return [];
   if (!isText) return [{ by: /^[\w.+-]+$/.test(plain) ? 'author' : 'user', text: plain }];
   const same = marked.find((one) => unmark(one) === plain);
   if (same === undefined) return [{ by: 'user', text: plain }];
-  // What stands beside a user's character without a meaning of its own is one word with it.
+  // Ordinary characters adjacent to a user character count as part of the same user-supplied word.
   const runs = same.matchAll(/(?:[\w./:,@+-]|\P{ASCII})+|[\s\S]/gu);
   const pieces: Piece[] = [];
   for (const [run] of runs) {

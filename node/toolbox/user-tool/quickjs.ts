@@ -1,8 +1,8 @@
 /**
- * JavaScript of tools, in QuickJS compiled to WebAssembly: a runtime of its own for every evaluation, with bounds on
- * memory, stack and steps, and without one function of the host. The only file that imports the library. It runs in a
- * thread that can be ended (isolate-main.ts): a loop within a builtin asks nobody whether it may go on.
- * Rejected: node:vm, which is no boundary at all.
+ * Runs tool JavaScript in QuickJS compiled to WebAssembly; no other file imports the library. Each evaluation gets a
+ * fresh runtime with memory, stack and step limits, and no host functions. It runs in a terminable thread
+ * (isolate-main.ts), because built-ins cannot be interrupted. `node:vm` is not used, because it is not a security
+ * boundary.
  */
 import quickjsVariant from '@jitl/quickjs-wasmfile-release-sync';
 import {
@@ -16,33 +16,33 @@ import { type Evaluated, type EvaluationRequest, type EvaluationResult, type Fau
 
 export interface Engine {
   evaluate(request: EvaluationRequest): EvaluationResult;
-  /** A fault has left the engine in an unknown state, or it holds too much memory: it is not to be used again. */
+  /** Whether the engine must be replaced, because an error left it in an unknown state or its memory is nearly full. */
   isSpent(): boolean;
 }
 
 const PAGE_BYTES = 64 * 1024;
-/** The module asks for so much at its start. */
-const FIRST_BYTES = 16 * 1024 * 1024;
+/** The initial memory size that the WebAssembly module requires. */
+const INITIAL_BYTES = 16 * 1024 * 1024;
 
 interface Memory {
   readonly buffer: ArrayBuffer;
 }
 
-/** Node's types have no WebAssembly. */
+/** Declared locally, because Node's type definitions do not include WebAssembly. */
 declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => Memory };
 
 export async function openEngine(): Promise<Engine> {
-  // The variant's types are those of a CommonJS module; Node gives its default either way.
+  // The QuickJS package is typed as CommonJS, so unwrap `default` if it is present.
   const variant = 'default' in quickjsVariant ? (quickjsVariant as { default: unknown }).default : quickjsVariant;
   const memory = new WebAssembly.Memory({
-    initial: FIRST_BYTES / PAGE_BYTES,
+    initial: INITIAL_BYTES / PAGE_BYTES,
     maximum: LIMITS.engineBytes / PAGE_BYTES,
   });
   const bounded = newVariant(variant as QuickJSSyncVariant, { wasmMemory: memory });
   return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(bounded), memory);
 }
 
-/** Lines before the author's code, which positions are counted from. */
+/** Number of wrapper lines before the author's code, subtracted from error positions. */
 const HEADER_LINES = 1;
 const PRELUDE = 'prelude';
 
@@ -67,7 +67,7 @@ class QuickjsEngine implements Engine {
       for (const inputs of request.checkOnly ? [] : request.marked) {
         const other = inputs === request.plain ? plain : this.one(request, index, inputs);
         if ('reason' in other && this.spent) return { fault: other };
-        // A failure on marked text is no failure of the expression.
+        // Ignore errors that occur only with marked inputs; the real evaluation succeeded.
         if ('text' in other) marked.push(other.text);
       }
       values.push({ plain: plain.text, marked, isText: plain.isText });
@@ -76,27 +76,27 @@ class QuickjsEngine implements Engine {
   }
 
   private one(request: EvaluationRequest, index: number, inputs: string): { text: string; isText: boolean } | Fault {
-    const here = (reason: string, line = 0): Fault => ({ where: 'expression', index, line, reason });
+    const failure = (reason: string, line = 0): Fault => ({ where: 'expression', index, line, reason });
     const runtime = this.module.newRuntime({
       memoryLimitBytes: LIMITS.memoryBytes,
       maxStackSizeBytes: LIMITS.stackBytes,
     });
-    let asks = 0;
-    runtime.setInterruptHandler(() => ++asks > LIMITS.asksMax);
+    let interruptChecks = 0;
+    runtime.setInterruptHandler(() => ++interruptChecks > LIMITS.asksMax);
     let context: QuickJSContext | undefined;
     try {
       context = runtime.newContext();
       const wasNearlyFull = this.isNearlyFull;
       const result = this.run(context, request, index, inputs);
       if (!('reason' in result) || !this.isNearlyFull) return result;
-      // Without memory QuickJS cannot even make the error that says so, and throws null.
+      // When out of memory, QuickJS cannot allocate an error object and throws null.
       if (wasNearlyFull && result.reason !== 'null') return result;
       this.spent = true;
       return { ...result, reason: NO_MEMORY };
     } catch (error) {
-      // The host's own stack, or WebAssembly itself, gave up in the middle of something.
+      // The host stack overflowed or WebAssembly trapped, so the engine's state is unknown.
       this.spent = true;
-      return here(error instanceof RangeError ? TOO_DEEP : NO_MEMORY);
+      return failure(error instanceof RangeError ? TOO_DEEP : NO_MEMORY);
     } finally {
       if (!this.spent) {
         context?.dispose();
@@ -105,7 +105,7 @@ class QuickjsEngine implements Engine {
     }
   }
 
-  /** Memory never shrinks, and its last steps of growth are of a twentieth at least. */
+  /** Whether memory is above 90% of the limit. It never shrinks, and grows in steps of at least 5%. */
   private get isNearlyFull(): boolean {
     return this.memory.buffer.byteLength > 0.9 * LIMITS.engineBytes;
   }
@@ -113,8 +113,8 @@ class QuickjsEngine implements Engine {
   private run(context: QuickJSContext, request: EvaluationRequest, index: number, inputs: string) {
     const { kind, code } = request.expressions[index] as EvaluationRequest['expressions'][number];
     const fault = (where: Fault['where'], at: number, error: unknown): Fault => {
-      const { reason, line } = inWords(error);
-      // What is wrong with the end is found behind it.
+      const { reason, line } = describeThrown(error);
+      // Clamp the line: errors at the end of the code are reported in the wrapper lines after it.
       const last = ((where === 'library' ? request.libraries[at] : code)?.split('\n').length ?? 1) - 1;
       return { where, index: at, line: Math.min(line, last), reason };
     };
@@ -137,14 +137,14 @@ class QuickjsEngine implements Engine {
       if ('thrown' in loaded) return fault('library', at, loaded.thrown);
     }
     const body = kind === 'body' ? code : `return (${code}\n);`;
-    const made = `(function () { 'use strict';\n${body}\n})`;
-    const outcome = evaluate(request.checkOnly ? `void ${made}` : `__written(${made})`, 'expression') as Outcome;
+    const wrapped = `(function () { 'use strict';\n${body}\n})`;
+    const outcome = evaluate(request.checkOnly ? `void ${wrapped}` : `__written(${wrapped})`, 'expression') as Outcome;
     if ('thrown' in outcome) return fault('expression', index, outcome.thrown);
     if (request.checkOnly) return { text: '', isText: true };
     const written = outcome.value as { text?: unknown; isText?: unknown };
-    if (typeof written?.text !== 'string') return fault('expression', index, { message: 'it gives no value' });
+    if (typeof written?.text !== 'string') return fault('expression', index, { message: 'it returns no value' });
     if (written.text.length > LIMITS.resultChars) {
-      return fault('expression', index, { message: `it gives more than ${LIMITS.resultChars} characters` });
+      return fault('expression', index, { message: `it returns more than ${LIMITS.resultChars} characters` });
     }
     return { text: written.text, isText: written.isText === true };
   }
@@ -152,7 +152,10 @@ class QuickjsEngine implements Engine {
 
 type Outcome = { thrown: unknown } | { value: unknown };
 
-/** By default `inputs` and `runtime` cannot be changed, so that no expression depends on another one having been evaluated. */
+/**
+ * Returns the code that defines the globals. `inputs` and `runtime` are frozen by default, so expressions stay
+ * independent.
+ */
 function preludeText(inputs: string, { runtime, isMutable }: EvaluationRequest): string {
   return `'use strict';
 (() => {
@@ -173,10 +176,10 @@ function preludeText(inputs: string, { runtime, isMutable }: EvaluationRequest):
 })();`;
 }
 
-const TOO_DEEP = 'it calls itself too deeply';
-const NO_MEMORY = 'it exhausts the memory that it may use';
+const TOO_DEEP = 'it exceeds the recursion limit';
+const NO_MEMORY = 'it exceeds the memory limit';
 
-function inWords(error: unknown): { reason: string; line: number } {
+function describeThrown(error: unknown): { reason: string; line: number } {
   const { name, message, stack } = (typeof error === 'object' && error !== null ? error : {}) as Record<
     string,
     unknown
@@ -186,7 +189,7 @@ function inWords(error: unknown): { reason: string; line: number } {
     typeof stack === 'string' ? stack : '',
   );
   const line = Math.max(0, Number(found?.[1] ?? found?.[2] ?? 1) - 1 - HEADER_LINES);
-  if (text === 'interrupted') return { reason: 'it does not come to an end', line };
+  if (text === 'interrupted') return { reason: 'it exceeds the step limit and may contain an infinite loop', line };
   if (/^(?:out of memory|string too long)$/.test(text)) return { reason: NO_MEMORY, line };
   if (/stack overflow|call stack size/i.test(text)) return { reason: TOO_DEEP, line };
   return { reason: typeof name === 'string' ? `${name}: ${text}` : text, line };

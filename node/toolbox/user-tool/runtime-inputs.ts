@@ -1,6 +1,6 @@
 /**
- * The state of a job → `inputs` as expressions see it, in Galaxy's shapes: a dataset is a File with path and name parts, a
- * collection has its elements (a list in order, a pair by name), groups are objects, repeats lists.
+ * Converts a job's state to the `inputs` object for expressions, in Galaxy's format. A dataset is a File with path and
+ * name parts, a list has an array of elements and a pair an object, groups are objects, and repeats are arrays.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { extensionOf } from '../dataset-facts.js';
@@ -16,7 +16,7 @@ export interface InputsOptions {
   clean: Clean;
 }
 
-/** What is put over texts that a user wrote, and over paths. */
+/** Transformations applied to user-supplied text and to paths, used for taint marking. */
 export interface Clean {
   text(text: string): string;
   path(path: string): string;
@@ -27,41 +27,41 @@ export function runtimeInputs(
   job: ExpandedJob,
   options: InputsOptions,
 ): JsonObject {
-  const leaves = new Leaves(options);
-  return mapState(parameters, job.state, (parameter, held) => leaves.one(parameter, held));
+  const converter = new ValueConverter(options);
+  return mapState(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
 }
 
-class Leaves {
+class ValueConverter {
   constructor(private readonly options: InputsOptions) {}
 
-  one(parameter: LoadedParameter, held: JsonValue): JsonValue {
+  one(parameter: LoadedParameter, stored: JsonValue): JsonValue {
     switch (parameter.type) {
       case 'data':
-        return this.data(parameter, held);
+        return this.data(parameter, stored);
       case 'data_collection':
-        return this.collection(held);
+        return this.collection(stored);
       case 'integer':
       case 'float':
-        return held === null || held === '' ? null : Number(held);
+        return stored === null || stored === '' ? null : Number(stored);
       case 'boolean':
-        return held === null ? null : held === true || held === 'true';
+        return stored === null ? null : stored === true || stored === 'true';
       case 'select':
-        return this.choice(parameter, held);
+        return this.choice(parameter, stored);
       default:
-        return typeof held === 'string' ? this.options.clean.text(held) : held;
+        return typeof stored === 'string' ? this.options.clean.text(stored) : stored;
     }
   }
 
-  /** Choices are the tool's own words. */
-  private choice(parameter: LoadedParameter, held: JsonValue): JsonValue {
-    if (!parameter.multiple) return held === null ? null : String(held);
-    if (held === null || held === '') return [];
-    return Array.isArray(held) ? held.map(String) : String(held).split(',');
+  /** Returns a select's value unmarked, because its options are defined by the tool's author. */
+  private choice(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+    if (!parameter.multiple) return stored === null ? null : String(stored);
+    if (stored === null || stored === '') return [];
+    return Array.isArray(stored) ? stored.map(String) : String(stored).split(',');
   }
 
-  private data(parameter: LoadedParameter, held: JsonValue): JsonValue {
+  private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
     const { context } = this.options;
-    const read = readReferences(held);
+    const read = readReferences(stored);
     const files = ('references' in read ? read.references : []).flatMap(({ id, src, elementIdentifier }) => {
       if (src === 'hda') {
         const dataset = context.dataset(id);
@@ -72,8 +72,8 @@ class Leaves {
     return parameter.multiple ? files : (files[0] ?? null);
   }
 
-  private collection(held: JsonValue): JsonValue {
-    const read = readReferences(held);
+  private collection(stored: JsonValue): JsonValue {
+    const read = readReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
     const found = reference && collectionOf(reference, this.options.context);
     if (!found) return null;
@@ -120,7 +120,7 @@ class Leaves {
   }
 }
 
-/** `reads.fastq.gz` → `reads.fastq` and `.gz`; a dot at the beginning begins no extension. */
+/** Splits `reads.fastq.gz` into `reads.fastq` and `.gz`. A leading dot does not start an extension. */
 function nameParts(name: string): { root: string; extension: string } {
   const found = /^(.*[^.].*|.*[^.])(\.[^.]*)$/s.exec(name);
   return found ? { root: found[1] ?? '', extension: found[2] ?? '' } : { root: name, extension: '' };

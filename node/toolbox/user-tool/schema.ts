@@ -1,11 +1,14 @@
 /**
- * The shape of a `class: GalaxyUserTool` file: Galaxy's fields, and no others. What is misspelled is refused by name,
- * because a field that is silently left out is a tool that does something else.
+ * The schema of `class: GalaxyUserTool` files. Unknown fields are rejected, because silently ignoring a misspelt one
+ * would change what the tool does.
  */
 import { z } from 'zod';
 
 const NAME = /^[A-Za-z_]\w*$/;
-const name = z.string().max(255).regex(NAME, 'must be letters, digits and _, and begin with no digit');
+const name = z
+  .string()
+  .max(255)
+  .regex(NAME, 'must contain only letters, digits and _, and must not begin with a digit');
 const text = z.string().max(10_000);
 const short = z.string().max(255);
 const scalarText = z.union([z.string().max(255), z.number()]).transform(String);
@@ -17,21 +20,21 @@ const common = {
   optional: z.boolean().nullish(),
 };
 
-const said = { message: text.nullish(), negate: z.boolean().nullish() };
+const validatorFields = { message: text.nullish(), negate: z.boolean().nullish() };
 const bounds = { min: z.number().nullish(), max: z.number().nullish() };
 const inRange = z.strictObject({
   type: z.literal('in_range'),
   ...bounds,
   exclude_min: z.boolean().nullish(),
   exclude_max: z.boolean().nullish(),
-  ...said,
+  ...validatorFields,
 });
 const textValidator = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('length'), ...bounds, ...said }),
-  z.strictObject({ type: z.literal('regex'), expression: z.string().max(2000), ...said }),
-  z.strictObject({ type: z.literal('empty_field'), ...said }),
+  z.strictObject({ type: z.literal('length'), ...bounds, ...validatorFields }),
+  z.strictObject({ type: z.literal('regex'), expression: z.string().max(2000), ...validatorFields }),
+  z.strictObject({ type: z.literal('empty_field'), ...validatorFields }),
 ]);
-const noOptions = z.strictObject({ type: z.literal('no_options'), ...said });
+const noOptions = z.strictObject({ type: z.literal('no_options'), ...validatorFields });
 
 const formats = z
   .union([z.string().max(2000), z.array(short).max(100)])
@@ -197,7 +200,7 @@ const helpText = z.union([
   }),
 ]);
 
-/** Read on their own (tests.ts): a test that is not understood makes no tool unusable. */
+/** Tests are validated separately (tests.ts), so that an invalid test does not prevent the tool from loading. */
 const tests = z.array(z.record(z.string(), z.unknown())).max(500).nullish();
 
 export const userToolSchema = z.strictObject({
@@ -206,7 +209,7 @@ export const userToolSchema = z.strictObject({
     .string()
     .min(1)
     .max(255)
-    .regex(/^[A-Za-z][\w-]*$/, 'must be letters, digits, _ and -, and begin with a letter')
+    .regex(/^[A-Za-z][\w-]*$/, 'must contain only letters, digits, _ and -, and must begin with a letter')
     .nullish(),
   name: z.string().trim().min(1).max(255),
   version: scalarText.pipe(z.string().trim().min(1)),

@@ -1,4 +1,4 @@
-/** What a reader of a shell's text keeps in mind: what stands within what, and the commands that are being read. */
+/** The state of the shell scanner: the stack of nested contexts, and the commands being parsed. */
 import type { Word } from './shell-readers.js';
 
 export type Mode =
@@ -12,27 +12,27 @@ export type Mode =
   | 'braces'
   | 'document';
 
-/** What is known of a simple command. `<<` after it may make a document its input. */
+/** One simple command of a pipeline, as parsed so far. */
 export interface Stage {
   words: Word[];
   word: Word | undefined;
-  /** The next word is the target of a redirection. */
+  /** Set if the next word is the target of a redirection or a here-string. */
   redirected: '' | 'other' | 'here-string';
-  /** It has a standard input of its own. */
+  /** Whether the command's standard input is redirected. */
   hasInput: boolean;
   isPiped: boolean;
-  /** Values in its here-strings, by number. */
+  /** Indexes of the user values in the command's here-strings. */
   texts: number[];
-  /** The first value in it, by number. */
+  /** Index of the first user value in the command. */
   from: number;
-  /** Who runs what it reads. */
+  /** The interpreter that executes this command's standard input as code, if any. */
   runBy?: string;
 }
 
-/** Commands between `|`. */
+/** A sequence of commands joined by `|`. */
 export interface Pipeline {
   from: number;
-  /** The first value in its documents, by number. */
+  /** Index of the first user value in the pipeline's here-documents. */
   document?: number;
   runBy?: string;
 }
@@ -40,22 +40,22 @@ export interface Pipeline {
 export interface Frame {
   mode: Mode;
   depth: number;
-  /** Why no value may stand in it, whatever it holds. */
+  /** If set, the reason why no user value is allowed in this context. */
   refused: string | undefined;
   stage: Stage;
   pipeline: Pipeline;
-  /** The first value in it, by number. */
+  /** Index of the first user value in this context. */
   from: number;
-  /** `case` that has not ended. */
+  /** Number of open `case` statements. */
   cases: number;
-  /** A `)` or `done` has just ended what a `|` would take together. */
+  /** Whether a compound command has just ended, so that a following `|` applies to all of it. */
   isCompound: boolean;
 }
 
 export interface HereDocument {
   delimiter: string;
   quoted: boolean;
-  /** `<<-`: tabs before lines do not count. */
+  /** Whether leading tabs are stripped, as with `<<-`. */
   tabs: boolean;
   stage: Stage;
   pipeline: Pipeline;
@@ -65,10 +65,13 @@ export type Place =
   | { quotes: 'none' | 'single' | 'ansi' | 'double' | 'here-document' | 'comment' }
   | { refused: string };
 
-/** No text holds it, so that a line with a value is never the word that ends a document. */
+/**
+ * Placeholder for a user value in a scanned line. NUL never occurs in text, so the line cannot match a here-document
+ * delimiter.
+ */
 export const VALUE_IN_LINE = '\u0000';
 
-/** The word after `<<`, while it is read. */
+/** The state of parsing the here-document delimiter after `<<`. */
 export interface Delimiter {
   tabs: boolean;
   text: string;
@@ -78,7 +81,7 @@ export interface Delimiter {
 }
 
 export function runs(name: string): string {
-  return `in what ${name} reads as its program`;
+  return `in text that ${name} executes as code`;
 }
 
 export function newStage(from: number, isPiped: boolean): Stage {
@@ -89,7 +92,10 @@ export function newDelimiter(): Delimiter {
   return { tabs: false, text: '', begun: false, quoted: false, quote: '' };
 }
 
-/** `text`: it is `<<<`; `none`: no document begins; `end`: the word has ended before this character. */
+/**
+ * Consumes one character of a here-document delimiter. Returns `text` for `<<<`, `none` if this is not a here-document,
+ * and `end` if the delimiter ended before this character.
+ */
 export function readDelimiter(char: string, reading: Delimiter): 'more' | 'text' | 'none' | 'end' {
   const isFirst = !reading.begun && reading.text === '';
   if (isFirst && char === '<' && !reading.tabs) return 'text';

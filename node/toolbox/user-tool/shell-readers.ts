@@ -1,41 +1,40 @@
 /**
- * Which words of a simple command are read as code, and which commands read their standard input as code. Needed
- * because a value that is only a word to one shell is a program to the next one: `sh -c`, `python -c`, `eval`, `bash <<EOF`.
- *
- * An interpreter is looked for in every word, not only in the first: `timeout 5 sh -c`, `env X=1 sh -c`, `find -exec
- * sh -c` and wrappers that nobody listed are found alike. That refuses a little too much (`echo sh -c "$(inputs.x)"`).
+ * Determines which arguments of a shell command, and whether its standard input, are executed as code. Quoting does not
+ * protect a value passed to `sh -c`, `python -c`, `eval` or `bash <<EOF`.
+ * Interpreters are detected in every word, to cover `timeout 5 sh -c`, `env X=1 sh -c`, `find -exec sh -c` and unknown
+ * launchers. This rejects a few harmless commands, such as `echo sh -c "$(inputs.x)"`.
  */
 
 export interface Word {
-  /** Without its quotes; a value in it is one `x`. */
+  /** The word without quotes, with each user value replaced by `x`. */
   text: string;
-  /** Target of `<`, `>` and the like: no argument. */
+  /** Whether the word is a redirection target rather than an argument. */
   isTarget: boolean;
 }
 
 export interface Reading {
-  /** The word that is being read, when a value shall stand in it: why it may not. */
+  /** If set, the reason why a user value is not allowed in the current word. */
   refused: string | undefined;
-  /** What comes on standard input is run. */
+  /** Whether standard input is executed as code. */
   input: boolean;
-  /** The command itself does that, and nothing that only has its name among its words. */
+  /** Whether the interpreter is the command itself, rather than one of its arguments. */
   isOwn: boolean;
-  /** Whose code: for the sentence. */
+  /** The interpreter's name, for error messages. */
   name: string;
 }
 
 interface Language {
-  /** Options (also in a cluster, `-ne`) whose next word, or rest, is a program. */
+  /** Options whose argument is program code, including clusters such as `-ne`. */
   code: RegExp;
-  /** Options whose next word belongs to them. */
+  /** Other options that consume the next word as their argument. */
   takes: RegExp;
-  /** The first operand: a file with a program (standard input without one), or the program itself. */
+  /** Whether the first operand is a script file (standard input if absent) or the program text. */
   operand: 'file' | 'program';
-  /** Options that name the file with the program, where an operand else is the program. */
+  /** Options that name a script file, for languages whose first operand is otherwise the program text. */
   file?: RegExp;
-  /** Options count after operands too. */
+  /** Whether options are also recognised after operands. */
   permutes?: boolean;
-  /** With it nothing is run. */
+  /** Options that only print information, such as `--version`, and run no program. */
   tells?: RegExp;
 }
 
@@ -85,7 +84,7 @@ const LANGUAGES: readonly [RegExp, Language][] = [
   ],
 ];
 
-/** Every word after these may be run, here or on another machine. */
+/** Commands that may execute any of their arguments, locally or remotely. */
 const RUNS_ALL = /^(?:ssh|rsh|parallel|watch|at|batch)$/;
 /** Builtins that read their words as commands, or as names in which bash evaluates `a[$(…)]`. */
 const BUILTINS =
@@ -94,32 +93,32 @@ const DECLARES = /^(?:declare|typeset|local|export|readonly)$/;
 const PREFIXES =
   /^(?:if|then|else|elif|do|while|until|!|\{|time|command|builtin|exec|env|nohup|setsid|nice|ionice|stdbuf|timeout|sudo|busybox|xargs)$/;
 const ASSIGNMENT = /^[A-Za-z_]\w*(?:\[[^\]]*\])?\+?=/;
-const TELLS = /^(?:--version|--help|-[Vhv])$/;
+const INFO_OPTIONS = /^(?:--version|--help|-[Vhv])$/;
 const INPUT = /^(?:-|\/dev\/(?:stdin|fd\/\d+)|\/proc\/\w+\/fd\/\d+)$/;
 
-const AS_COMMANDS = 'in a command that reads its arguments as commands';
+const AS_COMMANDS = 'in a command that executes its arguments';
 
 /**
- * `words`: those that are complete. `current`: the one in which a value shall stand, as far as it is read; undefined when
- * the command has ended. `value`: what shall stand there.
+ * Analyses whether a command executes its input or the current word as code. `all` holds the complete words; `current`
+ * is the partial word that will contain `value`, or undefined if the command has ended.
  */
 export function readingOf(all: readonly Word[], current?: Word, value = ''): Reading {
   const words = all.filter(({ isTarget }) => !isTarget).map(({ text }) => text);
-  const here = current === undefined || current.isTarget ? undefined : current.text;
+  const partialWord = current === undefined || current.isTarget ? undefined : current.text;
   const start = commandAt(words);
   const command = baseName(words[start] ?? '');
-  if (start === words.length && here === '' && current !== undefined) {
+  if (start === words.length && partialWord === '' && current !== undefined) {
     const named = words.slice(0, start).some((word) => !/^(?:if|then|else|elif|do|while|until|!|\{)$/.test(word));
     return { refused: named ? AS_COMMANDS : 'as the name of a command', input: false, isOwn: false, name: '' };
   }
-  if (here !== undefined) {
+  if (partialWord !== undefined) {
     if (BUILTINS.test(command)) return { refused: AS_COMMANDS, input: false, isOwn: false, name: command };
-    // `env -S` makes several words of one.
+    // `env -S` splits one argument into several words.
     const isSplit =
       words.some((word) => baseName(word) === 'env') && words.some((word) => /^-\w*S|^--split/.test(word));
     if (isSplit) return { refused: AS_COMMANDS, input: false, isOwn: false, name: 'env' };
     const rest = words.slice(start + 1);
-    if (DECLARES.test(command) && (!ASSIGNMENT.test(here) || rest.some((word) => /^-\w*[in]/.test(word))))
+    if (DECLARES.test(command) && (!ASSIGNMENT.test(partialWord) || rest.some((word) => /^-\w*[in]/.test(word))))
       return { refused: AS_COMMANDS, input: false, isOwn: false, name: command };
     if (
       (command === 'printf' && rest[0] === '-v') ||
@@ -133,19 +132,19 @@ export function readingOf(all: readonly Word[], current?: Word, value = ''): Rea
   for (const [index, word] of words.entries()) {
     const base = baseName(word);
     if (RUNS_ALL.test(base)) {
-      if (here !== undefined) return { refused: AS_COMMANDS, input: true, isOwn: false, name: base };
+      if (partialWord !== undefined) return { refused: AS_COMMANDS, input: true, isOwn: false, name: base };
       input = true;
       name = base;
     }
     const language = LANGUAGES.find(([names]) => names.test(base))?.[1];
     if (language === undefined) continue;
-    const found = programOf(language, words.slice(index + 1), here, value);
+    const found = analyzeInterpreterArgs(language, words.slice(index + 1), partialWord, value);
     if (found.isCode) {
       const isShell = language.code === SHELL.code;
-      const refused = isShell ? AS_COMMANDS : `in the program that ${base} runs; give it as an argument`;
+      const refused = isShell ? AS_COMMANDS : `in the code that ${base} runs; pass it as an argument instead`;
       return { refused, input: false, isOwn: false, name: base };
     }
-    // `xargs sh -c 'tool {}'` makes a program of what comes in.
+    // `xargs sh -c 'tool {}'` inserts its standard input into code.
     if (found.input || (byOther && found.hasCode)) {
       input = true;
       name = base;
@@ -159,10 +158,10 @@ export function readingOf(all: readonly Word[], current?: Word, value = ''): Rea
   };
 }
 
-function programOf(
+function analyzeInterpreterArgs(
   language: Language,
   args: readonly string[],
-  here: string | undefined,
+  partialWord: string | undefined,
   value: string,
 ): { isCode: boolean; input: boolean; hasCode: boolean } {
   const isShell = language.code === SHELL.code;
@@ -199,24 +198,28 @@ function programOf(
       hasProgram = true;
       if (isShell || /^-\w*[ceErRpB]$|^--?[\w-]+$/.test(word)) takes = 'code';
     } else if (isShell && /^-[A-Za-z]*s/.test(word)) isInput = true;
-    else if ((language.tells ?? TELLS).test(word)) hasProgram = true;
+    else if ((language.tells ?? INFO_OPTIONS).test(word)) hasProgram = true;
   }
   const input = isInput || (!hasProgram && language.operand === 'file');
-  if (here === undefined) return { isCode: false, input, hasCode };
-  // After `sh -c` everything is refused: its program may well say `eval "$1"`.
+  if (partialWord === undefined) return { isCode: false, input, hasCode };
+  // Reject values in all arguments after `sh -c`, because the script could run `eval "$1"`.
   if (isShell && hasCode) return { isCode: true, input, hasCode };
   if (takes !== undefined) return { isCode: takes === 'code', input, hasCode };
-  if (here !== '' && /^[-+]/.test(here)) {
-    // The rest of an option: `-e@`, `--eval=@`. What is not known to be harmless is refused.
-    const isHarmless = isOver || language.takes.test(here.slice(0, 2)) || /^--?[\w-]+=/.test(here);
-    return { isCode: !isOver && (language.code.test(here) || !isHarmless), input, hasCode };
+  if (partialWord !== '' && /^[-+]/.test(partialWord)) {
+    // The value continues an option, as in `-eVALUE` or `--eval=VALUE`. Reject it unless the option is known to be
+    // safe.
+    const isHarmless = isOver || language.takes.test(partialWord.slice(0, 2)) || /^--?[\w-]+=/.test(partialWord);
+    return { isCode: !isOver && (language.code.test(partialWord) || !isHarmless), input, hasCode };
   }
   const isOption =
-    here === '' && value.startsWith('-') && !isOver && (!hasProgram || language.permutes === true || !args.length);
+    partialWord === '' &&
+    value.startsWith('-') &&
+    !isOver &&
+    (!hasProgram || language.permutes === true || !args.length);
   return { isCode: isOption || (language.operand === 'program' && !hasProgram), input, hasCode };
 }
 
-/** Past keywords, assignments and programs that run the rest of their words. */
+/** Returns the index of the command name, skipping keywords, assignments and launchers such as `env`. */
 function commandAt(words: readonly string[]): number {
   let index = 0;
   let inPrefix = '';
@@ -228,7 +231,7 @@ function commandAt(words: readonly string[]): number {
       inPrefix = base;
       continue;
     }
-    // Options of a prefix, and what they or `timeout` take.
+    // Skip a launcher's options and numeric arguments, such as the duration of `timeout`.
     if (inPrefix !== '' && (word.startsWith('-') || /^\d+(?:\.\d+)?[smhd]?$/.test(word))) continue;
     break;
   }
@@ -237,6 +240,6 @@ function commandAt(words: readonly string[]): number {
 
 function baseName(word: string): string {
   const base = word.slice(word.lastIndexOf('/') + 1);
-  // `${folder}python`
+  // Also strip a leading variable, as in `${folder}python`.
   return /\}[^}]+$/.test(base) ? base.slice(base.lastIndexOf('}') + 1) : base;
 }

@@ -1,8 +1,8 @@
 /**
- * Reads what a shell reads, character by character, to know where a value is about to stand: between which quotes, in a
- * here-document, within `$(…)`, in which command. It need not be right about everything: a value is put there as a
- * reference to a variable (shell-text.ts), and a reference in the wrong place is a wrong word and never a command. Where
- * even a variable's content would be read as code (arithmetic, `eval`, `bash <<EOF`; shell-readers.ts), a value is refused.
+ * Scans shell code to find the context of each user value: its quotes, here-document, `$(…)` and command. The scanner
+ * need not be perfect: values are inserted as variable references (shell-text.ts), so a mistake yields a wrong word,
+ * never a command. Values are rejected where even a variable's content would be executed (arithmetic, `eval`, `bash
+ * <<EOF`; shell-readers.ts).
  */
 import {
   type Delimiter,
@@ -26,24 +26,24 @@ export class ShellScanner {
   private before = '';
   /** The last characters outside of quotes. */
   private recent = '';
-  /** Within `[[ … ]]`, where bash reads words as arithmetic. */
+  /** Whether the scanner is inside `[[ … ]]`, where bash may evaluate words as arithmetic. */
   private isTest = false;
-  /** `&` was read: an end, unless `>` comes next. */
+  /** Whether the last character was `&`, which ends the command unless `>` follows. */
   private isAmpersand = false;
-  private announced: HereDocument[] = [];
-  /** One in another when the outer one holds `$(…)`. */
+  private pendingDocuments: HereDocument[] = [];
+  /** The stack of open here-documents. They nest when an outer one contains `$(…)`. */
   private readonly documents: { document: HereDocument; base: number; next: HereDocument[] }[] = [];
   private line = '';
-  /** While the word after `<<` is read. */
+  /** Set while the here-document delimiter after `<<` is being parsed. */
   private delimiter: Delimiter | undefined;
-  /** Values that turned out to be read as code only by what came later. */
-  private late: { value: number; refused: string } | undefined;
+  /** The first value that later text, such as `| sh`, showed to be executed as code. */
+  private deferredRejection: { value: number; refused: string } | undefined;
 
   constructor() {
     this.enter('plain');
   }
 
-  /** The shell's text goes on. */
+  /** Scans the next piece of shell code. */
   read(text: string): void {
     for (const char of text) this.char(char);
   }
@@ -52,7 +52,7 @@ export class ShellScanner {
     return this.documents.length > 0;
   }
 
-  /** Where the next value would stand. Afterwards it is as if a word without meaning stood there. */
+  /** Returns the context for a user value at the current position, and advances past it as an ordinary word. */
   value(text = ''): Place {
     this.flush('x');
     const place = this.place(text);
@@ -66,25 +66,25 @@ export class ShellScanner {
     return place;
   }
 
-  /** The text has ended: the number of a value that may not stand where it does, and why. */
+  /** Finishes the scan. Returns the index of a value that turned out to be executed as code, with the reason. */
   end(): { value: number; refused: string } | undefined {
     for (const frame of this.modes) this.endPipeline(frame);
-    return this.late;
+    return this.deferredRejection;
   }
 
   private place(text: string): Place {
-    if (this.delimiter) return { refused: 'as the word of a here-document' };
+    if (this.delimiter) return { refused: 'as the delimiter of a here-document' };
     const inherited = this.modes.find(({ refused }) => refused !== undefined)?.refused;
     if (inherited !== undefined) return { refused: inherited };
     for (const { document } of this.documents) {
-      if (document.quoted) return { refused: 'in a here-document whose word is quoted' };
+      if (document.quoted) return { refused: 'in a here-document with a quoted delimiter' };
       const runBy = document.stage.runBy ?? document.pipeline.runBy;
       if (runBy !== undefined) return { refused: runs(runBy) };
     }
     if (this.escaped) return { refused: 'after a backslash' };
     if (this.modes.some(({ mode }) => mode === 'arithmetic')) return { refused: 'in arithmetic' };
-    if (this.modes.some(({ mode }) => mode === 'backquote')) return { refused: 'between back quotes' };
-    if (this.modes.some(({ mode }) => mode === 'braces')) return { refused: 'within braces of the shell' };
+    if (this.modes.some(({ mode }) => mode === 'backquote')) return { refused: 'between backticks' };
+    if (this.modes.some(({ mode }) => mode === 'braces')) return { refused: 'inside a shell parameter expansion' };
     const { mode } = this.top();
     if (this.before === '$' && mode !== 'single' && mode !== 'comment') return { refused: 'after a dollar sign' };
     if (mode === 'comment') return { quotes: 'comment' };
@@ -95,7 +95,7 @@ export class ShellScanner {
     return { quotes: mode === 'plain' ? 'none' : (mode as 'single' | 'double' | 'ansi') };
   }
 
-  /** How the command at hand is being read. */
+  /** Analyses whether the current command would execute a value at this position. */
   private reading(text: string): Reading {
     const { stage } = this.shell();
     return readingOf(stage.words, stage.word ?? { text: '', isTarget: stage.redirected !== '' }, text);
@@ -105,7 +105,7 @@ export class ShellScanner {
     return this.modes.at(-1) as Frame;
   }
 
-  /** The innermost in which commands stand. */
+  /** Returns the innermost frame that can contain commands. */
   private shell(): Frame {
     return this.modes.findLast(({ mode }) => mode === 'plain' || mode === 'arithmetic') as Frame;
   }
@@ -127,7 +127,7 @@ export class ShellScanner {
     if (this.escaped) {
       this.escaped = false;
       this.before = 'x';
-      // A line that goes on.
+      // A backslash followed by a newline continues the line.
       if (char === '\n') this.before = before === '\\' ? ' ' : before;
       else this.append(char);
       return;
@@ -189,7 +189,7 @@ export class ShellScanner {
     else if (!this.expansion(char, before)) this.append(char);
   }
 
-  /** Between back quotes, in arithmetic and in `${…}`: no value stands there, it is only looked for the end. */
+  /** Scans inside backticks, arithmetic or `${…}`. Values are not allowed there, so only the end needs to be found. */
   private within(char: string, before: string): void {
     const top = this.top();
     this.append(char);
@@ -202,14 +202,16 @@ export class ShellScanner {
     else this.expansion(char, before);
   }
 
-  /** What begins within double quotes and here-documents too. */
+  /**
+   * Enters a backtick, `${` or `$(` expansion if one starts here. These also apply in double quotes and here-documents.
+   */
   private expansion(char: string, before: string): boolean {
     if (char === '`') this.enter('backquote');
     else if (char === '{' && before === '$') {
       this.append('{');
       this.enter('braces');
     } else if (char === '(' && before === '$') {
-      // What it prints stands where it stands: in a program, what is printed is code.
+      // A command substitution inherits the restrictions of its position: inside code, its output becomes code.
       const refused = this.top().mode === 'document' ? undefined : this.reading('').refused;
       this.append('x');
       this.enter('plain', refused === 'as the name of a command' ? undefined : refused);
@@ -218,7 +220,7 @@ export class ShellScanner {
     return true;
   }
 
-  /** `<(…)`: a file whose content the command reads, perhaps as its program. */
+  /** Enters a process substitution `<(…)`, whose output the command may read as its script. */
   private substitution(): void {
     const { stage } = this.shell();
     stage.redirected = '';
@@ -249,7 +251,7 @@ export class ShellScanner {
 
   private quote(mode: 'single' | 'ansi' | 'double'): void {
     this.append('');
-    // `$'…'` and `$"…"`: the dollar sign is no part of the word.
+    // In `$'…'` and `$"…"`, the dollar sign is not part of the word.
     const { word } = this.shell().stage;
     if (word?.text.endsWith('$')) word.text = word.text.slice(0, -1);
     this.enter(mode);
@@ -270,14 +272,14 @@ export class ShellScanner {
 
   private redirection(char: string): void {
     const { stage } = this.shell();
-    // `2>`: the number is no word.
+    // In `2>`, the file descriptor number is not an argument.
     if (stage.word && /^\d+$/.test(stage.word.text)) stage.word = undefined;
     this.endWord(stage);
     stage.redirected = 'other';
     if (char === '<') stage.hasInput = true;
   }
 
-  /** `&` has ended the command, if it was no part of `&>`. */
+  /** Ends the pipeline after a pending `&`, unless it is part of `&>`. */
   private flush(char: string): void {
     if (!this.isAmpersand) return;
     this.isAmpersand = false;
@@ -314,22 +316,22 @@ export class ShellScanner {
     const { input, isOwn, name } = readingOf(stage.words);
     if (!input) return;
     stage.runBy = name;
-    for (const value of stage.texts) this.refuseLate(value, name);
+    for (const value of stage.texts) this.deferRejection(value, name);
     if (stage.hasInput) return;
     if (stage.isPiped) {
       pipeline.runBy = name;
       const first = stage.from > pipeline.from ? pipeline.from : pipeline.document;
-      if (first !== undefined) this.refuseLate(first, name);
+      if (first !== undefined) this.deferRejection(first, name);
     } else if (isOwn) {
-      // It reads what a group of commands is given, which may be anything: `echo … | (cd there && sh)`.
+      // The interpreter inherits its group's input, which could contain any value, as in `echo … | (cd dir && sh)`.
       const root = this.modes[0] as Frame;
       root.refused ??= runs(name);
-      if (this.values > 0) this.refuseLate(0, name);
+      if (this.values > 0) this.deferRejection(0, name);
     }
   }
 
-  private refuseLate(value: number, name: string): void {
-    this.late ??= { value, refused: runs(name) };
+  private deferRejection(value: number, name: string): void {
+    this.deferredRejection ??= { value, refused: runs(name) };
   }
 
   private inDelimiter(char: string, reading: Delimiter): void {
@@ -343,7 +345,13 @@ export class ShellScanner {
       return;
     }
     if (what === 'end') {
-      this.announced.push({ delimiter: reading.text, quoted: reading.quoted, tabs: reading.tabs, stage, pipeline });
+      this.pendingDocuments.push({
+        delimiter: reading.text,
+        quoted: reading.quoted,
+        tabs: reading.tabs,
+        stage,
+        pipeline,
+      });
       stage.redirected = '';
       this.before = 'x';
     }
@@ -353,10 +361,10 @@ export class ShellScanner {
   private lineEnd(): void {
     const frame = this.shell();
     this.endWord(frame.stage);
-    // After `|` the pipeline goes on in the next line; its documents come first.
+    // After a trailing `|`, the pipeline continues on the next line, following any here-documents.
     if (!(frame.stage.isPiped && frame.stage.words.length === 0)) this.endPipeline(frame);
-    const next = this.announced;
-    this.announced = [];
+    const next = this.pendingDocuments;
+    this.pendingDocuments = [];
     this.begin(next);
   }
 
@@ -367,7 +375,7 @@ export class ShellScanner {
     this.enter('document');
   }
 
-  /** True when the line that ends here was the word that ends a document. */
+  /** Closes a here-document and returns true if the line that just ended is its delimiter. */
   private endsDocument(): boolean {
     for (const [index, { document, base, next }] of this.documents.entries()) {
       const line = document.tabs ? this.line.replace(/^\t+/, '') : this.line;
@@ -377,7 +385,7 @@ export class ShellScanner {
       this.escaped = false;
       this.isAmpersand = false;
       this.delimiter = undefined;
-      this.announced = [];
+      this.pendingDocuments = [];
       this.before = '\n';
       const frame = this.shell();
       if (frame.stage.words.length === 0 && !frame.stage.isPiped) this.restart(frame);

@@ -1,7 +1,7 @@
 /**
- * A tool's command with values in it → a script in which no value is ever part of what the shell reads as code. What a
- * user wrote is assigned to variables, once, between single quotes, and stands in the command as a reference; a shell
- * does not look into what a reference gives. See docs/decisions/017-user-tool-expressions.md.
+ * Builds a shell script in which user values are never parsed as code. Each value is assigned once, single-quoted, to a
+ * variable, and the command contains only references, whose content the shell does not parse again. See
+ * docs/decisions/017-user-tool-expressions.md.
  */
 import { type Spot, toolErrors } from '../errors.js';
 import type { Piece } from './marks.js';
@@ -11,19 +11,22 @@ import { ShellScanner } from './shell-scanner.js';
 export type ShellPart = { text: string } | { pieces: readonly Piece[]; spot: Spot };
 
 export interface ShellText {
-  /** Assignments and command. */
+  /** The script to run: the variable assignments followed by the command. */
   script: string;
-  /** The command with the values in it, quoted: for people to read, and never run. */
+  /** The command with quoted values inlined. For display only; it is never run. */
   shown: string;
 }
 
 const VALUES_MAX = 20_000;
 const CHARS_MAX = 4 * 1024 * 1024;
 
-/** What an author's expression gives and no here-document ends with. */
+/** Numbers, booleans and null: the expression results that may be inlined in a here-document. */
 const SCALAR = /^(?:-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|true|false|null)$/i;
 
-/** Throws `toolbox/expression` for a value in a place where it would be read as code. */
+/**
+ * Builds the script and the display form of a command.
+ * @throws `toolbox/expression` if a value would be executed as code
+ */
 export function shellText(parts: readonly ShellPart[]): ShellText {
   const scanner = new ShellScanner();
   const names = new Map<string, string>();
@@ -40,17 +43,17 @@ export function shellText(parts: readonly ShellPart[]): ShellText {
       author(part.text);
       continue;
     }
-    const fail = (reason: string) => refusal(part.spot, reason);
+    const fail = (reason: string) => expressionError(part.spot, reason);
     for (const { by, text } of part.pieces) {
-      if (text.includes('\u0000')) throw fail('its value holds a NUL character');
-      // A line of a here-document that an expression gives must not be the word that ends it.
+      if (text.includes('\u0000')) throw fail('its value contains a NUL character');
+      // In a here-document, pass even the author's text through a variable, so that it cannot match the delimiter.
       if (by === 'author' && (!scanner.isInDocument() || SCALAR.test(text))) {
         author(text);
         continue;
       }
       const place = scanner.value(text);
       spots.push(part.spot);
-      if ('refused' in place) throw fail(`a value cannot stand ${place.refused}`);
+      if ('refused' in place) throw fail(`an input value cannot be used ${place.refused}`);
       const name = names.get(text) ?? `galaxy_value_${names.size + 1}`;
       names.set(text, name);
       if (names.size > VALUES_MAX) throw fail(`the command has more than ${VALUES_MAX} values`);
@@ -61,12 +64,12 @@ export function shellText(parts: readonly ShellPart[]): ShellText {
   }
   const late = scanner.end();
   const spot = spots[late?.value ?? -1];
-  if (late && spot) throw refusal(spot, `a value cannot stand ${late.refused}`);
+  if (late && spot) throw expressionError(spot, `an input value cannot be used ${late.refused}`);
   const assignments = [...names].map(([text, name]) => `${name}=${singleQuoted(text)}\n`).join('');
   return { script: `${assignments}${script}`, shown };
 }
 
-function refusal({ file, line }: Spot, reason: string): Error {
+function expressionError({ file, line }: Spot, reason: string): Error {
   return toolErrors('expression', { file, line, reason });
 }
 

@@ -1,6 +1,6 @@
 /**
- * `tests:` of a user tool, in the words of `<test>`: one reader and one runner for both formats. What has no such words
- * becomes a problem of that test, and the tool works.
+ * Converts the `tests:` of a user-defined tool to `<test>` elements, so that both formats share a parser and runner.
+ * Anything unconvertible is a problem of that test only.
  */
 import { printable } from '../../../protocol/runtime/errors.js';
 import type { LoadedParameter } from '../loaded.js';
@@ -54,7 +54,7 @@ class TestWriter {
   }
 
   test(test: Fields, parameters: readonly LoadedParameter[], path: Path): XmlElement {
-    for (const key of Object.keys(test)) if (!KNOWN.has(key)) this.wrong(`the field "${key}" is not known`);
+    for (const key of Object.keys(test)) if (!KNOWN.has(key)) this.addProblem(`the field "${key}" is not known`);
     const { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure } = test;
     const attributes = { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure };
     return this.writer.make('test', path, scalars(attributes), [
@@ -68,14 +68,14 @@ class TestWriter {
 
   private group(given: Fields, parameters: readonly LoadedParameter[], path: Path, depth: number): XmlElement[] {
     if (depth > DEPTH_MAX) {
-      this.wrong('its inputs are nested too deeply');
+      this.addProblem('its inputs are nested too deeply');
       return [];
     }
     return Object.entries(given).flatMap(([name, value]) => {
       const parameter = parameters.find((one) => one.name === name);
       const at = [...path, name];
       if (!parameter) {
-        this.wrong(`there is no input "${name}"`);
+        this.addProblem(`there is no input "${name}"`);
         return [];
       }
       switch (parameter.type) {
@@ -111,15 +111,15 @@ class TestWriter {
     return this.writer.make('param', path, { name, ...attributes });
   }
 
-  /** A file's name, a list of them, or Galaxy's `{class: File, path}`. */
+  /** Converts a test's dataset input: a file name, a list of names, or Galaxy's `{class: File, path}`. */
   private data(name: string, value: unknown, path: Path): XmlElement {
     if (Array.isArray(value)) {
       const files = value.map((one) => fileOf(one)?.value).filter((one) => one !== undefined);
-      if (files.length < value.length) this.wrong(`a file of "${name}" is not named`);
+      if (files.length < value.length) this.addProblem(`a file of the input "${name}" has no path`);
       return this.writer.make('param', path, { name, value: files.join(',') });
     }
     const file = fileOf(value);
-    if (!file && value !== null) this.wrong(`the file of "${name}" is not named`);
+    if (!file && value !== null) this.addProblem(`the input "${name}" has no file path or location`);
     const called = fieldsOf(value).name;
     const edits =
       typeof called === 'string' ? [this.writer.make('edit_attributes', path, { type: 'name', value: called })] : [];
@@ -127,7 +127,7 @@ class TestWriter {
   }
 
   private collection(given: Fields, path: Path, depth: number): XmlElement {
-    if (depth > DEPTH_MAX) this.wrong('its collections are nested too deeply');
+    if (depth > DEPTH_MAX) this.addProblem('its collections are nested too deeply');
     const { collection_type: type, name, elements } = given;
     const inner = (depth > DEPTH_MAX ? [] : named(elements, 'identifier')).map(([identifier, value], index) => {
       const at = [...path, 'elements', index];
@@ -166,7 +166,9 @@ class TestWriter {
     return { ...own, name: 'element', children: [...own.children, ...inner] };
   }
 
-  /** `[{that: has_line, line: x}]`, `[{has_line: {line: x}}]` and `{has_line: {line: x}}`. */
+  /**
+   * Converts assertions written as `[{that: has_line, line: x}]`, `[{has_line: {line: x}}]` or `{has_line: {line: x}}`.
+   */
   private asserted(name: string, given: unknown, path: Path): XmlElement {
     return this.writer.make(name, path, {}, this.assertions(given, path, 0));
   }
@@ -188,7 +190,7 @@ class TestWriter {
     });
   }
 
-  private wrong(message: string): void {
+  private addProblem(message: string): void {
     this.problems.push(printable(message));
   }
 }
@@ -197,7 +199,7 @@ function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {};
 }
 
-/** `{a: …}` or `[{name: a, …}]`. */
+/** Returns name-value pairs from either `{a: …}` or `[{name: a, …}]`. */
 function named(value: unknown, key = 'name'): [string, unknown][] {
   if (!Array.isArray(value)) return Object.entries(fieldsOf(value));
   return value.map((one) => {

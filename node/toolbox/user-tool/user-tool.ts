@@ -1,6 +1,7 @@
 /**
- * A `class: GalaxyUserTool` file → the same head and body that a wrapper gives, so that forms, plans, tests and lists
- * know one kind of tool. Only its command is another one: text with JavaScript in it instead of a template.
+ * This folder implements user-defined tools (`class: GalaxyUserTool`) and their sandboxed JavaScript. This file parses
+ * such a tool into the same structure as an XML wrapper. Only the command differs: it embeds JavaScript instead of
+ * Cheetah.
  */
 import { check } from '../../../protocol/runtime/text/schema-words.js';
 import { malformed, unsupported } from '../errors.js';
@@ -20,31 +21,34 @@ import { type Path, YamlSource } from './yaml-source.js';
 
 export interface UserToolOptions {
   file: string;
-  /** Refuse now what a label or an output's filter uses and this node does not have. */
+  /** Whether to reject unsupported constructs in labels and output filters at load time. */
   check: boolean;
-  /** What a tool without an id is called. */
+  /** The id to use if the definition has none. */
   id?: string;
 }
 
-/** Tools of this kind are younger than all changes that profiles tell of, up to this one. */
+/** The default profile. The GalaxyUserTool format is newer than all profile changes up to this version. */
 const PROFILE = '24.2';
 
-/** Whether a file that ends in `.yml` may be such a tool: most YAML beside wrappers is something else. */
+/** Quickly checks whether YAML text declares a GalaxyUserTool, since most YAML files in tool folders do not. */
 export function looksLikeUserTool(text: string): boolean {
   return /^["']?class["']?\s*:\s*["']?GalaxyUserTool\b/m.test(text);
 }
 
-/** Throws `toolbox/wrapper` and `toolbox/unsupported`, with the line. */
+/**
+ * Parses a GalaxyUserTool definition.
+ * @throws `toolbox/wrapper`, `toolbox/unsupported`
+ */
 export function readUserTool(text: string, options: UserToolOptions): { head: ToolHead; body: ToolBody } {
   const source = new YamlSource(text, options.file);
-  const file = checked(source);
+  const file = validateDefinition(source);
   const notes: Note[] = [];
   const writer = new ElementWriter(source);
   const root = source.spot([]);
   const id = file.id ?? options.id;
   if (id === undefined) throw malformed('the tool has no id', root);
   const profile = profileOf(file.profile ?? PROFILE, undefined, source.spot(['profile']));
-  // Its text may be empty unless it says otherwise, and is then an empty text and not None: JavaScript has no None.
+  // An empty text parameter stays an empty string, because JavaScript has no None.
   const rules = { ...profile, emptyTextIsNone: false };
   const inputs = parseInputs(writer.inputs(file), { sanitize: true, check: options.check, rules });
   const outputs = parseOutputs(writer.outputs(file), {
@@ -105,11 +109,11 @@ export function readUserTool(text: string, options: UserToolOptions): { head: To
   };
 }
 
-/** As the schema has it; lists that are written as maps of names are lists. */
-function checked(source: YamlSource): UserToolFile {
+/** Validates the YAML against the schema, after converting `inputs` and `outputs` from mappings to lists. */
+function validateDefinition(source: YamlSource): UserToolFile {
   const { value } = source;
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isMap) throw malformed('it is no map of fields', source.spot([]));
+  if (!isMap) throw malformed('the top level is not a YAML mapping', source.spot([]));
   const fields: Record<string, unknown> = { ...value };
   for (const name of ['inputs', 'outputs']) fields[name] = asList(fields[name]);
   const { data, problem } = check(userToolSchema, fields);
@@ -125,7 +129,7 @@ function asList(value: unknown): unknown {
   return Object.entries(value).map(([name, one]) => (typeof one === 'object' ? { name, ...one } : one));
 }
 
-/** Its images. */
+/** Returns the tool's container images as requirements. */
 function requirementsOf({ container, requirements }: UserToolFile): ToolHead['requirements'] {
   const images: { type: string; name: string }[] = container ? [{ type: 'docker', name: container }] : [];
   for (const one of requirements ?? []) {
@@ -142,10 +146,10 @@ function commandOf(file: UserToolFile, source: YamlSource): UserCommand {
   const configFiles = (file.configfiles ?? []).map(({ content, name, filename }, index) => {
     const path = ['configfiles', index];
     if (filename && !/^\w[\w.-]*$/.test(filename)) {
-      throw malformed(`"${filename}" cannot be a configuration file's name`, source.spot([...path, 'filename']));
+      throw malformed(`"${filename}" is not a valid config file name`, source.spot([...path, 'filename']));
     }
     const known = filename ?? name;
-    if (!known) throw malformed('a configuration file without a filename', source.spot(path));
+    if (!known) throw malformed('a config file has no name or filename', source.spot(path));
     return { name: name ?? known, filename: filename ?? undefined, parts: parts([...path, 'content'], content) };
   });
   const libraries = (file.requirements ?? []).flatMap((one, index) =>
@@ -159,7 +163,7 @@ function commandOf(file: UserToolFile, source: YamlSource): UserCommand {
   return { parts: parts(['shell_command'], file.shell_command), configFiles, libraries };
 }
 
-/** A file that nothing claims would be lost without a word. */
+/** Checks each output's sources, and that it collects some file; otherwise results would be lost silently. */
 function checkOutputs(file: UserToolFile, source: YamlSource): void {
   const inputs = new Map((file.inputs ?? []).map((input) => [input.name, input]));
   for (const [index, output] of (file.outputs ?? []).entries()) {
@@ -175,9 +179,9 @@ function checkOutputs(file: UserToolFile, source: YamlSource): void {
       const name = output[field];
       if (!name) continue;
       const type = inputs.get(name.split(/[|.]/)[0] ?? '')?.type;
-      if (type === undefined) throw malformed(`${field} names "${name}", and there is no such input`, spot);
+      if (type === undefined) throw malformed(`${field} refers to the unknown input "${name}"`, spot);
       if (type === 'text' || type === 'select' || type === 'boolean' || type === 'integer' || type === 'float') {
-        throw malformed(`${field} names "${name}", which is no dataset`, spot);
+        throw malformed(`${field} refers to "${name}", which is not a dataset input`, spot);
       }
     }
   }
@@ -190,7 +194,7 @@ function checkNames(file: UserToolFile, command: UserCommand): void {
     const { code, spot } = part.expression;
     const missing = inputNames(code).find((name) => !known.has(name));
     if (missing !== undefined)
-      throw malformed(`an expression uses inputs.${missing}, and there is no such input`, spot);
+      throw malformed(`an expression uses inputs.${missing}, but there is no such input`, spot);
     if (/(?<![\w$.])outputs\./.test(code)) throw unsupported('outputs in an expression', spot);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Tools that users write for themselves: kept in the log of their account, so that they go with it; seen and run by their
- * owner alone; and never run unconfined, whoever may add them (`confine`, jobs/run-spec.ts). Whoever changes a tool adds
- * another one and puts the old one away: a job goes on to be of the tool that it was.
+ * Manages user-defined tools. They are stored in the account log, so they move with the account. Only their owner can
+ * see and run them, and always in a sandbox (`confine`, jobs/run-spec.ts). Editing creates a new tool and deactivates
+ * the old one, so existing jobs keep their definition.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -21,7 +21,7 @@ export interface UserToolsDeps {
 }
 
 export interface UserToolsOptions {
-  /** Who may add and run them. */
+  /** Which users may add and run user-defined tools. */
   who: 'nobody' | 'admins' | 'everyone';
 }
 
@@ -30,7 +30,7 @@ export interface UserTool {
   record: UserToolRecord;
 }
 
-/** Room for the rest of the entry. */
+/** Maximum size of a tool definition, leaving space for the rest of its log entry. */
 const BYTES_MAX = 60 * 1024;
 const ACTIVE_MAX = 200;
 
@@ -44,7 +44,7 @@ export class UserTools {
     return this.options.who === 'everyone' || (this.options.who === 'admins' && caller.admin);
   }
 
-  /** Newest first. */
+  /** Lists an account's active or inactive tools, newest first. */
   list(view: AccountView, active: boolean): UserTool[] {
     return [...view.list('userTool')]
       .filter((record) => record.active === active)
@@ -52,14 +52,20 @@ export class UserTools {
       .reverse();
   }
 
-  /** Also one that was put away. Errors: `toolbox/user-tool-unknown`. */
+  /**
+   * Returns an account's tool by UUID, even if it is deactivated.
+   * @throws `toolbox/user-tool-unknown`
+   */
   get(view: AccountView, uuid: string): UserTool {
     const found = find(view, uuid);
     if (found === undefined) throw toolErrors('user-tool-unknown', { uuid });
     return found;
   }
 
-  /** The active tool of that UUID, when the caller has one and may run it. Errors: `toolbox/user-tools-off`. */
+  /**
+   * Loads the caller's active tool with this UUID, or returns undefined.
+   * @throws `toolbox/user-tools-off`
+   */
   tool(view: AccountView, caller: { admin: boolean }, uuid: string): Tool | undefined {
     const found = find(view, uuid);
     if (found === undefined || !found.record.active) return undefined;
@@ -67,7 +73,10 @@ export class UserTools {
     return ownTool(this.deps.toolbox, view, uuid);
   }
 
-  /** As it would be, without keeping it. Errors: those of the loader, with the line of the YAML that is made of it. */
+  /**
+   * Validates and loads a definition without storing it.
+   * @throws loader errors, with line numbers in its YAML form
+   */
   async read(caller: { admin: boolean }, representation: JsonObject): Promise<Tool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
     return this.load(uuidOf(this.deps.ids.next()), representation);
@@ -90,7 +99,7 @@ export class UserTools {
     return this.get(await this.deps.log.view(account), uuidOf(id));
   }
 
-  /** It is seen no more; jobs of it that wait are run. */
+  /** Deactivates a tool. It is no longer listed, but its queued jobs still run. */
   async deactivate(account: string, uuid: string): Promise<void> {
     await this.deps.log.append(account, (view) => [
       { type: 'user_tool.updated', payload: { id: this.get(view, uuid).record.id, active: false } },
@@ -109,7 +118,7 @@ export class UserTools {
   }
 }
 
-/** The tool of that UUID of an account's owner, active or not: what a job asks for. */
+/** Loads an account's user-defined tool by UUID for a job, even if the tool is deactivated. */
 export function ownTool(toolbox: Pick<Toolbox, 'ofUser'>, view: AccountView, uuid: string): Tool | undefined {
   const found = find(view, uuid);
   return found && toolbox.ofUser?.(found.uuid, found.record.representation);

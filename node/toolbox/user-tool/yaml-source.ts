@@ -1,6 +1,6 @@
 /**
- * YAML with positions: the plain value for a schema, and for every place in it the line that somebody wrote. Aliases and
- * tags are refused: a tool needs neither, and both are ways to make much of little.
+ * Parses YAML and maps each path in the value to its source position. Aliases are rejected: tools do not need them, and
+ * they let a small file expand enormously.
  */
 import { isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml';
 import { printable } from '../../../protocol/runtime/errors.js';
@@ -16,7 +16,10 @@ export class YamlSource {
   private readonly root: Node | null;
   readonly value: unknown;
 
-  /** Throws `toolbox/wrapper` for what is no YAML. */
+  /**
+   * Parses the YAML text.
+   * @throws `toolbox/wrapper`
+   */
   constructor(
     readonly text: string,
     readonly file: string,
@@ -36,17 +39,17 @@ export class YamlSource {
       this.value = document.toJS({ maxAliasCount: 0 });
     } catch (error) {
       if (error instanceof RangeError) throw malformed('it is nested too deeply', { file, line: 1 });
-      if (error instanceof ReferenceError) throw malformed('it uses an alias (*name)', { file, line: 1 });
+      if (error instanceof ReferenceError) throw malformed('YAML aliases (*name) are not allowed', { file, line: 1 });
       throw error;
     }
   }
 
-  /** Where the value at `path` stands, or the deepest part of the path that is there. */
+  /** Returns the location of the value at `path`, or of its deepest existing ancestor. */
   spot(path: Path): Spot {
     return { file: this.file, ...this.at(this.find(path).start) };
   }
 
-  /** Where a key of the map at `path` stands. */
+  /** Returns the location of a key in the mapping at `path`. */
   keySpot(path: Path, key: string): Spot {
     const { node } = this.find(path);
     const pair = isMap(node)
@@ -56,7 +59,9 @@ export class YamlSource {
     return start === undefined ? this.spot(path) : { file: this.file, ...this.at(start) };
   }
 
-  /** Where the lines of a text begin: in a block (`|`) below its header, else in the line of the text itself. */
+  /**
+   * Returns where a string's content starts: below the header for a block scalar (`|`), otherwise at the scalar itself.
+   */
   textSpot(path: Path): { spot: Spot; isBlock: boolean } {
     const { node } = this.find(path);
     const spot = this.spot(path);
@@ -75,7 +80,7 @@ export class YamlSource {
     for (const key of path) {
       let inner: unknown;
       if (isMap(node)) {
-        // A list may be written as a map of names: its nth entry is meant.
+        // A list may be written as a mapping by name, so a numeric key selects the nth entry.
         const pair =
           typeof key === 'number'
             ? node.items[key]
@@ -86,7 +91,7 @@ export class YamlSource {
       } else if (isSeq(node)) inner = node.items[Number(key)];
       if (!isMap(inner) && !isSeq(inner) && !isScalar(inner)) break;
       node = inner;
-      // A map begins at its first key and a text where it stands; a key in front of it was found already.
+      // Point at scalars and list items themselves; for a nested collection, keep the position of its key.
       if (isScalar(inner)) start = inner.range?.[0] ?? start;
       else if (typeof key === 'number') start = inner.range?.[0] ?? start;
     }
@@ -95,7 +100,7 @@ export class YamlSource {
 }
 
 function checkDepth(node: unknown, depth: number): void {
-  if (depth > DEPTH_MAX) throw new RangeError('too deep');
+  if (depth > DEPTH_MAX) throw new RangeError('the YAML is nested too deeply');
   if (isMap(node)) for (const { value } of node.items) checkDepth(value, depth + 1);
   else if (isSeq(node)) for (const item of node.items) checkDepth(item, depth + 1);
 }

@@ -1,4 +1,4 @@
-/** Alignments and what is close to them, as text. */
+/** Sniffers for text alignment formats and related ones. */
 import type { Sample } from './sample.js';
 import { firstWord, isDigits, isStrand, isWhole, trimEnd, words } from './values.js';
 
@@ -14,7 +14,7 @@ function isRead(line: string): boolean {
   return fields.length >= 11 && [1, 3, 4, 7, 8].every((column) => isWhole(fields[column]));
 }
 
-/** A header that no read follows: a dictionary of sequences, for instance. */
+/** Whether the file is a SAM header without reads, such as a sequence dictionary. */
 export function isSamHeader(sample: Sample): boolean {
   const { wholeLines } = sample;
   return wholeLines.length > 0 && wholeLines.every((line) => /^@(?:HD|SQ|RG|PG|CO)\t/.test(line));
@@ -102,7 +102,7 @@ export function isNet(sample: Sample): boolean {
   return [1, 2, 5, 6].every((column) => isDigits(row[column])) && /^[+-]$/.test(row[4] ?? '');
 }
 
-/** Pairs of places that touch in the nucleus; with the alignments they come from they are another type. */
+/** Whether the file is 4DN pairs (chromatin contacts) without the alignment columns of pairsam. */
 export function isPairs(sample: Sample): boolean {
   return sample.startsWith('## pairs format') && !hasAlignments(sample);
 }

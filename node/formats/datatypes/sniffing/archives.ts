@@ -1,11 +1,11 @@
-/** Archives known by what is in them. */
+/** Sniffers that identify archive formats by their members. */
 import type { Member, Packing, Sample } from './sample.js';
 
 const baseName = ({ name }: Member) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
 
 export const isTar = (sample: Sample): boolean => sample.has(257, 'ustar');
 
-/** A tar with a file of this name, in whatever folder. */
+/** Creates a sniffer for tar archives that contain, in any folder, a file with one of these name endings. */
 export const tarWith =
   (...endings: string[]) =>
   (sample: Sample): boolean =>
@@ -16,7 +16,7 @@ export const tarWithPath =
   (sample: Sample): boolean =>
     isTar(sample) && sample.members.some(({ name }) => name === path);
 
-/** A tar whose first file ends so. */
+/** Creates a sniffer for tar archives whose first file has one of these name endings. */
 export const tarOf =
   (...endings: string[]) =>
   (sample: Sample): boolean => {
@@ -36,7 +36,7 @@ export const isAugustus = tarOf(
   ...['_metapars.cfg', '_metapars.utr.cfg', '_parameters.cfg', '_parameters.cgp.cfg'],
 );
 
-/** 64 indexes beside 64 files of k-mers. */
+/** Whether the file is a Meryl k-mer database: a tar archive with 64 index files. */
 export function isMeryl(sample: Sample): boolean {
   return isTar(sample) && sample.members.filter(({ name }) => name.endsWith('.merylIndex')).length === 64;
 }
@@ -48,7 +48,7 @@ export function isVisium(sample: Sample): boolean {
 
 const isZip = (sample: Sample) => sample.packing === 'zip';
 
-/** A zip with files of all these names. */
+/** Creates a sniffer for zip archives that contain all of these files. */
 export const zipWith =
   (...names: string[]) =>
   (sample: Sample): boolean =>
@@ -64,7 +64,7 @@ export function isSpatialData(sample: Sample): boolean {
   return isZip(sample) && sample.members.some(({ name }) => inStore.test(name));
 }
 
-/** An archive of QIIME 2 holds one folder, named by an id, and says in there what it is. */
+/** Creates a sniffer for QIIME 2 archives: one UUID-named folder, whose metadata.yaml gives the type. */
 export const isQiime2 =
   (isVisualization: boolean) =>
   (sample: Sample): boolean => {

@@ -1,7 +1,7 @@
 /**
- * In which order the reads of a BAM are. Galaxy sorts it out by trying to index the file, which fails unless each
- * chromosome is one block with positions that only rise, and reads without a place stand last. The same is asked here of
- * the reads in the beginning. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.2
+ * Detects the sort order of a BAM file. Galaxy tries to index the file, which requires contiguous chromosomes,
+ * ascending positions and unplaced reads last. The same conditions are checked here on the first reads.
+ * https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.2
  */
 import type { Sample } from './sample.js';
 
@@ -15,10 +15,10 @@ export const isBamIn =
 function orderOf({ bytes, truncated }: Sample): Order {
   const headerEnd = bytes.length >= 8 ? 8 + bytes.readUInt32LE(4) : 8;
   const header = bytes.subarray(8, Math.min(headerEnd, bytes.length)).toString('latin1');
-  const said = /^@HD\t[^\n]*\bSO:(\w+)/.exec(header)?.[1];
-  const isRising = isByPosition(bytes, headerEnd);
-  if (said === 'queryname' && (truncated || !isRising)) return 'name';
-  return isRising ? 'position' : 'other';
+  const declared = /^@HD\t[^\n]*\bSO:(\w+)/.exec(header)?.[1];
+  const isSorted = isByPosition(bytes, headerEnd);
+  if (declared === 'queryname' && (truncated || !isSorted)) return 'name';
+  return isSorted ? 'position' : 'other';
 }
 
 function isByPosition(bytes: Buffer, headerEnd: number): boolean {

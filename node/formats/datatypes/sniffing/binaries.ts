@@ -1,16 +1,16 @@
-/** Files that their first bytes make known, and those for which more must be looked at. */
+/** Sniffers for binary formats, mostly by magic bytes. */
 import type { Sample } from './sample.js';
 import { isWhole } from './values.js';
 
-/** Bytes as hexadecimal digits. */
-const begins =
+/** Creates a sniffer that matches magic bytes, given in hexadecimal, at an offset. */
+const matchHex =
   (hex: string, offset = 0) =>
   (sample: Sample): boolean => {
     const bytes = Buffer.from(hex, 'hex');
     return sample.bytes.subarray(offset, offset + bytes.length).equals(bytes);
   };
 
-const reads =
+const matchText =
   (text: string, offset = 0) =>
   (sample: Sample): boolean =>
     sample.has(offset, text);
@@ -21,59 +21,59 @@ const either =
     tests.some((test) => test(sample));
 
 export const MAGIC = {
-  jp2: begins('0000000c6a5020200d0a870a'),
-  twobit: either(begins('1a412743'), begins('4327411a')),
-  hic: reads('HIC\0'),
-  cram: reads('CRAM'),
-  sff: reads('.sff'),
-  sra: reads('NCBI.sra'),
-  netcdf: reads('CDF'),
-  daa: begins('6be33e6d47530e3c'),
-  rma6: begins('000003f600000006'),
-  dmnd: begins('6d18ee15a4f84a02'),
-  parquet: reads('PAR1'),
-  bref3: begins('7a8874f400156272'),
-  idat: reads('IDAT'),
-  trr: begins('000007c9'),
-  xtc: begins('000007cb'),
-  cpt: begins('00029f29'),
-  edr: begins('ffff26fd'),
-  dcd: either(reads('CORD', 4), reads('CORD', 8)),
-  vel: either(reads('VELD', 4), reads('VELD', 8)),
-  npy: begins('934e554d5059'),
-  pretext: reads('pstm'),
-  hdt: reads('$HDT'),
-  fits: reads('SIMPLE  ='),
-  pdf: reads('%PDF'),
-  jpg: begins('ffd8ff'),
-  png: begins('89504e470d0a1a0a'),
-  tiff: either(reads('II*\0'), reads('MM\0*'), reads('II+\0'), reads('MM\0+')),
-  dcm: reads('DICM', 128),
-  bmp: reads('BM'),
-  gif: either(reads('GIF87a'), reads('GIF89a')),
-  im: reads('Image type: '),
-  pcd: reads('PCD_', 2048),
-  psd: reads('8BPS'),
+  jp2: matchHex('0000000c6a5020200d0a870a'),
+  twobit: either(matchHex('1a412743'), matchHex('4327411a')),
+  hic: matchText('HIC\0'),
+  cram: matchText('CRAM'),
+  sff: matchText('.sff'),
+  sra: matchText('NCBI.sra'),
+  netcdf: matchText('CDF'),
+  daa: matchHex('6be33e6d47530e3c'),
+  rma6: matchHex('000003f600000006'),
+  dmnd: matchHex('6d18ee15a4f84a02'),
+  parquet: matchText('PAR1'),
+  bref3: matchHex('7a8874f400156272'),
+  idat: matchText('IDAT'),
+  trr: matchHex('000007c9'),
+  xtc: matchHex('000007cb'),
+  cpt: matchHex('00029f29'),
+  edr: matchHex('ffff26fd'),
+  dcd: either(matchText('CORD', 4), matchText('CORD', 8)),
+  vel: either(matchText('VELD', 4), matchText('VELD', 8)),
+  npy: matchHex('934e554d5059'),
+  pretext: matchText('pstm'),
+  hdt: matchText('$HDT'),
+  fits: matchText('SIMPLE  ='),
+  pdf: matchText('%PDF'),
+  jpg: matchHex('ffd8ff'),
+  png: matchHex('89504e470d0a1a0a'),
+  tiff: either(matchText('II*\0'), matchText('MM\0*'), matchText('II+\0'), matchText('MM\0+')),
+  dcm: matchText('DICM', 128),
+  bmp: matchText('BM'),
+  gif: either(matchText('GIF87a'), matchText('GIF89a')),
+  im: matchText('Image type: '),
+  pcd: matchText('PCD_', 2048),
+  psd: matchText('8BPS'),
   ppm: (sample: Sample): boolean => /^P[4-6]\s/.test(sample.bytes.toString('latin1', 0, 3)),
   pcx: (sample: Sample): boolean =>
     sample.bytes[0] === 10 && [0, 2, 3, 5].includes(sample.bytes[1] ?? 1) && sample.bytes[2] === 1,
-  nii1: reads('n+1\0', 344),
-  nii2: either(reads('n+2\0', 4), reads('ni2\0', 4)),
-  wav: reads('WAVE', 8),
-  mp4: either(reads('ftypisom', 4), reads('ftypmp42', 4), reads('ftypMSNV', 4)),
-  m4a: reads('ftypM4A', 4),
-  flv: reads('FLV'),
-  ogg: reads('OggS'),
-  mov: either(reads('ftypqt', 4), reads('moov', 4)),
-  avi: reads('AVI ', 8),
-  wmv: begins('3026b275'),
-  flac: reads('fLaC'),
-  bigwig: either(begins('26fc8f88'), begins('888ffc26')),
-  bigbed: either(begins('ebf28987'), begins('8789f2eb')),
-  bai: reads('BAI\x01'),
-  bcf: reads('BCF'),
-  sqlite: reads('SQLite format 3\0'),
-  h5: begins('894844460d0a1a0a'),
+  nii1: matchText('n+1\0', 344),
+  nii2: either(matchText('n+2\0', 4), matchText('ni2\0', 4)),
+  wav: matchText('WAVE', 8),
+  mp4: either(matchText('ftypisom', 4), matchText('ftypmp42', 4), matchText('ftypMSNV', 4)),
+  m4a: matchText('ftypM4A', 4),
+  flv: matchText('FLV'),
+  ogg: matchText('OggS'),
+  mov: either(matchText('ftypqt', 4), matchText('moov', 4)),
+  avi: matchText('AVI ', 8),
+  wmv: matchHex('3026b275'),
+  flac: matchText('fLaC'),
+  bigwig: either(matchHex('26fc8f88'), matchHex('888ffc26')),
+  bigbed: either(matchHex('ebf28987'), matchHex('8789f2eb')),
+  bai: matchText('BAI\x01'),
+  bcf: matchText('BCF'),
+  sqlite: matchText('SQLite format 3\0'),
+  h5: matchHex('894844460d0a1a0a'),
 } as const;
 
 export function isOmeTiff(sample: Sample): boolean {
@@ -84,7 +84,7 @@ export function isGrib(sample: Sample): boolean {
   return sample.has(0, 'GRIB') && (sample.bytes[7] === 1 || sample.bytes[7] === 2);
 }
 
-/** Sketches and graphs of khmer: a version, then which of them it is. */
+/** Creates a sniffer for khmer (Oxli) files, whose magic is followed by a version byte and a file type byte. */
 export const isOxli =
   (kind: number) =>
   (sample: Sample): boolean =>
@@ -95,10 +95,10 @@ export function isPod5(sample: Sample): boolean {
   return sample.bytes.subarray(0, 8).equals(signature) && sample.tail.subarray(-8).equals(signature);
 }
 
-/** Chips of Affymetrix, of which the third version is text. */
+/** Whether the file is an Affymetrix CEL microarray file. Version 3 is text. */
 export function isCel(sample: Sample): boolean {
   const { bytes } = sample;
-  return begins('4000000004000000')(sample) || (bytes[0] === 59 && bytes[1] === 1) || sample.has(0, '[CEL]');
+  return matchHex('4000000004000000')(sample) || (bytes[0] === 59 && bytes[1] === 1) || sample.has(0, '[CEL]');
 }
 
 export function isFlowCytometry(sample: Sample): boolean {
@@ -107,7 +107,7 @@ export function isFlowCytometry(sample: Sample): boolean {
 }
 
 export function isExcel(sample: Sample): boolean {
-  const isOffice = begins('d0cf11e0a1b11ae1')(sample);
+  const isOffice = matchHex('d0cf11e0a1b11ae1')(sample);
   return isOffice && ['Workbook', 'Book'].some((name) => sample.bytes.includes(Buffer.from(name, 'utf16le')));
 }
 
@@ -119,13 +119,13 @@ export function isRData(sample: Sample): boolean {
   return sample.has(0, 'RDX2\nX\n') || sample.has(0, 'RDX3\nX\n');
 }
 
-/** One object of R: a format, then three versions of four digits each. */
+/** Whether the file is a serialised R object (RDS): a format marker followed by three 4-byte version numbers. */
 export function isRds(sample: Sample): boolean {
   const version = sample.bytes.length >= 14 ? sample.bytes.readUInt32BE(2) : 0;
   return /^[XA]\n/.test(sample.bytes.toString('latin1', 0, 2)) && (version === 2 || version === 3);
 }
 
-/** Lines in a brain. */
+/** Whether the file contains MRtrix brain tractography data. */
 export function isTck(sample: Sample): boolean {
   const head = sample.bytes.subarray(0, 100_000);
   return (
@@ -141,13 +141,13 @@ export function isTrk(sample: Sample): boolean {
   );
 }
 
-/** Volumes of electron microscopy: the word MAP, and a stamp for the order of bytes. */
+/** Whether the file is an MRC electron microscopy volume, identified by "MAP" and a byte order stamp. */
 export function isMrc(sample: Sample): boolean {
   const stamp = sample.bytes.readUInt16BE.bind(sample.bytes);
   return sample.bytes.length >= 1024 && sample.has(208, 'MAP') && [0x4444, 0x4441, 0x1111].includes(stamp(212));
 }
 
-/** A frame says of itself that it is of layer III: other files begin with a byte 0xff as well. */
+/** Whether the file has an ID3 tag or a layer III frame header. A leading 0xff byte alone is too common. */
 export function isMp3({ bytes }: Sample): boolean {
   return bytes.toString('latin1', 0, 3) === 'ID3' || (bytes[0] === 0xff && ((bytes[1] ?? 0) & 0xe6) === 0xe2);
 }
@@ -157,8 +157,8 @@ export function isMpeg({ bytes }: Sample): boolean {
   return bytes.length > 3 && bytes.readUIntBE(0, 3) === 1 && code >= 0xb0 && code <= 0xbf && code !== 0xb2;
 }
 
-/** Matroska; for the web with codecs that are free. */
+/** Creates a sniffer for WebM (if `forWeb`) or for other Matroska files. */
 export const isMatroska =
   (forWeb: boolean) =>
   (sample: Sample): boolean =>
-    begins('1a45dfa3')(sample) && sample.bytes.subarray(0, 4096).includes('webm') === forWeb;
+    matchHex('1a45dfa3')(sample) && sample.bytes.subarray(0, 4096).includes('webm') === forWeb;

@@ -1,12 +1,12 @@
 /**
- * Whether a text is a table with commas or tabs and a line of names, judged as the csv module of Python judges it: which
- * sign parts the fields is guessed from quotes, else from how evenly a sign is spread over the lines; and the first line
- * holds names when the columns below it are of one kind and it is not. Galaxy asks that module.
+ * Detects CSV and TSV files with a header, like Python's `csv.Sniffer`, which Galaxy uses. The delimiter is guessed
+ * from quotes, or else from how evenly a character occurs across lines. The first line is a header if it differs in
+ * type from the uniform columns below it.
  */
 
-/** So much of a text is looked at for the sign that parts its fields. */
+/** Number of characters examined to guess the delimiter. */
 const DIALECT_CHARS = 10_240;
-/** Python's module reads no longer field. */
+/** The field size limit of Python's csv module. */
 const FIELD_CHARS_MAX = 131_072;
 const HEADER_ROWS = 21;
 const PREFERRED = [',', '\t', ';', ' ', ':'];
@@ -19,7 +19,7 @@ export interface Dialect {
 export interface TableText {
   text: string;
   truncated: boolean;
-  /** What `guessDialect` says of the text. */
+  /** The delimiter and quote character, as detected by `guessDialect`. */
   dialect: Dialect | undefined;
 }
 
@@ -29,12 +29,12 @@ export function looksLikeTable({ text, truncated, dialect }: TableText, delimite
   return areEvenRows(readRows(text, { delimiter, quote: '"' }), delimiter === '\t', truncated);
 }
 
-/** Two fields in the first two rows; where the width counts, as many in each. */
+/** Whether the first two rows have at least two fields and, if `isStrict`, all rows have the same width. */
 function areEvenRows(rows: Iterable<string[]>, isStrict: boolean, truncated: boolean): boolean {
   let width: number | undefined;
   let seen = 0;
-  // The last record may be cut off, so each is judged when the next one is there.
-  let held: string[] | undefined;
+  // The last record may be truncated, so check each record only after the next one has been read.
+  let previous: string[] | undefined;
   const fits = (row: readonly string[]) => {
     width ??= row.length;
     seen++;
@@ -42,23 +42,23 @@ function areEvenRows(rows: Iterable<string[]>, isStrict: boolean, truncated: boo
     return (!isStrict || row.length === width) && row.every((field) => field.length <= FIELD_CHARS_MAX);
   };
   for (const row of rows) {
-    if (held !== undefined && !fits(held)) return false;
-    held = row;
+    if (previous !== undefined && !fits(previous)) return false;
+    previous = row;
   }
-  if (held !== undefined && !truncated && !fits(held)) return false;
+  if (previous !== undefined && !truncated && !fits(previous)) return false;
   return seen >= 2;
 }
 
 /**
- * What separates the fields of a file that is said to be CSV: where a comma is the decimal sign, spreadsheets write
- * semicolons. The converter to tabular (`csv_to_tabular.awk`) decides by the same rule.
+ * Detects a CSV file's delimiter: spreadsheets use semicolons in decimal-comma locales. `csv_to_tabular.awk` uses the
+ * same rule.
  */
 export function csvDelimiter(text: string): ',' | ';' {
   const [first = ''] = /^[^\r\n]*/.exec(text) ?? [];
   return !first.includes(',') && first.includes(';') ? ';' : ',';
 }
 
-/** Records of fields; quotes hold delimiters and line ends. */
+/** Yields CSV records. Quoted fields may contain delimiters and newlines. */
 export function* readRows(text: string, dialect: Dialect): Generator<string[], undefined> {
   for (let at = 0; at < text.length; ) {
     const { fields, end } = readRow(text, at, dialect);
@@ -69,27 +69,27 @@ export function* readRows(text: string, dialect: Dialect): Generator<string[], u
 }
 
 /**
- * The record that begins at `start`. A quote counts only where a field begins: elsewhere it is a letter, as in 5".
- * `end`: where the next one begins; behind the text when this one had no line end.
+ * Parses the CSV record at `start`. A quote is only special at the start of a field, so 5" is literal. `end` is the
+ * offset of the next record, or past the text if there is no final newline.
  */
 export function readRow(text: string, start: number, { delimiter, quote }: Dialect): { fields: string[]; end: number } {
   const fields: string[] = [];
   for (let at = start; ; ) {
     const field = text[at] === quote ? readQuoted(text, at, delimiter, quote) : readPlain(text, at, '', delimiter);
     at = field.end;
-    const sign = text[at];
-    const isBlank = fields.length === 0 && field.text === '' && !field.isQuoted && sign !== delimiter;
+    const char = text[at];
+    const isBlank = fields.length === 0 && field.text === '' && !field.isQuoted && char !== delimiter;
     if (!isBlank) fields.push(field.text);
     at++;
-    if (sign === delimiter) continue;
-    if (sign === '\r' && text[at] === '\n') at++;
+    if (char === delimiter) continue;
+    if (char === '\r' && text[at] === '\n') at++;
     return { fields, end: at };
   }
 }
 
 interface Field {
   text: string;
-  /** Where what ends it stands. */
+  /** Offset of the delimiter or newline that ends the field. */
   end: number;
   isQuoted?: boolean;
 }
@@ -118,7 +118,10 @@ export function guessDialect(whole: string): Dialect | undefined {
   return delimiter ? { delimiter, quote: quoted?.quote ?? '"' } : undefined;
 }
 
-/** A sign between quotes: `,"…",`, else at the start, else at the end of a line; else a column of quoted lines. */
+/**
+ * Guesses the dialect from the characters around quoted fields: mid-line (`,"…",`), at line start, at line end, or
+ * alone.
+ */
 function dialectFromQuotes(text: string): Dialect | undefined {
   const shapes: { before: boolean; after: boolean }[] = [
     { before: true, after: true },
@@ -131,17 +134,17 @@ function dialectFromQuotes(text: string): Dialect | undefined {
     if (found.length === 0) continue;
     return {
       quote: mostFrequent(found.map(({ quote }) => quote)) ?? '"',
-      delimiter: mostFrequent(found.map(({ delimiter }) => delimiter).filter((sign) => sign !== '')) ?? '',
+      delimiter: mostFrequent(found.map(({ delimiter }) => delimiter).filter((char) => char !== '')) ?? '',
     };
   }
   return undefined;
 }
 
-const isDelimiter = (sign: string | undefined) => sign !== undefined && !/[\p{L}\p{N}_\n"']/u.test(sign);
+const isDelimiter = (char: string | undefined) => char !== undefined && !/[\p{L}\p{N}_\n"']/u.test(char);
 
 function quotedFields(text: string, shape: { before: boolean; after: boolean }): Dialect[] {
   const found: Dialect[] = [];
-  // Quotes that nothing closes further on: without them each quote of many would be followed to the end.
+  // Remember the quote styles that are never closed, to avoid a quadratic number of scans to the end of the text.
   const unclosed = new Set<string>();
   for (let at = 0; at < text.length; at++) {
     const quote = text[at] as string;
@@ -165,7 +168,7 @@ function delimiterBefore(text: string, at: number): string | undefined {
   return isDelimiter(text[at - 1]) ? text[at - 1] : undefined;
 }
 
-/** The next such quote that what must follow follows. */
+/** Finds the closing quote: the next one that is followed by the delimiter or line end that `shape` requires. */
 function closing(
   text: string,
   start: number,
@@ -182,16 +185,16 @@ function closing(
   return undefined;
 }
 
-function mostFrequent(signs: readonly string[]): string | undefined {
+function mostFrequent(chars: readonly string[]): string | undefined {
   const counts = new Map<string, number>();
-  for (const sign of signs) counts.set(sign, (counts.get(sign) ?? 0) + 1);
+  for (const char of chars) counts.set(char, (counts.get(char) ?? 0) + 1);
   return [...counts].reduce<[string, number] | undefined>(
     (best, one) => (best && best[1] >= one[1] ? best : one),
     undefined,
   )?.[0];
 }
 
-/** Looks at ten lines, then at ten more, until one sign is as frequent on nearly all of them. */
+/** Scans ten lines at a time until exactly one character has the same count on nearly every line. */
 function delimiterFromFrequency(text: string): string | undefined {
   const lines = text.split('\n').filter((line) => line !== '');
   const chunk = Math.min(10, lines.length);
@@ -203,7 +206,7 @@ function delimiterFromFrequency(text: string): string | undefined {
     candidates = evenlySpread(spread, seen, candidates);
     if (candidates.length === 1) return candidates[0];
   }
-  return PREFERRED.find((sign) => candidates.includes(sign)) ?? candidates.sort().at(-1);
+  return PREFERRED.find((char) => candidates.includes(char)) ?? candidates.sort().at(-1);
 }
 
 function count(line: string, spread: Map<string, Map<number, number>>): void {
@@ -213,9 +216,9 @@ function count(line: string, spread: Map<string, Map<number, number>>): void {
     if (code < 127) counts[code] = (counts[code] as number) + 1;
   }
   for (const [code, frequency] of counts.entries()) {
-    const sign = String.fromCharCode(code);
-    const frequencies = spread.get(sign) ?? new Map<number, number>();
-    spread.set(sign, frequencies);
+    const char = String.fromCharCode(code);
+    const frequencies = spread.get(char) ?? new Map<number, number>();
+    spread.set(char, frequencies);
     frequencies.set(frequency, (frequencies.get(frequency) ?? 0) + 1);
   }
 }
@@ -223,12 +226,12 @@ function count(line: string, spread: Map<string, Map<number, number>>): void {
 function evenlySpread(
   spread: ReadonlyMap<string, ReadonlyMap<number, number>>,
   lines: number,
-  held: string[],
+  previous: string[],
 ): string[] {
-  if (held.length > 0) return held;
-  const modes = [...spread].map(([sign, frequencies]) => {
+  if (previous.length > 0) return previous;
+  const modes = [...spread].map(([char, frequencies]) => {
     const [frequency, times] = [...frequencies].reduce((best, one) => (best[1] >= one[1] ? best : one));
-    return { sign, frequency, surplus: 2 * times - lines };
+    return { sign: char, frequency, surplus: 2 * times - lines };
   });
   for (let consistency = 100; consistency >= 90; consistency--) {
     const fit = modes.filter(
@@ -241,7 +244,7 @@ function evenlySpread(
 
 type Kind = 'number' | number;
 
-/** Columns of numbers, or of texts of one length, under a first line that is neither. */
+/** Whether the first row is a header: it differs from columns that are all numeric or all of one length. */
 function hasHeader(text: string, dialect: Dialect): boolean {
   const rows = readRows(text, dialect);
   const header = rows.next().value;
@@ -251,10 +254,10 @@ function hasHeader(text: string, dialect: Dialect): boolean {
   for (const row of rows) {
     if (seen++ === HEADER_ROWS) break;
     if (row.length !== header.length) continue;
-    for (const [column, held] of kinds) {
+    for (const [column, previous] of kinds) {
       const kind = kindOf(row[column] as string);
-      if (held === undefined) kinds.set(column, kind);
-      else if (held !== kind) kinds.delete(column);
+      if (previous === undefined) kinds.set(column, kind);
+      else if (previous !== kind) kinds.delete(column);
     }
   }
   let votes = 0;
@@ -266,7 +269,7 @@ function hasHeader(text: string, dialect: Dialect): boolean {
   return votes > 0;
 }
 
-/** Complex numbers of Python count as numbers too: 1j, 2+3j. */
+/** Matches a Python number, including complex numbers such as 1j and 2+3j. */
 const NUMBER =
   /^\s*\(?[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)?(?:[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)?j)?\)?\s*$/i;
 

@@ -1,4 +1,4 @@
-/** Kinds of HDF5 files and SQLite databases, by what is at their top. */
+/** Sniffers for HDF5 and SQLite formats, based on their top-level groups, attributes and tables. */
 import type { DataTree, Sample } from './sample.js';
 
 export const treeWith =
@@ -77,7 +77,7 @@ export const isSwathResult = databaseWith(...PEPTIDES, ...FEATURES);
 export const isPeptideQuery = (sample: Sample): boolean =>
   databaseWith(...PEPTIDES)(sample) && !databaseWith(...FEATURES)(sample);
 
-/** A library of spectra is one of chromatograms once peptides are scored in it. */
+/** Whether the database is a chromatogram library (elib): a spectral library that also contains peptide scores. */
 export function isChromatogramLibrary(sample: Sample): boolean {
   const scores = [
     'fragmentquants',

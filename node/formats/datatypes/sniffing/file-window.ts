@@ -1,11 +1,11 @@
 /**
- * Looking here and there into a file, with a bound on how often and how much: what a damaged or hostile file points to can
- * make nobody read for ever.
+ * Random access to a file with limits on the number and total size of reads, so that corrupt or malicious offsets
+ * cannot cause endless reading.
  */
 import type { FileHandle } from 'node:fs/promises';
 
 export interface Window {
-  /** Throws past the end of the file and past the bounds. */
+  /** Reads exactly `length` bytes. Throws at the end of the file or when a limit is exceeded. */
   read(offset: number, length: number): Promise<Buffer>;
 }
 
@@ -20,17 +20,17 @@ export function windowOf(handle: Pick<FileHandle, 'read'>): Window {
       reads += 1;
       bytes += length;
       if (reads > READS_MAX || bytes > BYTES_MAX || !Number.isSafeInteger(offset) || offset < 0 || length < 0) {
-        throw new Error('nothing more is read of this file');
+        throw new Error('read limit exceeded or invalid offset while sniffing the file');
       }
       const buffer = Buffer.alloc(length);
       const { bytesRead } = await handle.read(buffer, 0, length, offset);
-      if (bytesRead < length) throw new Error('the file ends before');
+      if (bytesRead < length) throw new Error('unexpected end of file');
       return buffer;
     },
   };
 }
 
-/** The same over bytes that are here already. */
+/** Creates a limited reader over an in-memory buffer. */
 export function windowOver(bytes: Buffer): Window {
   return windowOf({
     async read(buffer: Buffer, offset: number, length: number, position: number) {

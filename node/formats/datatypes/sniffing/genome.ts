@@ -1,4 +1,4 @@
-/** Tables of places on a genome: BED, intervals, GFF, tracks, assemblies. */
+/** Sniffers for genomic coordinate formats: BED, intervals, GFF, tracks and assemblies. */
 import type { Sample } from './sample.js';
 import { isDigits, isNumber, isStrand, isWhole, same, trimEnd, words } from './values.js';
 
@@ -8,18 +8,18 @@ export function isVcf(sample: Sample): boolean {
   return sample.startsWith('##fileformat=VCF');
 }
 
-/** An empty block, with which a file ends that bgzip packed. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
-const BLOCKS_END = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
+/** The empty BGZF block that ends every bgzip file. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
+const BGZF_EOF = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
 
 export function isBlockedVcf(sample: Sample): boolean {
-  return isVcf(sample) && sample.tail.subarray(-BLOCKS_END.length).equals(BLOCKS_END);
+  return isVcf(sample) && sample.tail.subarray(-BGZF_EOF.length).equals(BGZF_EOF);
 }
 
 export function isBed(sample: Sample): boolean {
   return areBedRows(sample.rows({ comment: '#' }));
 }
 
-/** BED as a genome browser takes it: lines that say how to draw it, then the intervals. */
+/** Whether the file is BED with `track` or `browser` lines for a genome browser. */
 export function isBedWithTracks(sample: Sample): boolean {
   const rows = sample.rows({ comment: '#' });
   const isTrack = ([first = '']: readonly string[]) => /^(?:track|browser)\b/.test(first);
@@ -55,7 +55,7 @@ interface Features {
   rows: string[][];
 }
 
-/** The features above the first word about the version of GFF, and that word. */
+/** Returns the version from the first `##gff-version` line and the feature rows before it. */
 function features(sample: Sample): Features | undefined {
   const all = sample.rows();
   if (all.length < 2) return undefined;
@@ -110,7 +110,7 @@ export function isWiggle(sample: Sample): boolean {
   });
 }
 
-/** Wiggle whose track line was left out, as many programs write it. */
+/** Whether the file is wiggle without a track line, as many programs write it. */
 export function isBareWiggle(sample: Sample): boolean {
   const [first, second] = sample.first(2, (line) => !line.startsWith('#') && line.trim() !== '');
   return /^(?:fixedStep|variableStep)\s+chrom=\S/.test(first ?? '') && words(second).length > 0;
@@ -123,7 +123,7 @@ const areIntervals = (lines: readonly string[], pattern: RegExp) =>
     return start !== undefined && Number(start) <= Number(end);
   });
 
-/** BED but for its separator. */
+/** Whether the file looks like BED but is separated by spaces. */
 export function isSpacedIntervals(sample: Sample): boolean {
   const lines = sample.filledLines(60).filter((line) => !/^(?:#|track\b|browser\b)/.test(line));
   return areIntervals(lines, /^\S+ +(\d+) +(\d+)(?: |$)/);
@@ -142,7 +142,7 @@ export function isCustomTrack(sample: Sample): boolean {
   return data.length > 0 && data.every((row) => row.length >= 3 && isWhole(row[1]) && isWhole(row[2]));
 }
 
-/** Counts by strand, in 1-based coordinates. */
+/** Whether the file is ScIdx: read counts by strand, in 1-based coordinates. */
 export function isScidx(sample: Sample): boolean {
   const [first, names, data] = sample.rows({ most: 3 });
   if (!first?.[0]?.startsWith('#') || !names) return false;
@@ -155,7 +155,7 @@ const GAPS = /^(?:scaffold|contig|centromere|short_arm|heterochromatin|telomere|
 const EVIDENCE =
   /^(?:na|paired-ends|align_genus|align_xgenus|align_trnscript|within_clone|clone_contig|map|strobe|unspecified)$/;
 
-/** How an assembly is put together (AGP). */
+/** Whether the file is an AGP (golden path) description of an assembly. */
 export function isGoldenPath(sample: Sample): boolean {
   const rows = sample.rows({ comment: '#' });
   return rows.length > 0 && rows.every(isAssemblyRow);

@@ -1,10 +1,10 @@
-/** Solids, meshes and grids: a readable head, and numbers as text or bytes below it. */
+/** Sniffers for solids, meshes and grids, which have a text header followed by text or binary data. */
 import type { Sample } from './sample.js';
 import { isNumber, words } from './values.js';
 
 const HEADER_LINES_MAX = 500;
 
-/** The head of a file that may be binary below it. */
+/** Returns the header lines of a file whose body may be binary. */
 function headOf(sample: Sample): string[] {
   return sample.bytes
     .subarray(0, 100_000)
@@ -41,7 +41,7 @@ export function isFeflow(sample: Sample): boolean {
   return /^PROBLEM:/.test(sample.lines[0] ?? '') && sample.lines.slice(0, 10).some((line) => line.startsWith('CLASS'));
 }
 
-/** A map as numbers under its size and place. */
+/** Whether the file is an ESRI ASCII raster, whose header gives its size and position. */
 export function isAsciiRaster(sample: Sample): boolean {
   if (!/^\s*ncols\s/i.test(sample.lines[0] ?? '')) return false;
   const rows = sample.lines.slice(0, 5).map(words);

@@ -1,7 +1,7 @@
 /**
- * The names at the top of an HDF5 file and the attributes there: what tells an annotated matrix from a contact map.
- * https://support.hdfgroup.org/documentation/hdf5/latest/_f_m_t3.html. Rejected: the HDF5 library as WebAssembly, 15 MB
- * that cannot be stopped when a file leads it in circles.
+ * Reads the top-level names and attributes of an HDF5 file, which identify its format.
+ * https://support.hdfgroup.org/documentation/hdf5/latest/_f_m_t3.html
+ * The WebAssembly HDF5 library is not used: it is 15 MB and cannot be interrupted on a cyclic file.
  */
 import type { Window } from './file-window.js';
 import type { DataTree } from './sample.js';
@@ -16,12 +16,12 @@ interface Links {
 const MESSAGES_MAX = 1000;
 const GROUPS_MAX = 40;
 const NODES_MAX = 200;
-const NOWHERE = 0xffffffffffffffffn;
+const UNDEFINED_ADDRESS = 0xffffffffffffffffn;
 
 export async function hdf5Tree(file: Window): Promise<DataTree> {
   const start = await file.read(0, 96);
   const version = start[8] ?? 0;
-  if (start[version < 2 ? 13 : 9] !== 8) throw new Error('addresses of this length are rare');
+  if (start[version < 2 ? 13 : 9] !== 8) throw new Error('only 8-byte HDF5 addresses are supported');
   const root = version < 2 ? address(start, version === 0 ? 64 : 68) : address(start, 36);
   const top = await object(file, root);
   const groups = new Map<string, Top>();
@@ -29,7 +29,7 @@ export async function hdf5Tree(file: Window): Promise<DataTree> {
     const inner = await object(file, where).catch(() => undefined);
     if (inner === undefined) continue;
     const [first] = inner.links;
-    // A file of several resolutions says what it is two levels down.
+    // A multi-resolution cooler file has its identifying attributes two levels down.
     const deeper = name === 'resolutions' && first ? await object(file, first[1]).catch(() => undefined) : undefined;
     groups.set(name, deeper ? asTop(deeper) : asTop(inner));
   }
@@ -42,7 +42,7 @@ function asTop({ attributes, links }: Links): Top {
 
 function address(bytes: Buffer, at: number): number {
   const value = bytes.readBigUInt64LE(at);
-  return value === NOWHERE ? -1 : Number(value);
+  return value === UNDEFINED_ADDRESS ? -1 : Number(value);
 }
 
 async function object(file: Window, at: number): Promise<Links> {
@@ -69,7 +69,7 @@ async function object(file: Window, at: number): Promise<Links> {
       from += prefix + size;
       if (type === 0x10) {
         const [next, length] = [address(body, 0), address(body, 8)];
-        // Continued blocks of the new kind begin with a signature and end with a checksum.
+        // Version 2 continuation blocks begin with a signature and end with a checksum.
         blocks.push(isNew ? { at: next + 4, length: length - 8 } : { at: next, length });
       } else await message(file, type, body, found);
     }
@@ -87,7 +87,9 @@ async function message(file: Window, type: number, body: Buffer, found: Links): 
   }
 }
 
-/** Gives where the next one begins; undefined when there is none. */
+/**
+ * Parses a link message into `links`. Returns the offset of the next message, or undefined if parsing cannot continue.
+ */
 function link(bytes: Buffer, start: number, links: Map<string, number>): number | undefined {
   if (bytes[start] !== 1) return undefined;
   const flags = bytes[start + 1] ?? 0;
@@ -104,7 +106,7 @@ function link(bytes: Buffer, start: number, links: Map<string, number>): number 
   return at + 8;
 }
 
-/** Many links lie in a heap, one after the other in its first block. */
+/** Reads the links of a large group, which are stored consecutively in the first block of a fractal heap. */
 async function denseLinks(file: Window, heap: number, links: Map<string, number>): Promise<void> {
   const header = await file.read(heap, 144);
   const isDirect = header.readUInt16LE(142) === 0 || header.readUInt16LE(140) === 0;

@@ -1,17 +1,17 @@
-/** XML and its many kinds, and triples of linked data. */
+/** Sniffers for XML formats and linked data triples. */
 import type { Sample } from './sample.js';
 
 export function isXml(sample: Sample): boolean {
   return sample.startsWith('<?xml ');
 }
 
-/** XML in which this element is the first, in any namespace. */
+/** Creates a sniffer for XML with one of these root elements, in any namespace. */
 export const rooted = (names: string) => {
   const pattern = new RegExp(`^<(?:\\w*:)?(?:${names})`);
   return (sample: Sample): boolean => pattern.test(firstElement(sample));
 };
 
-/** The same where something may stand before it on its line. */
+/** Creates a sniffer for XML that has one of these elements anywhere on the first line after the declaration. */
 export const rootedInLine = (names: string) => {
   const pattern = new RegExp(`<(?:\\w*:)?(?:${names})`);
   return (sample: Sample): boolean => pattern.test(firstElement(sample).slice(0, 10_000));
@@ -21,15 +21,15 @@ function firstElement(sample: Sample): string {
   return sample.lines.find((line) => !line.trimStart().startsWith('<?'))?.trim() ?? '';
 }
 
-const holding =
+const matchPattern =
   (pattern: RegExp) =>
   ({ text }: Sample): boolean =>
     pattern.test(text);
 
-export const isOwl = holding(/<owl:/);
-export const isSbml = holding(/<sbml/);
-export const isSbol = holding(/https?:\/\/[w.]{0,20}sbols?.org\/v\d#/);
-export const isDeepZoom = holding(/<(?:collection|image)/i);
+export const isOwl = matchPattern(/<owl:/);
+export const isSbml = matchPattern(/<sbml/);
+export const isSbol = matchPattern(/https?:\/\/[w.]{0,20}sbols?.org\/v\d#/);
+export const isDeepZoom = matchPattern(/<(?:collection|image)/i);
 export const isPhyloxml = rooted('phyloxml');
 
 export function isRdf({ text }: Sample): boolean {
@@ -63,11 +63,11 @@ export function isSvg(sample: Sample): boolean {
   return /^\s*<svg\b/.test(start) || (isXml(sample) && /<svg\b/.test(start));
 }
 
-/** Brackets hold at most so much: an opening one alone is not looked after to the end of the text. */
-export const isTurtle = holding(
+/** Whether the file is Turtle. Repetitions are limited, so that an unclosed bracket does not scan the whole text. */
+export const isTurtle = matchPattern(
   /@prefix\s{1,20}[^:\s]{0,100}:\s{1,20}<[^>]{0,1000}>\s\.|@base\s{1,20}<[^>]{0,1000}>\s\./,
 );
-export const isNTriples = holding(/<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s\./);
+export const isNTriples = matchPattern(/<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s<[^<>]{0,1000}>\s\./);
 
 export const isAbbyy = (sample: Sample): boolean =>
   rooted('document')(sample) && sample.text.includes('abbyy.com/FineReader_xml');

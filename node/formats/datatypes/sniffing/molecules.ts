@@ -1,4 +1,4 @@
-/** Molecules and crystals as text. */
+/** Sniffers for text formats of molecules and crystals. */
 import type { Sample } from './sample.js';
 import { isNumber, isWhole, words } from './values.js';
 
@@ -31,7 +31,7 @@ export function isInchi(sample: Sample): boolean {
   return lines.length > 0 && lines.every((line) => line.startsWith('InChI='));
 }
 
-/** All of these records stand at the beginning. */
+/** Creates a sniffer that requires all of these record types near the start of the file. */
 const withRecords =
   (...records: string[]) =>
   (sample: Sample): boolean => {
@@ -44,7 +44,7 @@ export const isPdbqt = withRecords('REMARK', 'ROOT', 'ENDROOT', 'BRANCH', 'TORSD
 
 const UNSIGNED = /^[-+]?(?:\d*\.\d+|\d+)$/;
 
-/** PDB with charges and radii where the occupancy stood. */
+/** Whether the file is PQR: PDB with charges and radii in place of the occupancy. */
 export function isPqr(sample: Sample): boolean {
   const lines = sample.wholeLines.slice(0, 3000);
   const atom = lines.findIndex((line) => /^\s*(?:ATOM|HETATM)\s/.test(line) && isChargedAtom(words(line)));
@@ -72,7 +72,7 @@ export function isCastepCell(sample: Sample): boolean {
 export function isCif(sample: Sample): boolean {
   if (sample.startsWith('#\\#CIF_')) return true;
   const first = sample.wholeLines.find((line) => !line.startsWith('#'));
-  // A blank line is content too.
+  // Blank lines are not skipped: the first non-comment line must start the data block.
   return (first?.startsWith('data_') ?? false) && sample.text.includes('_atom_site_fract_');
 }
 
@@ -80,7 +80,7 @@ export function isExtendedXyz(sample: Sample): boolean {
   return /Properties="?[a-zA-Z0-9:]/.test(sample.wholeLines[1] ?? '');
 }
 
-/** Frames of atoms: how many, a comment, then each with its place. */
+/** Whether the file is XYZ: frames with an atom count, a comment, and the coordinates of each atom. */
 export function isXyz(sample: Sample): boolean {
   const lines = sample.wholeLines;
   let end = lines.length;
@@ -109,7 +109,7 @@ export function isMagres(sample: Sample): boolean {
 
 const GRO_ATOM = /^[\d ]{5}[a-zA-Z\d ]{10}[\d ]{5}(?:[\d -]{4}\.\d{3}){3}/;
 
-/** Structures of GROMACS: columns of fixed width. */
+/** Whether the file is a GROMACS structure, which has fixed-width columns. */
 export function isGro(sample: Sample): boolean {
   const lines = sample.wholeLines.slice(0, 300);
   return lines.length > 1 && isWhole(lines[1]) && lines.slice(2, -1).every((line) => GRO_ATOM.test(line));

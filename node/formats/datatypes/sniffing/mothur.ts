@@ -1,4 +1,4 @@
-/** Tables of mothur, which analyses communities of microbes. */
+/** Sniffers for the table formats of mothur, which analyses microbial communities. */
 import type { Sample } from './sample.js';
 import { isNumber, isWhole } from './values.js';
 
@@ -6,7 +6,7 @@ function rowsOf(sample: Sample, most?: number): string[][] {
   return sample.rows(most === undefined ? {} : { most }).filter(([first]) => !first?.startsWith('@'));
 }
 
-/** A count says how many values follow it. */
+/** Whether the field at `column` equals the number of fields after it. */
 const isCounted = (row: readonly string[], column: number) =>
   isWhole(row[column]) && Number(row[column]) === row.length - column - 1;
 
@@ -26,7 +26,7 @@ export function isShared(sample: Sample): boolean {
   return rows.length > 1 && data.every((row) => isCounted(row, 2) && row.slice(3).every(isNumber));
 }
 
-/** Each line names the line that it pairs with. */
+/** Whether the file is a secondary structure map, in which each line holds the number of its paired line. */
 export function isStructureMap(sample: Sample): boolean {
   const rows = sample.rows();
   if (rows.length < 3 || !rows.every((row) => row.length === 1 && isWhole(row[0]))) return false;
@@ -74,7 +74,7 @@ export function isFrequency(sample: Sample): boolean {
   return rows.every((row) => row.length === 2 && isWhole(row[0]) && isNumber(row[1]) && row[1].includes('.'));
 }
 
-/** One long line of zeros and ones. */
+/** Whether the file is a lane mask: one long line of zeros and ones. */
 export function isLaneMask(sample: Sample): boolean {
   const [mask = ''] = sample.wholeLines;
   return sample.wholeLines.length === 1 && mask.length >= 1000 && /^[01]+$/.test(mask);

@@ -1,6 +1,6 @@
 /**
- * The rules of types in the order in which they are tried: Galaxy's, so that a file gets the type that it gets on
- * usegalaxy.org. A rule stands in a module of its family; what Galaxy's own rule does worse is put right in `ours.ts`.
+ * The sniffing rules in Galaxy's order, so that a file gets the same datatype as on usegalaxy.org. Deliberate
+ * deviations are in `overrides.ts`.
  */
 import * as alignments from './alignments.js';
 import * as archives from './archives.js';
@@ -21,11 +21,11 @@ import * as tables from './tables.js';
 const { MAGIC } = binaries;
 
 /**
- * On which files a rule is tried. `packed`: on those that are packed and are kept so, with what is in them in view;
- * `archive`: on a tar, packed or not.
+ * The files that a rule applies to. `packed`: compressed files that stay compressed (the rule sees their content);
+ * `archive`: tar files, compressed or not.
  */
 export type Content = 'text' | 'binary' | 'any' | 'packed' | 'archive';
-/** Packed with these it is a type of its own: `fasta.gz`. */
+/** The compressions for which a datatype has its own variant, such as `fasta.gz`. */
 export type Packings = 'gz' | 'gz bz2';
 
 export type Rule = [extension: string, content: Content, test: (sample: Sample) => boolean, packings?: Packings];
@@ -374,7 +374,7 @@ export const ORDER: readonly Rule[] = [
   ['storm.check', 'text', documents.isStormCheck],
   ['vamas', 'text', documents.isVamas],
   ['sourmash.sig', 'text', documents.isSourmashSignature],
-  // Galaxy tries these after all that its own list names.
+  // Galaxy tries these after all the sniffers in its configured order.
   ['afg', 'text', sequences.isAmos],
   ['gfa1', 'text', alignments.isGfa1],
   ['gfa2', 'text', alignments.isGfa2],

@@ -1,6 +1,6 @@
 /**
- * Where Galaxy's rules of types do plainly worse by a file than can be done: the type that it gets here, and why. These
- * rules are tried just ahead of the one that is named, or after all when none is.
+ * Rules that deliberately override Galaxy's datatype detection, each with its reason. A rule runs just before the one
+ * named in `ahead`, or last if there is none.
  */
 import { isSamHeader } from './alignments.js';
 import { isTar } from './archives.js';
@@ -11,15 +11,15 @@ import type { Rule } from './order.js';
 import { isHighQualityFastq, isLetterFastq, isLooseFasta } from './sequences.js';
 import { isCsvOfNumbers, isNumberList } from './tables.js';
 
-interface OwnRule {
+interface SniffOverride {
   rule: Rule;
   ahead?: string;
-  /** What Galaxy says. */
+  /** The datatype that Galaxy detects for such a file. */
   galaxy: string;
   reason: string;
 }
 
-export const OURS: readonly OwnRule[] = [
+export const OURS: readonly SniffOverride[] = [
   {
     rule: ['wig', 'text', isBareWiggle],
     ahead: 'mothur.map',
@@ -30,35 +30,35 @@ export const OURS: readonly OwnRule[] = [
     rule: ['txt', 'text', isNumberList],
     ahead: 'mothur.map',
     galaxy: 'mothur.map, mothur.lower.dist, gro or xyz',
-    reason: 'Ids or counts, one a line, are a list: those formats say more than that, and tools for them fail on it.',
+    reason: 'A list of ids or counts, one per line, is not in those formats, and their tools fail on it.',
   },
   {
     rule: ['txt', 'text', isSpacedIntervals],
     ahead: 'gg',
     galaxy: 'gg',
-    reason: 'A BED with blanks between its columns is no graph of a genome; as a text its user is told what to do.',
+    reason: 'Space-separated BED is not a genome graph. As plain text, it gets a warning that explains the fix.',
   },
   {
     rule: ['tabular', 'text', isTitledIntervals],
     ahead: 'gg',
     galaxy: 'gg',
-    reason: 'Two numbers that are a start and an end are places, whatever title stands above them.',
+    reason: 'Rows with a start and an end are intervals, even below a title line.',
   },
   {
     rule: ['csv', 'text', isCsvOfNumbers],
     galaxy: 'txt',
-    reason: 'One odd field, as a unit below its column, makes no other file of a table with columns of numbers.',
+    reason: 'A table of numbers is still CSV if it has one odd field, such as a unit below the header.',
   },
   {
     rule: ['fastqsanger', 'text', isHighQualityFastq, 'gz bz2'],
     ahead: 'fastq',
     galaxy: 'fastq',
-    reason: 'Scores above 72, as HiFi reads have them, can only be Sanger; aligners take no reads of unknown encoding.',
+    reason: 'Scores above 72, as in HiFi reads, can only be Sanger, and aligners reject reads of unknown encoding.',
   },
   {
     rule: ['fastqsanger', 'text', isLetterFastq, 'gz bz2'],
     galaxy: 'txt',
-    reason: 'Reads of RNA have U for T, and uncertain bases have letters of their own.',
+    reason: 'RNA reads have U instead of T, and uncertain bases use ambiguity codes.',
   },
   {
     rule: ['fasta', 'text', isLooseFasta, 'gz bz2'],
@@ -69,29 +69,29 @@ export const OURS: readonly OwnRule[] = [
     rule: ['svg', 'text', isSvg],
     ahead: 'dzi',
     galaxy: 'xml, or dzi when there is an image in it',
-    reason: 'A drawing is shown as one.',
+    reason: 'An SVG file should be displayed as an image.',
   },
   {
     rule: ['html', 'text', isHtmlPage],
     ahead: 'xml',
     galaxy: 'txt or xml',
-    reason: 'A page whose first tag has attributes is a page.',
+    reason: 'A file is HTML even if its first tag has attributes.',
   },
   {
     rule: ['bed', 'text', isBedWithTracks],
     ahead: 'gtf',
     galaxy: 'tabular',
-    reason: 'Lines for the genome browser above the intervals belong to BED; tools for BED take them.',
+    reason: 'Track and browser lines are part of the BED format, and BED tools accept them.',
   },
   {
     rule: ['tar', 'any', isTar],
     galaxy: 'binary',
-    reason: 'An archive of no special kind can be unpacked by tools that take archives.',
+    reason: 'A generic tar file should be usable by tools that accept archives.',
   },
   {
     rule: ['sam', 'text', isSamHeader],
     ahead: 'csv',
     galaxy: 'tabular or txt',
-    reason: 'A header without reads is what a sequence dictionary is, and what an aligner writes when nothing aligned.',
+    reason: 'A header without reads is valid SAM: a sequence dictionary, or aligner output when nothing aligned.',
   },
 ];

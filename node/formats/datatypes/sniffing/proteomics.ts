@@ -1,4 +1,4 @@
-/** Mass spectra and what search programs make of them, as text. */
+/** Sniffers for text formats of mass spectra and their search results. */
 import type { Sample } from './sample.js';
 import { isNumber, isWhole, same } from './values.js';
 
@@ -87,10 +87,10 @@ export function isPsms(sample: Sample): boolean {
 
 const arePositive = (fields: readonly string[]) => fields.every((field) => isNumber(field) && Number(field) >= 0);
 
-/** Time, mass and intensity, under a line that says in which order. */
+/** Whether the file is DTA2D: time, m/z and intensity columns below a header that gives their order. */
 export function isDta2d(sample: Sample): boolean {
   const head = sample.startsWith('#') ? (sample.wholeLines[0] ?? '').trim() : '';
-  const separator = [' ', '\t'].find((sign) => head.split(sign).length === 3);
+  const separator = [' ', '\t'].find((char) => head.split(char).length === 3);
   if (separator === undefined) return false;
   const columns = head
     .replace(/^#{1,9}/, '')
@@ -104,7 +104,7 @@ export function isDta2d(sample: Sample): boolean {
 
 export function isEdta(sample: Sample): boolean {
   const head = /^rt[ \t]/i.test(sample.text.slice(0, 3)) ? (sample.wholeLines[0] ?? '') : '';
-  const separator = [' ', '\t'].find((sign) => head.split(sign).length >= 3);
+  const separator = [' ', '\t'].find((char) => head.split(char).length >= 3);
   if (separator === undefined) return false;
   const [time, mass, intensity = '', charge, fifth] = head
     .split(separator)

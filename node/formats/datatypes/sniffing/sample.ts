@@ -1,7 +1,6 @@
 /**
- * What the rules of types see of a file: its beginning, unpacked when it is packed, as bytes and as text. Nothing here
- * reads; what a rule needs beyond the beginning (the end of the file, the names in an archive, the tables of a database)
- * has been read before, within the same bounds.
+ * The view of a file that sniffers get: its decompressed start, as bytes and as text. No I/O: the file's last bytes,
+ * archive members and database tables are read in advance, within limits.
  */
 import { decodeText, textForm } from '../text-encoding.js';
 import { type Dialect, guessDialect } from './csv.js';
@@ -9,18 +8,18 @@ import { type Dialect, guessDialect } from './csv.js';
 export type Packing = 'gzip' | 'bzip2' | 'xz' | 'zip';
 
 export interface SampleParts {
-  /** The beginning, unpacked. */
+  /** The start of the file, decompressed. */
   bytes: Buffer;
-  /** There is more than these bytes. */
+  /** Whether the file continues after `bytes`. */
   truncated: boolean;
   packing?: Packing | undefined;
-  /** Length of the file as it lies on the disk. */
+  /** The file's size on disk. */
   size: number;
-  /** Its last bytes as they lie on the disk. */
+  /** The file's last bytes, not decompressed. */
   tail?: Buffer;
   /** Names of the members of a tar or zip archive, as far as they were read. */
   members?: readonly Member[];
-  /** What HDF5 and SQLite files say of themselves. */
+  /** The top-level structure of an HDF5 file. `tables` is the equivalent for SQLite. */
   tree?: DataTree | undefined;
   tables?: ReadonlyMap<string, boolean> | undefined;
 }
@@ -29,7 +28,7 @@ export interface Member {
   name: string;
   size: number;
   isFile: boolean;
-  /** The beginning of a small member, where a rule asks for it. */
+  /** The content of a small metadata member, if a sniffer needs it. */
   text?: string;
 }
 
@@ -37,11 +36,11 @@ export interface Member {
 export interface DataTree {
   children: readonly string[];
   attributes: ReadonlyMap<string, string>;
-  /** The same one level down. */
+  /** The children and attributes of each top-level group. */
   groups: ReadonlyMap<string, Pick<DataTree, 'children' | 'attributes'>>;
 }
 
-/** Rules look at so many lines unless they say otherwise. */
+/** Default number of rows that a sniffer examines. */
 export const ROWS_MAX = 60;
 
 export class Sample {
@@ -70,12 +69,12 @@ export class Sample {
     return this.once('binary', () => isBinary(this.bytes));
   }
 
-  /** Without a byte order mark. */
+  /** The sample decoded as text, without a BOM. */
   get text(): string {
     return this.once('text', () => (this.isBinary ? this.bytes.toString('latin1') : decodeText(this.bytes)));
   }
 
-  /** Lines without their ends; the last one may be cut off where the sample ends. */
+  /** The sample's lines, without line endings. The last one may be truncated. */
   get lines(): readonly string[] {
     return this.once('lines', () => {
       const lines = this.text.includes('\r') ? this.text.split(/\r\n|\n|\r/) : this.text.split('\n');
@@ -84,14 +83,14 @@ export class Sample {
     });
   }
 
-  /** Those lines that are whole. */
+  /** The sample's lines, without a truncated last line. */
   get wholeLines(): readonly string[] {
     return this.once('whole', () =>
       this.truncated && !/[\r\n]$/.test(this.text.slice(-1)) ? this.lines.slice(0, -1) : this.lines,
     );
   }
 
-  /** The first whole lines that are no comments, split into fields. */
+  /** Returns the first complete non-comment lines, split into fields. */
   rows(options: { comment?: string; separator?: string; most?: number } = {}): string[][] {
     const { comment, separator = '\t', most = ROWS_MAX } = options;
     const rows: string[][] = [];
@@ -102,7 +101,7 @@ export class Sample {
     return rows;
   }
 
-  /** The first lines with something on them, trimmed. */
+  /** Returns the first non-blank lines, trimmed. */
   filledLines(most: number): string[] {
     const filled: string[] = [];
     for (const line of this.wholeLines) {
@@ -113,12 +112,14 @@ export class Sample {
     return filled;
   }
 
-  /** Where the first line with something on it stands; -1: there is none. */
+  /** Index of the first non-blank line, or -1 if there is none. */
   get start(): number {
     return this.once('start', () => this.lines.findIndex((line) => line.trim() !== ''));
   }
 
-  /** The first whole lines that fit. There may be a million lines, so a rule looks at no more than it needs. */
+  /**
+   * Returns up to `most` complete lines that match the predicate, stopping early: a sample can have a million lines.
+   */
   first(most: number, fits: (line: string) => boolean): string[] {
     const found: string[] = [];
     for (const line of this.wholeLines) {
@@ -128,7 +129,7 @@ export class Sample {
     return found;
   }
 
-  /** Whether one of the words is there at all: soon known, and lines need not be gone through for what is not there. */
+  /** Whether the text contains any of the words. A cheap check to run before scanning lines. */
   mentions(...words: string[]): boolean {
     return words.some((word) => this.text.includes(word));
   }
@@ -141,12 +142,14 @@ export class Sample {
     return this.bytes.subarray(offset, offset + bytes.length).equals(Buffer.from(bytes, 'latin1'));
   }
 
-  /** How its fields are parted, if it is a table. */
+  /** The detected CSV delimiter and quote character, if any. */
   get dialect(): Dialect | undefined {
     return this.once('dialect', () => guessDialect(this.text));
   }
 
-  /** JSON of an object or a list; undefined when it is none. Of a large file only how it begins is looked at. */
+  /**
+   * The parsed JSON object or array, or undefined if there is none. A truncated sample is recognised but not parsed.
+   */
   get json(): { value: unknown } | undefined {
     return this.once('json', () => {
       if (!/^\s*[{[]/.test(this.text.slice(0, 100))) return undefined;
@@ -165,16 +168,16 @@ export class Sample {
   }
 }
 
-/** Control characters that texts have: bell, backspace, tab, line feed, form feed, carriage return, escape. */
-const IN_TEXTS = new Set([7, 8, 9, 10, 12, 13, 27]);
+/** Control characters allowed in text: bell, backspace, tab, line feed, form feed, carriage return, escape. */
+const TEXT_CONTROLS = new Set([7, 8, 9, 10, 12, 13, 27]);
 
 function isBinary(bytes: Buffer): boolean {
-  // UTF-16 is text, and becomes UTF-8 when it is uploaded.
+  // NUL bytes mean binary, except in UTF-16 or UTF-32 text, which uploads convert to UTF-8.
   if (bytes.includes(0)) return textForm(bytes) === undefined;
   if (bytes.subarray(0, 5).toString('latin1') === '%PDF-') return true;
-  // The sample may end inside a character.
+  // `isUtf8` tolerates a sample that ends in the middle of a character.
   if (isUtf8(bytes)) return false;
-  return bytes.some((byte) => byte === 127 || (byte < 32 && !IN_TEXTS.has(byte)));
+  return bytes.some((byte) => byte === 127 || (byte < 32 && !TEXT_CONTROLS.has(byte)));
 }
 
 function isUtf8(bytes: Buffer): boolean {

@@ -1,8 +1,8 @@
-/** Sequences, reads and their qualities. */
+/** Sniffers for sequences, reads and quality scores. */
 import type { Sample } from './sample.js';
 import { isDigits, isNumber, isWhole, words } from './values.js';
 
-/** The line that begins the first record, and those after it; comments may stand above. */
+/** Returns the first three lines of the first `>` record, optionally skipping leading comments. */
 function firstRecord(sample: Sample, comments = false): readonly string[] {
   const isData = (line: string) => line.trim() !== '' && !(comments && line.startsWith('#'));
   const start = sample.lines.findIndex(isData);
@@ -17,11 +17,11 @@ const isBody = (line: string | undefined): line is string => {
 export function isFasta(sample: Sample): boolean {
   const [, sequence, third] = firstRecord(sample);
   if (!isBody(sequence)) return false;
-  // Brackets below a sequence are how it folds.
+  // Brackets or dots below the sequence indicate a secondary structure (dot-bracket format), not FASTA.
   return third === undefined || third.startsWith('>') || !/[()[\].]/.test(third);
 }
 
-/** A blank line between a title and its sequence, or a title without one. */
+/** Whether the file is FASTA with a blank line after a header, or with a header that has no sequence. */
 export function isLooseFasta(sample: Sample): boolean {
   const lines = sample.filledLines(LOOSE_LINES_MAX);
   const sequence = lines.findIndex((line) => !/^>\S/.test(line));
@@ -44,7 +44,7 @@ export function isPeff(sample: Sample): boolean {
   return /^# PEFF \d+.\d+/.test(sample.lines[0] ?? '');
 }
 
-/** All reads of a SOLiD machine are of one length. */
+/** Whether the file contains SOLiD quality scores, in which all reads have the same length. */
 export function isSolidQuality(sample: Sample): boolean {
   const start = sample.lines.findIndex((line) => !line.startsWith('#'));
   const lines = start < 0 ? [] : sample.lines.slice(start, start + 24);
@@ -65,7 +65,7 @@ export function is454Quality(sample: Sample): boolean {
 
 const READ_LINES_MAX = 1000;
 
-/** Whether the first read looks like one, its bases in this alphabet. */
+/** Whether the file starts with a FASTQ record whose sequence matches `bases`. */
 function isFirstRead({ wholeLines }: Sample, bases: RegExp): boolean {
   const [name = '', sequence = '', plus = ''] = wholeLines;
   return wholeLines.length >= 4 && name[0] === '@' && plus[0] === '+' && sequence !== '' && bases.test(sequence);
@@ -83,7 +83,7 @@ export function isSangerFastq(sample: Sample): boolean {
   return isFirstRead(sample, /^[NGTAC]*$/i) && qualities(sample).every((line) => /^[!-S]*$/.test(line));
 }
 
-/** Scores that only Sanger's encoding can write: above the highest of the older ones. */
+/** Whether the file is FASTQ with scores so high that only the Sanger encoding can represent them. */
 export function isHighQualityFastq(sample: Sample): boolean {
   const scores = qualities(sample);
   const isSanger = scores.every((line) => /^[!-~]*$/.test(line)) && scores.some((line) => /[j-~]/.test(line));
@@ -94,7 +94,7 @@ export function isFastq(sample: Sample): boolean {
   return isFirstRead(sample, /^[NGTAC 0123.]*$/i);
 }
 
-/** Reads of RNA, and bases that are not certain. */
+/** Whether the file is FASTQ whose reads may contain U or IUPAC ambiguity codes. */
 export function isLetterFastq(sample: Sample): boolean {
   if (!isFirstRead(sample, /^[ACGTUNRYKMSWBDHV.*-]*$/i)) return false;
   const lines = sample.wholeLines.slice(0, READ_LINES_MAX);
@@ -107,7 +107,7 @@ export function isGenbank(sample: Sample): boolean {
   return sample.startsWith('LOCUS ');
 }
 
-/** Prior probabilities of motifs at each place of a sequence. */
+/** Whether the file contains MEME position-specific priors. */
 export function isMemePriors(sample: Sample): boolean {
   const hasFraction = (line: string) => {
     const values = words(line);
@@ -128,11 +128,11 @@ export function isMemePriors(sample: Sample): boolean {
   return found;
 }
 
-/** A sequence with the way it folds below it. */
+/** Whether the file has a sequence followed by its secondary structure in dot-bracket notation. */
 export function isDotBracket(sample: Sample): boolean {
   const [name, sequence = '', structure = ''] = sample.filledLines(3);
   if (!name?.startsWith('>') || !/^[ACGTURYKMSWBDHVN]+$/i.test(sequence)) return false;
-  const count = (sign: string) => structure.split(sign).length;
+  const count = (char: string) => structure.split(char).length;
   const isPaired = ['()', '[]', '{}'].every(([open = '', close = '']) => count(open) === count(close));
   return structure.length === sequence.length && /^[().[\]{}]+$/.test(structure) && isPaired;
 }
@@ -143,7 +143,8 @@ export function isPhylip(sample: Sample): boolean {
   if (head.length !== 2 || !head.every(isDigits) || !sequences || !length) return false;
   const rows = sample.lines.slice(1, sequences + 1);
   if (rows.length < sequences) return false;
-  // Strict: the name has ten characters. Relaxed: it ends at a blank, and a blank line parts the blocks.
+  // In strict PHYLIP, names have ten characters. In relaxed PHYLIP, they end at a space and blank lines separate
+  // blocks.
   if (
     rows.every((row) => row.length >= 11) &&
     isBlock(
@@ -162,7 +163,7 @@ function isBlock(parts: readonly string[], length: number): boolean {
   return found <= length && sequences.every((one) => one.length === found && /^[^\d\u0080-\uffff]*$/.test(one));
 }
 
-/** Messages of an assembler: reads, contigs and how they lie. */
+/** Whether the file contains AMOS assembly messages: reads, contigs or their layout. */
 export function isAmos(sample: Sample): boolean {
   return ['{RED', '{CTG', '{TLE'].some((message) => sample.mentions(message) && sample.lines.includes(message));
 }

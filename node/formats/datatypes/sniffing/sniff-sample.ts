@@ -1,4 +1,7 @@
-/** The type that a sample speaks for: the first rule that fits. A pure function. */
+/**
+ * This folder contains the rules that detect datatypes from content. This file applies them in order and returns the
+ * first match. No I/O.
+ */
 import { type Content, ORDER, type Rule } from './order.js';
 import { OURS } from './ours.js';
 import { Sample } from './sample.js';
@@ -10,56 +13,56 @@ const RULES: readonly Rule[] = [
 ];
 
 /**
- * The type of a file that is not packed, or of what is in one that is. Spreadsheets leave rows with nothing but separators
- * below a table, and editors lines of blanks: a text that speaks for no type with them is looked at without.
+ * Detects the datatype of uncompressed content. If it is only `txt`, retries without the separator-only lines that
+ * spreadsheets and editors leave behind.
  */
 export function sniffSample(sample: Sample): string {
-  const found = firstFit(sample);
-  const filled = found === 'txt' ? withoutHollowLines(sample) : undefined;
-  return filled === undefined ? found : firstFit(filled);
+  const found = firstMatch(sample);
+  const filled = found === 'txt' ? dropSeparatorLines(sample) : undefined;
+  return filled === undefined ? found : firstMatch(filled);
 }
 
-/** Undefined: it has none. */
-function withoutHollowLines({ lines, text, truncated, size }: Sample): Sample | undefined {
+/** Removes lines that contain only separators or whitespace. Undefined if there are none, or nothing else. */
+function dropSeparatorLines({ lines, text, truncated, size }: Sample): Sample | undefined {
   const filled = lines.filter((line) => !/^[ \t,;]+$/.test(line));
   if (filled.length === lines.length || filled.length === 0) return undefined;
   const end = /[\r\n]$/.test(text.slice(-1)) ? '\n' : '';
   return new Sample({ bytes: Buffer.from(filled.join('\n') + end), truncated, size });
 }
 
-function firstFit(sample: Sample): string {
+function firstMatch(sample: Sample): string {
   if (sample.bytes.length === 0) return 'txt';
-  const found = RULES.find(([, content, test]) => isTried(content, sample) && test(sample))?.[0];
-  // Tables whose lines have the same width are `tabular` to tools; `tsv` has tabs in its quotes.
+  const found = RULES.find(([, content, test]) => appliesTo(content, sample) && test(sample))?.[0];
+  // Prefer `tabular` to `tsv`, which is only used if quoted tabs make the line widths differ.
   if (found !== undefined && found !== 'tsv') return found;
   if (sample.isBinary) return 'data';
   if (isTabular(sample)) return 'tabular';
   return found ?? 'txt';
 }
 
-function isTried(content: Content, { isBinary }: Sample): boolean {
+function appliesTo(content: Content, { isBinary }: Sample): boolean {
   return content === 'any' || content === 'archive' || content === (isBinary ? 'binary' : 'text');
 }
 
-/** The type of a packed file that is kept as it is; undefined when Galaxy would unpack it. */
+/** Detects the datatype of a file that stays compressed. Undefined if Galaxy would decompress it. */
 export function sniffPacked(sample: Sample): string | undefined {
   const suffix = sample.packing === 'gzip' ? 'gz' : sample.packing === 'bzip2' ? 'bz2' : undefined;
   for (const [extension, content, test, packings = ''] of RULES) {
     const isKept = content === 'packed' || content === 'archive';
-    const isVariant = suffix !== undefined && packings.split(' ').includes(suffix) && isTried(content, sample);
+    const isVariant = suffix !== undefined && packings.split(' ').includes(suffix) && appliesTo(content, sample);
     if ((isKept || isVariant) && test(sample)) return isKept ? extension : `${extension}.${suffix}`;
   }
   return undefined;
 }
 
-const KEPT = new Set(
+const COMPRESSED_TYPES = new Set(
   RULES.flatMap(([extension, content, , packings = '']) => [
     ...(content === 'packed' || content === 'archive' ? [extension] : []),
     ...packings.split(' ').flatMap((packing) => (packing === '' ? [] : [`${extension}.${packing}`])),
   ]),
 );
 
-/** Whether an upload that was found to be of this type stays packed, as it does in Galaxy. */
+/** Whether an upload of this datatype stays compressed, as in Galaxy. */
 export function staysPacked(extension: string): boolean {
-  return KEPT.has(extension);
+  return COMPRESSED_TYPES.has(extension);
 }

@@ -1,6 +1,6 @@
 /**
- * The tables of an SQLite database, and whether each has rows, from the pages of its schema.
- * https://www.sqlite.org/fileformat2.html. A whole SQLite for a few names would be a large thing to carry.
+ * Reads the table names of an SQLite database, and whether each has rows, directly from its schema pages to avoid a
+ * dependency on SQLite. https://www.sqlite.org/fileformat2.html
  */
 import type { Window } from './file-window.js';
 
@@ -38,7 +38,7 @@ export async function sqliteTables(file: Window): Promise<Map<string, boolean>> 
   return tables;
 }
 
-/** A row of the schema: type, name, table, first page, SQL. */
+/** Parses a schema row (type, name, table, root page, SQL) and records its root page if it is a table. */
 function addTable(page: Buffer, at: number, roots: Map<string, number>): void {
   const reader = new VarintReader(page, at);
   reader.next();
@@ -68,7 +68,7 @@ class VarintReader {
     let value = 0;
     for (let index = 0; index < 9; index++) {
       const byte = this.bytes[this.at++];
-      if (byte === undefined) throw new Error('the page ends before');
+      if (byte === undefined) throw new Error('unexpected end of an SQLite page');
       value = value * 128 + (byte & 127);
       if (byte < 128) break;
     }

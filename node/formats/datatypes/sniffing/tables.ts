@@ -1,4 +1,4 @@
-/** Tables that a first line or a header makes known, and tables of no known kind. */
+/** Sniffers for tables with a recognisable header, and for generic tables. */
 import { looksLikeTable, readRows } from './csv.js';
 import type { Sample } from './sample.js';
 import { firstWord, isNumber, isWhole, words } from './values.js';
@@ -11,7 +11,7 @@ export function isTsv(sample: Sample): boolean {
   return looksLikeTable(sample, '\t');
 }
 
-/** Rows of one width, a column of numbers among them with a name above it. Fields of prose begin with a blank. */
+/** Whether the file is CSV with rows of equal width and a named, mostly numeric column. */
 export function isCsvOfNumbers(sample: Sample): boolean {
   if (sample.lines[0]?.includes('\t')) return false;
   const rows: string[][] = [];
@@ -19,7 +19,7 @@ export function isCsvOfNumbers(sample: Sample): boolean {
     if (row.length > 0) rows.push(row);
     if (rows.length === NUMBERED_ROWS_MAX) break;
   }
-  // The last one may be cut off.
+  // The last row may be truncated.
   if (sample.truncated) rows.pop();
   const [names = [], ...body] = rows;
   if (names.length < 2 || body.some((row) => row.length !== names.length)) return false;
@@ -32,7 +32,7 @@ export function isCsvOfNumbers(sample: Sample): boolean {
 
 const NUMBERED_ROWS_MAX = 1000;
 
-/** One number a line, perhaps with a heading. */
+/** Whether the file has one number per line, with an optional heading. */
 export function isNumberList(sample: Sample): boolean {
   const lines = sample.wholeLines.map((line) => line.trim()).filter((line) => line !== '');
   const [first = '', ...rest] = lines;
@@ -40,14 +40,14 @@ export function isNumberList(sample: Sample): boolean {
   return isList && !arePartners(lines);
 }
 
-/** How an RNA folds may be written so: each line then holds the number of the line that it pairs with, or 0. */
+/** Whether the lines form an RNA structure map: each holds the number of its paired line, or 0. */
 function arePartners(lines: readonly string[]): boolean {
   const partners = lines.map(Number);
   const fits = (partner: number, index: number) => partner === 0 || partners[partner - 1] === index + 1;
   return partners.some((partner) => partner > 0) && partners.every(fits);
 }
 
-/** As many tabs on each line as on the others; the first one may be a title. */
+/** Whether all lines have the same number of tabs, ignoring the first, which may be a title. */
 export function isTabular(sample: Sample): boolean {
   const widths = sample
     .rows({ comment: '#' })
@@ -62,14 +62,14 @@ export function isMatrixMarket(sample: Sample): boolean {
   return sample.startsWith('%%MatrixMarket matrix coordinate');
 }
 
-/** Optical maps of genomes. */
+/** Whether the file is a CMAP optical genome map. */
 export function isCmap(sample: Sample): boolean {
   if (!sample.mentions('# CMAP File Version:')) return false;
   const version = sample.lines.findIndex((line) => line.startsWith('# CMAP File Version:'));
   return version >= 0 && sample.lines.slice(0, version).every((line) => line.startsWith('#'));
 }
 
-/** Bases of an RNA and the partner of each. */
+/** Whether the file is a connectivity table, which lists RNA bases and their pairing partners. */
 export function isConnectivityTable(sample: Sample): boolean {
   const [head = ''] = sample.filledLines(1);
   if (!/^\d+[\t ]/.test(head) || !/(?:ENERGY|energy|dG)[ \t][^=]*=/.test(head.slice(0, 1000))) return false;
@@ -82,12 +82,12 @@ export function isConnectivityTable(sample: Sample): boolean {
   });
 }
 
-/** Significant components of a distribution of synonymous substitutions. */
+/** Whether the file lists the significant components of a synonymous substitution (Ks) distribution. */
 export function isKsComponents(sample: Sample): boolean {
   return sample.lines[0] === 'species\tn\tnumber_comp\tlnL\tAIC\tBIC\tmean\tvariance\tporportion';
 }
 
-/** Matrices of codon preferences for ESTScan. */
+/** Whether the file contains codon preference matrices for ESTScan. */
 export function isCodonMatrices(sample: Sample): boolean {
   if (!sample.startsWith('FORMAT')) return false;
   const lines = sample.lines.slice(0, 10_000);
@@ -108,7 +108,7 @@ export function isQiime2Metadata(sample: Sample): boolean {
   return sample.wholeLines.slice(0, 2).some((line) => line.startsWith('#q2:types'));
 }
 
-/** A marker of a genome and numbers for it, under a line of names. */
+/** Whether the file is in Genome Graphs format: a header, then genomic markers with numeric values. */
 export function isGenomeGraph(sample: Sample): boolean {
   const rows = sample.lines.slice(1, 4).map(words);
   const isMarker = (name = '') => /^(?:chr|RH|rs|SNP_|CN|A_)/.test(name);
@@ -145,7 +145,7 @@ export function isMarkerMap(sample: Sample): boolean {
   );
 }
 
-/** Distances between markers for linkage programs. */
+/** Whether the file contains marker distances for linkage analysis programs. */
 export function isLinkageData(sample: Sample): boolean {
   if (!isWhole(firstWord(sample.lines[0]))) return false;
   const rows = sample.lines.slice(0, 11).map(words);
@@ -167,7 +167,7 @@ export function isAllegroScores(sample: Sample): boolean {
   return rows.every(([family, location, score]) => isWhole(family) && isNumber(location) && isNumber(score));
 }
 
-/** Results and layouts of a scanner of microarrays. */
+/** Creates a sniffer for GenePix microarray layouts or results. */
 export const isGenePix =
   (type: 'GenePix ArrayList' | 'GenePix Results') =>
   ({ lines }: Sample): boolean =>

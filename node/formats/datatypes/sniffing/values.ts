@@ -1,10 +1,10 @@
-/** What the rules of types ask of single fields. Every pattern reads its text once: a field may be a megabyte long. */
+/** Field predicates for sniffers. All patterns run in linear time, because a field may be a megabyte long. */
 
-const WHOLE = /^\s*[+-]?\d+\s*$/;
+const INTEGER = /^\s*[+-]?\d+\s*$/;
 const DECIMAL = /^\s*[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)\s*$/i;
 
 export function isWhole(text: string | undefined): text is string {
-  return text !== undefined && WHOLE.test(text);
+  return text !== undefined && INTEGER.test(text);
 }
 
 export function isNumber(text: string | undefined): text is string {
@@ -19,7 +19,7 @@ export function isStrand(text: string | undefined): boolean {
   return text === '+' || text === '-' || text === '.';
 }
 
-/** The words of a line. */
+/** Splits a line at whitespace. */
 export function words(line: string | undefined): string[] {
   const trimmed = (line ?? '').trim();
   return trimmed === '' ? [] : trimmed.split(/\s+/);
@@ -33,8 +33,8 @@ export function same(left: readonly string[], right: readonly string[]): boolean
   return left.length === right.length && left.every((one, index) => one === right[index]);
 }
 
-export function trimEnd(text: string, sign: string): string {
+export function trimEnd(text: string, char: string): string {
   let end = text.length;
-  while (end > 0 && text[end - 1] === sign) end--;
+  while (end > 0 && text[end - 1] === char) end--;
   return text.slice(0, end);
 }

@@ -1,16 +1,16 @@
-/** Names of the files in a zip archive, and the text of the small ones in which an archive says what it is. */
+/** Lists the members of a zip archive, and reads the small metadata files that identify its format. */
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
 import type { Member } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 const TEXT_BYTES_MAX = 64 * 1024;
-/** QIIME 2 writes these at the top of its archives. */
-const SPEAKS_OF_ARCHIVE = /^[^/]+\/(?:VERSION|metadata\.yaml)$/;
+/** The metadata files at the top of a QIIME 2 archive. */
+const METADATA_MEMBER = /^[^/]+\/(?:VERSION|metadata\.yaml)$/;
 
-/** None of an archive that is damaged. */
+/** Lists a zip archive's members. Returns an empty list if it cannot be opened. */
 export async function zipMembers(file: string): Promise<Member[]> {
-  // Loaded with the first archive: few files are one.
+  // Import the zip library lazily, because few files are archives.
   const { openPromise } = await import('yauzl');
   const members: Member[] = [];
   const zip = await openPromise(file, { autoClose: false }).catch(() => undefined);
@@ -18,13 +18,13 @@ export async function zipMembers(file: string): Promise<Member[]> {
   try {
     for await (const entry of zip.eachEntry()) {
       const { fileName: name, uncompressedSize: size } = entry;
-      const isRead = SPEAKS_OF_ARCHIVE.test(name) && size <= TEXT_BYTES_MAX && entry.canDecodeFileData();
+      const isRead = METADATA_MEMBER.test(name) && size <= TEXT_BYTES_MAX && entry.canDecodeFileData();
       const text = isRead ? { text: await textOf(zip, entry) } : {};
       members.push({ name, size, isFile: !name.endsWith('/'), ...text });
       if (members.length === MEMBERS_MAX) break;
     }
   } catch {
-    // What was read before the damage still speaks.
+    // The members before the corrupt entry can still identify the datatype.
   } finally {
     zip.close();
   }
