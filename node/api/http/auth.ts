@@ -18,7 +18,7 @@ import { type Session, VISITOR_LIFE_MS } from '../../accounts/auth/session.js';
 import { isAdministration, isDirect } from './administration.js';
 import type { ApiDeps, Caller } from './context.js';
 import { apiErrors } from './errors.js';
-import { forgetMoves, goesInCircles } from './moved.js';
+import { forgetMoves, goesInCircles, isPageLoad } from './moved.js';
 import { isWebClient } from './web-client.js';
 
 export const SESSION_COOKIE = 'galaxysession';
@@ -356,6 +356,8 @@ async function callerBySession(
   const isActing = known?.session.actor !== undefined;
   const found = isActing && !deps.options.allowUserImpersonation ? undefined : known;
   if (!found) {
+    // A page's poll may be answered after a sign-up or password change has set a new cookie, and must not replace it.
+    if (isWebClient(request) && !isPageLoad(request)) return;
     clearSessionCookie(request, reply, deps.options.publicUrl);
     forgetMoves(request, reply, cookieOptions(request, deps.options.publicUrl));
     return startAnonymousSession(deps, request, reply);

@@ -116,6 +116,17 @@ describe('a visitor', () => {
     expect((await visitor.get('/api/histories', { cookie: `galaxysession=${before}` })).body).toEqual([]);
   });
 
+  it.each(['/history/current_history_json', '/api/notifications'])(
+    'stays signed in when a poll of %s with the old cookie is answered after the sign-up',
+    async (path) => {
+      const { visitor } = await withVisitor();
+      const cookie = `galaxysession=${visitor.cookie()}`;
+      await visitor.post('/user/create', { ...signUp, ...visitor.form() });
+      await visitor.get(path, { cookie, 'sec-fetch-site': 'same-origin', 'sec-fetch-dest': 'empty' });
+      expect((await visitor.get('/api/users/current')).body).toMatchObject({ email: 'mia@example.org' });
+    },
+  );
+
   it('finds what she made in the account that she signs in to', async () => {
     const { api, visitor, history } = await withVisitor();
     const mia = await api.user('mia');
