@@ -56,6 +56,20 @@ describe('an entrance', () => {
       });
     }));
 
+  it('names the current home, not a cached one, once it no longer proxies', () =>
+    play(async ({ scene, world, freiburg, lyon, anna, approve, statusAt }) => {
+      const routes = routesOf(freiburg);
+      // Simulated nodes have no public URLs, so their peer ids stand for them.
+      Object.assign(routes, { urlOf: (peer: string) => peer });
+      await approve(freiburg);
+      expect(await statusAt(freiburg)).toBe(200);
+      await scene.rehome(anna, lyon);
+      await approve(freiburg, false);
+      const whom = { account: anna.account as string };
+      const route = routes.choose({ whom, client: '192.0.2.1', isAlwaysProxied: true, prefersRelay: false });
+      expect(await world.until(route)).toEqual({ to: 'here', homeUrl: lyon.key.peerId });
+    }));
+
   it('confers no identity, and neither the home nor the coordinator believes a node that is not approved', () =>
     play(async ({ world, web, uppsala, freiburg, lyon, anna, approve, statusAt }) => {
       await approve(freiburg);
