@@ -19,6 +19,8 @@ const CLEAR_LINE = process.stdout.isTTY ? '\r\u001b[K' : '';
 /** The line that vitest prints when a file has finished. */
 const FILE_DONE = /\.test\.ts \(\d+ tests?\b/g;
 const TEST_FAILED = /^ +× .*/gm;
+/** The test file and the first lines of the error, in vitest's report of a failed test. */
+const FAILURE_REPORT = /^ FAIL .*?(\S+\.test\.ts).*\n(?! FAIL )(?:.*\n){1,6}/gm;
 
 const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
 const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * patience * 60_000;
@@ -53,6 +55,7 @@ async function main(): Promise<number> {
   await Promise.all(background);
 
   printOmitted(stages.filter((stage) => !results.has(stage)));
+  printFirstErrors();
   const total = sumResults();
   print(countText(total));
   return total.failed === 0 && total.passed > 0 && !interrupt.signal.aborted ? 0 : 1;
@@ -95,6 +98,17 @@ function printFailure(stage: Stage, lines: string[]): void {
   print(`\nThe end of ${logOf(stage)}, without the tests that passed:`);
   const relevant = lines.filter((line) => !/^\s*✓/.test(line));
   print(`${relevant.slice(-LAST_LINES).join('\n')}\n`);
+}
+
+/** Repeats the first error of each test file, because a CI service may keep only the end of the output. */
+function printFirstErrors(): void {
+  const printed = new Set<string | undefined>();
+  for (const stage of results.keys()) {
+    for (const [report, file] of readFileSync(logOf(stage), 'utf8').matchAll(FAILURE_REPORT)) {
+      if (!printed.has(file)) print(report);
+      printed.add(file);
+    }
+  }
 }
 
 function printOmitted(omitted: Stage[]): void {
