@@ -75,6 +75,6 @@ export const trustErrors = defineErrors('trust', {
   'members-full': {
     kind: 'too-many',
     say: 'The member list has reached its limit of {count} entries.',
-    mend: 'Ask the network operator: the limit must be raised on every node of the network.',
+    mend: 'This limit is not configurable. Report the problem to the developers.',
   },
 });

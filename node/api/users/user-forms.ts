@@ -35,7 +35,7 @@ export function userFormRoutes(
           type: 'text',
           label: 'Public name',
           value: username,
-          help: "Shown to others where you share or publish. At least 3 characters: lower-case letters, numbers, '.', '_' and '-'.",
+          help: "Shown to others where you share or publish. Use lower-case letters, numbers, '.', '_' and '-'.",
         },
       ],
     };

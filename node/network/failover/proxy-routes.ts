@@ -135,15 +135,15 @@ export class ProxyRoutes {
       // The coordinator may have just died. If so, the relay fails, and a later attempt uses fallback routing.
       return { to: 'peer', peer: coordinator };
     }
-    if (homed === undefined) return { to: 'here' };
-    if (!this.proxiesFor(homed)) return { to: 'here', homeUrl: this.urlOf(homed.home) };
-    const direct = this.routeTo(homed.home, homed);
-    if (direct.to !== 'peer' || (!query.prefersRelay && this.takesRequests(homed.home))) return direct;
-    if (this.mayRelay({ account: homed.account })) return { ...direct, peer: coordinator };
+    if (located === undefined) return { to: 'here' };
+    if (!this.proxiesFor(located)) return { to: 'here', homeUrl: this.urlOf(located.home) };
+    const direct = this.routeTo(located.home, located);
+    if (direct.to !== 'peer' || (!query.prefersRelay && this.acceptsDirectRequests(located.home))) return direct;
+    if (this.mayRelay({ account: located.account })) return { ...direct, peer: coordinator };
     // This call replaces a dead home, as the gateway would.
-    const { home } = await this.deps.directory.locate(homed.account);
-    if (home !== self) return this.routeTo(home, { ...homed, home });
-    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, homed.account, ARRIVAL_WAIT_MS))
+    const { home } = await this.deps.directory.locate(located.account);
+    if (home !== self) return this.routeTo(home, { ...located, home });
+    if (await awaitArrival({ homes: guide, clock: this.deps.clock }, located.account, ARRIVAL_WAIT_MS))
       return { to: 'here' };
     throw entranceErrors('moving');
   }
@@ -175,12 +175,12 @@ export class ProxyRoutes {
   }
 
   /** Whether this node proxies for the account. A drained node stops, so that scripts learn the network's address. */
-  private proxiesFor(homed: Homed): boolean {
+  private proxiesFor(located: LocatedAccount): boolean {
     const { rules, self } = this.deps;
-    return rules.isProxyFor(homed, self) && (this.isEntrance || !this.deps.isDrained());
+    return rules.isProxyFor(located, self) && (this.isEntrance || !this.deps.isDrained());
   }
 
-  private routeTo(peer: string, homed: Homed): ProxyRoute {
+  private routeTo(peer: string, located: LocatedAccount): ProxyRoute {
     const { rules, self } = this.deps;
     const homeUrl = this.urlOf(located.home);
     const error = rules.refusal(located, self, homeUrl);
@@ -227,10 +227,10 @@ export class ProxyRoutes {
   /** Looks up an account's home, with caching. Login names are not cached, because they can pass to another account. */
   private async homeOf(target: Whom, client: string): Promise<LocatedAccount | undefined> {
     const { clock } = this.deps;
-    const known = 'account' in whom ? this.homes.get(whom.account) : undefined;
+    const known = 'account' in target ? this.homes.get(target.account) : undefined;
     // Only a failed attempt to proxy reveals an outdated entry, so a home that is merely reported is looked up again.
     if (known !== undefined && clock.monotonic() < known.until && this.proxiesFor(known.homed)) return known.homed;
-    const key = JSON.stringify(whom);
+    const key = JSON.stringify(target);
     const running = this.lookups.get(key);
     if (running === undefined && !this.quota.take(clientOf(client), clock.monotonic())) throw entranceErrors('busy');
     const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));

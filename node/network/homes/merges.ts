@@ -104,7 +104,7 @@ export class Merges implements Part {
             await this.settle(account, pending.histories, pending.items);
             await this.deps.onMerged(account, [...pending.blobs.values()]);
             await this.deps.unmerged?.merged(pending.runs);
-            this.deps.logger.info({ account }, 'merged account entries from another node');
+            this.deps.logger.info({ account }, 'the account log of another node was merged');
           } catch (error) {
             const since = this.waiting.get(account);
             this.waiting.set(account, {
