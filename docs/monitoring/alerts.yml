@@ -1,5 +1,5 @@
-# Alerts for Distributed Galaxy. Each says what it means (description) and what to do (action).
-# "critical": users or data suffer now. "warning": it can wait for working hours.
+# Alerts for Distributed Galaxy. Each has an explanation (description) and a suggested fix (action).
+# "critical": users or data are affected now. "warning": the problem can wait for working hours.
 groups:
   # Both programs.
   - name: galaxy-programs
@@ -10,12 +10,12 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
           description: >-
-            Prometheus cannot read the metrics. The program is not running, cannot be reached, or refuses the token.
+            Prometheus cannot scrape the metrics. The program is stopped or unreachable, or rejects the token.
           action: >-
-            Read the error on Prometheus' page of targets, then the program's log. Start the program. If it was drained,
-            remove it from prometheus.yml.
+            Check the Prometheus targets page and the program's log, then start the program. If it was drained, remove
+            it from prometheus.yml.
 
       - alert: GalaxyNotReady
         expr: galaxy_not_ready{reason=~"starting|stopping|going-away"} == 1
@@ -25,9 +25,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is still {{ $labels.reason }}"
           description: >-
-            A start or a stop takes much longer than usual. Users are not served there meanwhile.
+            Start-up or shutdown is taking unusually long, and the program is not serving users.
           action: >-
-            Read the log. A start that moves files to a shared folder may take this long, so let that one finish.
+            Check the log. If the node is moving files to a shared folder, let it finish.
 
       - alert: GalaxyStoreNotWritable
         expr: galaxy_not_ready{reason=~"store-not-writable|store-stalled|disk-unreadable"} == 1
@@ -37,10 +37,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk ({{ $labels.reason }})"
           description: >-
-            Writes to the data folder fail or hang. Nothing that was accepted is lost, but no change is accepted.
+            Writes to the data folder fail or hang. Accepted data is not lost, but new changes are rejected.
           action: >-
-            Check that the disk is mounted, writable and not full, and read the kernel log. The program goes on by
-            itself when the disk works.
+            Check the kernel log, and that the disk is mounted, writable and not full. The program resumes
+            automatically.
 
       - alert: GalaxyDiskFull
         expr: galaxy_disk_room_bytes == 0
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
           description: >-
-            The free space is below minFreeBytes. Uploads and copies are refused, and outputs of jobs wait.
+            Free space is below minFreeBytes. Uploads and copies are rejected, and job outputs wait.
           action: >-
             Free some space or enlarge the disk. Purging datasets frees space only after the grace period.
 
@@ -64,9 +64,9 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within two days"
           description: >-
-            Less than 20 % of the disk is free, and at the rate of the last six hours that lasts less than two days.
+            Less than 20 % of the disk is free. At the rate of the last six hours, it will be full within two days.
           action: >-
-            Enlarge the disk, give users quotas, or lower capacityBytes so that fewer copies of others come here.
+            Enlarge the disk, set quotas, or lower capacityBytes to accept fewer copies from other nodes.
 
       - alert: GalaxyFilesDamaged
         expr: galaxy_scrub_damaged_files + galaxy_scrub_unreadable_files > 0
@@ -76,9 +76,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} damaged or unreadable files"
           description: >-
-            The disk has lost bytes, and no other holder has supplied them yet.
+            Files are damaged or unreadable, and no other holder has supplied a replacement yet.
           action: >-
-            Check the disk, and start holders that are off. Restore the files from a backup on a node that stands alone.
+            Check the disk, and start any offline holders. On a standalone node, restore the files from a backup.
 
       - alert: GalaxyBackupOld
         expr: time() - galaxy_backup_last_success_timestamp_seconds > 2 * 86400
@@ -88,9 +88,9 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.instance }} is over two days old"
           description: >-
-            Backups were made before, and have stopped or failed since.
+            No backup has succeeded in the last two days.
           action: >-
-            Read the log of the timer that makes them, and run the backup command by hand.
+            Check the log of the scheduled backup, and run the backup command manually.
       - alert: GalaxyDiskDamagesFiles
         expr: increase(galaxy_scrub_healed_files_total[1d]) > 0
         labels:
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has damaged files in the last day"
           description: >-
-            The files were fetched again from other holders, so nothing is lost. The disk may be failing.
+            Damaged files were replaced from other holders. No data was lost, but the disk may be failing.
           action: >-
             Check the SMART values of the disk. If it happens again, drain the node and replace the disk.
 
@@ -112,10 +112,10 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests at {{ $labels.instance }} fail"
           description: >-
-            Users get server errors. At the route "gateway" of the coordinator this usually means that their nodes are
-            down.
+            Users are getting server errors. On the coordinator's "gateway" route, this usually means that their nodes
+            are down.
           action: >-
-            Find the route in the dashboard's panel "Server errors", and read the log of that program.
+            Find the route in the Grafana panel "Server errors", and check that program's log.
 
       - alert: GalaxyEventLoopBlocked
         expr: rate(galaxy_event_loop_delay_seconds_sum[5m]) > 0.5
@@ -123,12 +123,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is too busy to answer in time"
+          summary: "{{ $labels.instance }} is too busy to respond in time"
           description: >-
-            The program was behind its own timers for more than half of the time. Requests are slow, and peers may take
-            it for dead.
+            The event loop was delayed for more than half of the time. Requests are slow, and peers may consider the
+            program dead.
           action: >-
-            See whether the machine swaps or jobs take all its cores. On a node, lower jobs.slots.
+            Check whether the machine is swapping or jobs are using all cores. On a node, lower jobs.slots.
 
       - alert: GalaxyHeapNearlyFull
         expr: nodejs_heap_size_used_bytes{job=~"galaxy-.*"} / nodejs_heap_size_limit_bytes > 0.85
@@ -138,9 +138,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of JavaScript heap"
           description: >-
-            The process ends when its heap reaches the limit.
+            The process will crash if its heap reaches the limit.
           action: >-
-            Restart it with a higher limit, for example NODE_OPTIONS=--max-old-space-size=8192. Report it if the use
+            Restart it with a higher limit, for example NODE_OPTIONS=--max-old-space-size=8192. Report a bug if usage
             keeps growing.
 
       - alert: GalaxyFileDescriptorsLow
@@ -166,9 +166,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no job handler"
           description: >-
-            No job or upload starts on this node.
+            Jobs and uploads cannot start on this node.
           action: >-
-            Read in the node's log why handlers end. Check the free memory and the limit of processes.
+            Check the node's log for why handlers exit. Check free memory and the process limit.
 
       - alert: GalaxyJobsWaitLong
         expr: galaxy_job_oldest_wait_seconds > 4 * 3600
@@ -191,9 +191,9 @@ groups:
         annotations:
           summary: "The queue of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: >-
-            New jobs are refused when the queue is full.
+            New jobs will be rejected when the queue is full.
           action: >-
-            Find out who submits so many jobs, or raise jobs.queueMax.
+            Find out who is submitting the jobs, or raise jobs.queueMax.
 
       - alert: GalaxyJobsFailing
         expr: |
@@ -205,7 +205,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the jobs at {{ $labels.instance }} fail"
           description: >-
-            Most jobs of the last hour have failed. It may be one user's bad input, or a missing program or a broken
+            Most jobs in the last hour failed. Possible causes are one user's bad input, a missing program or a broken
             container engine.
           action: >-
             Read the messages of the failed jobs in the admin pages.
@@ -218,9 +218,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had the only copy of a file for {{ $value | humanizeDuration }}"
           description: >-
-            No other holder has this data. It is lost if the disk of this node is lost.
+            No other holder has this data, so it will be lost if this node's disk fails.
           action: >-
-            Do not switch the node off. Run "galaxy-node status" to see whether copying is paused, or holders are away
+            Keep the node running. Run "galaxy-node status" to see whether replication is paused, or holders are offline
             or full.
 
       - alert: GalaxyCopiesAtRisk
@@ -231,10 +231,10 @@ groups:
         annotations:
           summary: "Files of {{ $labels.instance }} have too few copies"
           description: >-
-            Fewer holders than replication.copies have them, and repair has not caught up. With replication.hours this
-            is normal outside those hours.
+            Files have fewer copies than replication.copies, and repair has not caught up. This is normal outside
+            replication.hours.
           action: >-
-            Run "galaxy-node status", and see the table of causes under "At risk" in docs/operate/replication.md.
+            Run "galaxy-node status", and see "Data stays at risk" in docs/operate/troubleshooting.md.
 
       - alert: GalaxyChangesAtRisk
         expr: galaxy_copies_at_risk_changes > 0
@@ -244,10 +244,11 @@ groups:
         annotations:
           summary: "Changes at {{ $labels.instance }} have too few copies"
           description: >-
-            Changes to accounts usually have their copies within a second. Every scrape of the last hour found some that
-            did not.
+            Every scrape in the last hour found account changes with too few copies. They normally replicate within a
+            second.
           action: >-
-            Run "galaxy-node status". Check that copying is not paused, and that enough other institutions serve.
+            Run "galaxy-node status". Check that replication is not paused, and that enough other institutions are
+            online.
 
       - alert: GalaxyCoordinatorUnreachable
         expr: galaxy_coordinator_connected == 0 and galaxy_coordinator_refusing == 0
@@ -255,11 +256,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not reach the coordinator"
+          summary: "{{ $labels.instance }} cannot reach the coordinator"
           description: >-
-            The node serves its users. Sign-up, changes of passwords and drains wait for the coordinator.
+            The node still serves its users, but sign-ups, password changes and drains must wait.
           action: >-
-            Check the firewall and the line. If other nodes report the same, tell the coordinator's operator.
+            Check the firewall and the network connection. If other nodes are affected too, contact the coordinator's
+            operator.
 
       - alert: GalaxyNodeRefused
         expr: galaxy_coordinator_refusing == 1
@@ -267,11 +269,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The coordinator refuses {{ $labels.instance }}"
+          summary: "The coordinator rejects {{ $labels.instance }}"
           description: >-
-            The node gets no users from the network. It may be revoked or too old, or its clock may be wrong.
+            No users are routed to the node. It may be revoked or outdated, or its clock may be wrong.
           action: >-
-            Run "galaxy-node status", which gives the reason and what to do.
+            Run "galaxy-node status" for the reason and a suggested fix.
 
       - alert: GalaxyCredentialExpires
         expr: galaxy_credential_expiry_timestamp_seconds - time() < 14 * 86400
@@ -281,10 +283,10 @@ groups:
         annotations:
           summary: "The credential of {{ $labels.instance }} expires within two weeks"
           description: >-
-            The coordinator should have renewed it weeks ago. Other nodes stop admitting this node some time after it
-            expires.
+            Renewal of the node's membership credential is weeks overdue. Other nodes will reject this node some time
+            after it expires.
           action: >-
-            Get the node connected to the coordinator, which renews the credential by itself. Check the node's clock.
+            Reconnect the node to the coordinator, which renews the credential automatically. Check the node's clock.
 
       - alert: GalaxyGossipRejected
         expr: increase(galaxy_gossip_received_total{verdict="reject"}[15m]) > 10
@@ -292,13 +294,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} gets invalid gossip"
+          summary: "{{ $labels.instance }} is receiving invalid gossip"
           description: >-
-            A peer keeps sending messages that are malformed or that it may not send.
+            A peer keeps sending malformed or unauthorised messages.
           action: >-
             Look for a node with an unusual version in "galaxy-coordinator peers".
 
-  # The coordinator, about its network.
+  # The network, as reported by the coordinator.
   - name: galaxy-network
     rules:
       - alert: GalaxyNodeDown
@@ -309,11 +311,11 @@ groups:
         annotations:
           summary: "The node {{ $labels.node }} is down"
           description: >-
-            The coordinator does not hear the node, and it has announced no absence or is overdue. Its users get other
-            homes, and its copies are replaced after the grace period.
+            The coordinator cannot reach the node, which announced no absence or is overdue. Its users move to other
+            nodes, and its copies are replaced after the grace period.
           action: >-
-            "galaxy-coordinator peers" gives the reason. Tell the operator of that node. Revoke it if it will never
-            return.
+            Run "galaxy-coordinator peers" for the reason, and contact the node's operator. Revoke the node if it will
+            never return.
 
       - alert: GalaxyManyNodesDown
         expr: |
@@ -325,8 +327,8 @@ groups:
         annotations:
           summary: "{{ $value }} nodes are down at once"
           description: >-
-            More than 30 % of the nodes, and at least two, are not heard. The coordinator's own line is the likely
-            cause.
+            More than 30 % of the nodes, and at least two, are unreachable. The likely cause is the coordinator's own
+            connection.
           action: >-
             Check the coordinator's network and firewall first.
 
@@ -338,7 +340,7 @@ groups:
         annotations:
           summary: "No node of the network is alive"
           description: >-
-            The network's address serves nobody.
+            No users can be served at the network's address.
           action: >-
             Check the coordinator's network and firewall, and start the nodes.
 
@@ -348,9 +350,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The standby hears no active coordinator"
+          summary: "The standby cannot reach an active coordinator"
           description: >-
-            It has not taken over, so the network may have no coordinator.
+            The standby has not taken over, so the network may have no coordinator.
           action: >-
             If the other machine is lost, run "galaxy-coordinator promote" on the standby.
 
@@ -362,7 +364,7 @@ groups:
         annotations:
           summary: "The standby coordinator is not ready to take over"
           description: >-
-            It is disconnected or over 15 minutes behind, or etcd cannot be used.
+            The standby is disconnected or over 15 minutes behind, or etcd is unavailable.
           action: >-
             Run "galaxy-coordinator doctor" on both machines.
 
@@ -372,11 +374,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The repository takes no copies"
+          summary: "The repository is not accepting copies"
           description: >-
-            It is full or its bucket does not work. Nodes must find all their copies at other nodes.
+            The repository is full or its bucket is unavailable. Nodes must place all their copies on other nodes.
           action: >-
-            "galaxy-coordinator status" gives the reason. Add space, raise repository.capacityBytes, or check the
+            Run "galaxy-coordinator status" for the reason. Add space, raise repository.capacityBytes, or check the
             bucket.
 
       - alert: GalaxyRepositoryLacksFiles
@@ -389,4 +391,4 @@ groups:
           description: >-
             The repository is being rebuilt from the nodes, and these files were not found.
           action: >-
-            Start the nodes that are off. If all are running, restore the files from a backup.
+            Start any offline nodes. If all are running, restore the files from a backup.

@@ -1,5 +1,5 @@
-# A Prometheus for a coordinator and a node on the same machine. Keep the jobs of the programs that you run.
-# The alerts and the dashboard find the programs by job names that begin with "galaxy-".
+# Prometheus configuration for a coordinator and a node on the same machine. Remove the jobs that you do not need.
+# The alerts and the dashboard require job names that start with "galaxy-".
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -7,19 +7,19 @@ global:
 rule_files:
   - alerts.yml
 
-# Prometheus only shows alerts. An Alertmanager sends them to people.
+# To receive alert notifications, configure an Alertmanager:
 # alerting:
 #   alertmanagers:
 #     - static_configs:
 #         - targets: ["127.0.0.1:9093"]
 
 scrape_configs:
-  # The node has the option metrics.listen: 127.0.0.1:9480
+  # Requires the node option metrics.listen: 127.0.0.1:9480
   - job_name: galaxy-node
     static_configs:
       - targets: ["127.0.0.1:9480"]
 
-  # The coordinator has the option metrics.listen: 127.0.0.1:9470
+  # Requires the coordinator option metrics.listen: 127.0.0.1:9470
   - job_name: galaxy-coordinator
     static_configs:
       - targets: ["127.0.0.1:9470"]
